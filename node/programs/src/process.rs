@@ -15,6 +15,10 @@ use crate::folder::Folder;
 use crate::watchdog::Watchdog;
 use crate::words::named;
 
+/// Holds a command back until a first line of input says that the watchdog knows of it.
+/// If the peer dies before, the input ends, and the command never begins.
+const GATE: &str = "read -r _ || exit; ";
+
 /// Run before each command: no core dumps are left, and the kernel ends programs
 /// before peers where memory runs out.
 const PREPARE: &str = "ulimit -c 0; { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null; ";
@@ -54,7 +58,7 @@ impl Process {
         let path = std::env::var_os("PATH").unwrap_or_else(|| PATH.into());
         let mut child = Command::new("/bin/sh")
             .arg("-c")
-            .arg(format!("{PREPARE}{}", program.command))
+            .arg(format!("{GATE}{PREPARE}{}", program.command))
             .current_dir(folder.path())
             .env_clear()
             .env("PATH", path)
@@ -75,6 +79,9 @@ impl Process {
         watchdog.began(group);
         let process = Self { group, is_over: false, watchdog: watchdog.clone(), child, folder };
         let (Some(stdin), Some(stdout), Some(stderr)) = pipes else { return Err(failed("it has no pipes")) };
+        // The pipe is empty, so this does not wait. It fails if the shell has refused the
+        // command, which its exit code tells.
+        let _ = rustix::io::write(&stdin, b"\n");
         Ok((process, Pipes { stdin, stdout, stderr }))
     }
 
@@ -156,5 +163,17 @@ impl Tail {
 
     pub(crate) fn clear(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_does_not_begin_if_its_peer_dies_before_the_watchdog_knows_of_it() {
+        let mut shell = std::process::Command::new("/bin/sh");
+        let output = shell.args(["-c", &format!("{GATE}echo begun")]).stdin(Stdio::null()).output().unwrap();
+        assert!(output.stdout.is_empty() && !output.status.success(), "{output:?}");
     }
 }
