@@ -1,14 +1,15 @@
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
+use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
 use shoal_types::{Error, Result};
 
 use super::compact::compact;
 use super::frames::FrameEncoder;
 use super::outputs::{Bucket, MemoryShare, Output, Outputs};
+use super::size::row_bytes;
 use super::spill::{SpillDir, SpillWriter};
 use crate::session::BATCH_ROWS;
 
@@ -36,8 +37,10 @@ struct Open {
     bucket: Bucket,
     /// Small pieces, not yet put together.
     pieces: Vec<RecordBatch>,
-    piece_rows: usize,
     piece_bytes: usize,
+    /// The batch that is being filled, with what was spilled of it.
+    batch_rows: usize,
+    batch_bytes: usize,
     rows: u64,
     bytes: u64,
 }
@@ -54,7 +57,7 @@ impl BucketWriter {
         loop {
             // With a row more than operators take at once, a batch is worked on
             // in two parts, and each counts the memory of both.
-            let room = BATCH_ROWS - self.buckets.get(bucket).map_or(0, |open| open.piece_rows);
+            let room = BATCH_ROWS - self.buckets.get(bucket).map_or(0, |open| open.batch_rows);
             if rest.num_rows() <= room {
                 return self.add(bucket, rest);
             }
@@ -72,12 +75,13 @@ impl BucketWriter {
             return Ok(());
         }
         let bytes = row_bytes(&piece);
-        open.piece_rows += piece.num_rows();
+        open.batch_rows += piece.num_rows();
+        open.batch_bytes += bytes;
         open.piece_bytes += bytes;
         open.pieces.push(piece);
         self.memory.grow(bytes as u64);
-        if open.piece_rows >= BATCH_ROWS || open.piece_bytes >= BATCH_BYTES_TARGET {
-            self.put_together(bucket)?;
+        if open.batch_rows >= BATCH_ROWS || open.batch_bytes >= BATCH_BYTES_TARGET {
+            self.end_batch(bucket)?;
         }
         if self.memory.bytes() >= SPILL_BYTES_MIN && self.outputs.memory().is_over() {
             self.spill()?;
@@ -91,7 +95,7 @@ impl BucketWriter {
             self.spill()?;
         }
         for bucket in 0..self.buckets.len() {
-            self.put_together(bucket)?;
+            self.end_batch(bucket)?;
         }
         let rows = self.buckets.iter().map(|open| open.rows).collect();
         let bytes = self.buckets.iter().map(|open| open.bytes).collect();
@@ -99,9 +103,19 @@ impl BucketWriter {
             schema: self.schema,
             buckets: self.buckets.into_iter().map(|open| open.bucket).collect(),
             spilled: self.spill.map(|(writer, _)| writer.finish()),
+            is_answer: false,
             _memory: self.memory,
         };
         Ok((output, rows, bytes))
+    }
+
+    fn end_batch(&mut self, bucket: usize) -> Result<()> {
+        let open = &mut self.buckets[bucket];
+        if open.batch_rows > 0 {
+            open.bucket.batch_rows.push(open.batch_rows);
+        }
+        (open.batch_rows, open.batch_bytes) = (0, 0);
+        self.put_together(bucket)
     }
 
     fn put_together(&mut self, bucket: usize) -> Result<()> {
@@ -111,7 +125,6 @@ impl BucketWriter {
         }
         let pieces = std::mem::take(&mut open.pieces);
         let piece_bytes = std::mem::take(&mut open.piece_bytes);
-        open.piece_rows = 0;
         let batch = together(&self.schema, &pieces)
             .map_err(|error| Error::bug(format!("putting batches of an output together: {error}")))?;
         let bytes = batch.get_array_memory_size() as u64;
@@ -146,24 +159,6 @@ impl BucketWriter {
     }
 }
 
-/// The bytes that a batch's rows need, whatever larger buffers they lie in.
-fn row_bytes(batch: &RecordBatch) -> usize {
-    batch
-        .columns()
-        .iter()
-        .map(|column| column.to_data().get_slice_memory_size().unwrap_or(0) + viewed_bytes(column))
-        .sum()
-}
-
-/// The text behind a column's views, which their slices do not count.
-fn viewed_bytes(column: &ArrayRef) -> usize {
-    match column.data_type() {
-        DataType::Utf8View => column.as_string_view().total_buffer_bytes_used(),
-        DataType::BinaryView => column.as_binary_view().total_buffer_bytes_used(),
-        _ => 0,
-    }
-}
-
 /// One batch of all rows, holding on to no more memory than they need.
 fn together(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
     match pieces {
@@ -174,8 +169,8 @@ fn together(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, A
 
 #[cfg(test)]
 mod tests {
-    use arrow::array::StringViewArray;
-    use arrow::datatypes::{Field, Schema};
+    use arrow::array::{ArrayRef, StringViewArray};
+    use arrow::datatypes::{DataType, Field, Schema};
     use shoal_types::PeerId;
 
     use super::*;

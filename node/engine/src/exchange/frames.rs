@@ -10,6 +10,7 @@ use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
 use bytes::Bytes;
 use shoal_types::{Error, Result, wire};
 
+use super::borders::announcing;
 use super::compact::compact;
 use super::outputs::Output;
 
@@ -74,7 +75,10 @@ pub(super) fn spilled_frames(
     output: &Arc<Output>,
     bucket: u32,
 ) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
-    let (_, schema) = FrameEncoder::new(&output.schema)?;
+    let (_, schema) = match output.buckets.get(bucket as usize) {
+        Some(bucket) if !output.is_answer => FrameEncoder::new(&announcing(&output.schema, &bucket.batch_rows))?,
+        _ => FrameEncoder::new(&output.schema)?,
+    };
     let output = Arc::clone(output);
     let spans = output.buckets.get(bucket as usize).map(|bucket| bucket.spans.clone()).unwrap_or_default();
     let read = move |span| match &output.spilled {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
-use datafusion::common::{DataFusionError, Result as DfResult};
+use datafusion::common::Result as DfResult;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -14,6 +14,7 @@ use shoal_types::{Error, InputPin, Result};
 use tokio::sync::mpsc;
 
 use super::answer::AnswerReader;
+use super::borders::Borders;
 use super::frames::spilled_frames;
 use super::outputs::{Bucket, Output, Outputs};
 use crate::error::external;
@@ -98,13 +99,13 @@ impl TaskInputs {
             }
         });
         let frames = stream::poll_fn(move |cx| arrived.poll_recv(cx)).boxed();
-        Ok(decoded(frames, schema))
+        Ok(rejoined(decoded(frames), schema))
     }
 }
 
 /// The batches of one bucket of an output that is here, by reference.
 fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
-    let Some(Bucket { spans, batches }) = output.buckets.get(bucket as usize) else {
+    let Some(Bucket { spans, batches, .. }) = output.buckets.get(bucket as usize) else {
         return Err(external(Error::bug(format!("bucket {bucket} of {} was asked for", output.buckets.len()))));
     };
     let batches = stream::iter(batches.clone()).map(Ok);
@@ -112,32 +113,28 @@ fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<Batch
         return Ok(batches.boxed());
     }
     let frames = stream::iter(spilled_frames(&output, bucket).map_err(external)?).boxed();
-    Ok(decoded(frames, Arc::clone(schema)).chain(batches).boxed())
+    Ok(rejoined(decoded(frames).chain(batches).boxed(), Arc::clone(schema)))
 }
 
-/// Frames as batches of the schema that the plan expects.
-fn decoded(frames: BoxStream<'static, Result<Bytes>>, schema: SchemaRef) -> BatchStream {
-    let start = (frames, Some(AnswerReader::new()), schema);
-    stream::try_unfold(start, |(mut frames, mut reader, schema)| async move {
-        loop {
-            let Some(decoder) = &mut reader else { return Ok(None) };
-            match frames.next().await {
-                None => {
-                    if let Some(decoder) = reader.take() {
-                        decoder.finish().map_err(external)?;
-                    }
-                    return Ok(None);
-                }
-                Some(frame) => {
-                    if let Some(batch) = decoder.push(frame.map_err(external)?).map_err(external)? {
-                        let batch = batch.with_schema(Arc::clone(&schema)).map_err(|error| {
-                            external(Error::BadFrame { what: format!("an exchange of another schema: {error}") })
-                        })?;
-                        return Ok::<_, DataFusionError>(Some((batch, (frames, reader, schema))));
-                    }
-                }
+/// Frames as the parts of batches.
+fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
+    let parts = stream::try_unfold((frames, AnswerReader::new()), |(mut frames, mut reader)| async move {
+        while let Some(frame) = frames.try_next().await? {
+            if let Some(part) = reader.push(frame)? {
+                return Ok(Some((part, (frames, reader))));
             }
         }
-    })
-    .boxed()
+        reader.finish().map(|()| None)
+    });
+    parts.map_err(external).boxed()
+}
+
+/// Parts as the batches that the first one announces, with the schema that the plan expects.
+fn rejoined(parts: BatchStream, schema: SchemaRef) -> BatchStream {
+    let mut borders = None;
+    let batches = parts.try_filter_map(move |part| {
+        let borders = borders.get_or_insert_with(|| Borders::announced(part.schema_ref()));
+        std::future::ready(borders.push(part, &schema).map_err(external))
+    });
+    batches.boxed()
 }

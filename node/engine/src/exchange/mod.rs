@@ -7,12 +7,14 @@
 //! ```
 
 mod answer;
+mod borders;
 mod bucket;
 mod compact;
 mod frames;
 mod inputs;
 mod outputs;
 mod read;
+mod size;
 mod spill;
 
 pub use answer::{AnswerReader, read_frames};

@@ -83,6 +83,8 @@ pub(crate) struct Output {
     pub schema: SchemaRef,
     pub buckets: Vec<Bucket>,
     pub spilled: Option<Arc<SpillFile>>,
+    /// Whether clients read it, and not tasks.
+    pub is_answer: bool,
     pub _memory: MemoryShare,
 }
 
@@ -91,6 +93,8 @@ pub(crate) struct Output {
 pub(crate) struct Bucket {
     pub spans: Vec<FrameSpan>,
     pub batches: Vec<RecordBatch>,
+    /// The rows of each batch that the consumer gets; see [`super::borders`].
+    pub batch_rows: Vec<usize>,
 }
 
 impl Outputs {

@@ -189,7 +189,8 @@ impl TaskRunner {
         }
         drop(rows);
         self.workshop.build_sides.keep(self.task.output.task, bound.joins);
-        let (output, rows, bytes) = writer.finish()?;
+        let (mut output, rows, bytes) = writer.finish()?;
+        output.is_answer = bound.answer;
         self.workshop.outputs.put(self.task.output, output);
         let counters = bound.store.counters();
         Ok(TaskReport {

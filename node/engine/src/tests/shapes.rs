@@ -355,6 +355,19 @@ async fn sums_of_floats_have_the_same_bits_on_any_mesh() {
 }
 
 #[tokio::test]
+async fn sums_of_floats_have_the_same_bits_when_wide_rows_are_sent_or_spilled() {
+    let sql = "SELECT sum(x), sum(sqrt(x)), sum(1 / sqrt(x)), stddev(x), max(wide) \
+               FROM (SELECT x, repeat(s, 50) AS wide FROM l LIMIT 11999)";
+    let mut answers = Vec::new();
+    for (peers, exchange_memory_bytes) in [(1, 1 << 30), (1, 0), (3, 1 << 30), (7, 0)] {
+        let mesh = Mesh::with(peers, |config| EngineConfig { exchange_memory_bytes, ..config });
+        mesh.put("t/l.parquet", parquet(&tables().swap_remove(0).1, 3000));
+        answers.push(mesh.sql(sql).await.unwrap().table());
+    }
+    assert!(answers.iter().all(|answer| *answer == answers[0]));
+}
+
+#[tokio::test]
 async fn what_cannot_be_cut_runs_whole_and_right() {
     let shapes = shapes().await;
     for sql in [
