@@ -104,11 +104,13 @@ impl TaskInputs {
 }
 
 /// The batches of one bucket of an output that is here, by reference.
-fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
+pub(crate) fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
     let Some(Bucket { spans, batches, .. }) = output.buckets.get(bucket as usize) else {
         return Err(external(Error::bug(format!("bucket {bucket} of {} was asked for", output.buckets.len()))));
     };
-    let batches = stream::iter(batches.clone()).map(Ok);
+    // The output's memory is counted for as long as it is read.
+    let held = Arc::clone(&output);
+    let batches = stream::iter(0..batches.len()).map(move |at| Ok(held.buckets[bucket as usize].batches[at].clone()));
     if spans.is_empty() {
         return Ok(batches.boxed());
     }

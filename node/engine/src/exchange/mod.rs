@@ -23,7 +23,8 @@ pub(crate) use bucket::BucketWriter;
 #[cfg(test)]
 pub(crate) use frames::FrameEncoder;
 pub(crate) use frames::output_frames;
-pub(crate) use inputs::{BatchStream, TaskInputs};
+pub(crate) use inputs::{BatchStream, TaskInputs, local};
 pub(crate) use outputs::Outputs;
-pub(crate) use read::{ExchangeReadExec, Gather};
+pub(crate) use read::{ExchangeReadExec, Gather, limited};
+pub(crate) use size::row_bytes;
 pub(crate) use spill::SpillDir;

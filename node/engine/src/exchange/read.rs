@@ -105,7 +105,12 @@ impl ExchangeReadExec {
     }
 }
 
-fn limited(stream: SendableRecordBatchStream, fetch: Option<usize>, partition: usize) -> SendableRecordBatchStream {
+/// The rows up to `fetch`.
+pub(crate) fn limited(
+    stream: SendableRecordBatchStream,
+    fetch: Option<usize>,
+    partition: usize,
+) -> SendableRecordBatchStream {
     match fetch {
         None => stream,
         Some(_) => {

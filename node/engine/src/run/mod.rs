@@ -3,6 +3,7 @@
 
 mod build_sides;
 mod dealer;
+mod grace_join;
 mod in_order;
 mod memory;
 mod plain;

@@ -23,6 +23,7 @@ use crate::volatile;
 
 use super::build_sides::{BuildSides, Joins, with_build_sides};
 use super::dealer::Dealer;
+use super::grace_join::with_grace_joins;
 use super::plain::{plain_batches, plain_schema};
 use super::stopping::{Stop, stoppable};
 
@@ -169,6 +170,8 @@ impl TaskRunner {
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
         let mut fingerprinter = Fingerprinter::default();
         let plan = stoppable(Arc::clone(&bound.plan), &self.stop).map_err(failed)?;
+        let plan = with_grace_joins(plan, self.task.memory_bytes, &self.workshop.outputs, &self.workshop.spill_dir)
+            .map_err(failed)?;
         let mut rows = plan.execute(bound.partition, Arc::clone(&bound.context)).map_err(failed)?;
         while let Some(batch) = rows.next().await {
             for batch in plain_batches(batch.map_err(failed)?, &schema).map_err(|error| failed(error.into()))? {

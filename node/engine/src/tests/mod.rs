@@ -6,6 +6,7 @@ mod compressed;
 mod csv;
 mod formats;
 mod json;
+mod memory;
 mod mesh;
 mod parquet;
 mod records;

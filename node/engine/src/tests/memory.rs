@@ -1,0 +1,59 @@
+//! Queries that need more memory than a task or a peer has.
+
+use std::fmt::Write;
+use std::sync::Arc;
+
+use shoal_types::{Error, Query};
+
+use super::mesh::Mesh;
+use crate::EngineConfig;
+
+const ROWS: usize = 40_000;
+
+/// A mesh with tables `a` and `b`, which are shuffled into four partitions.
+/// Half of their keys have partners, and some are NULL.
+fn mesh(peers: usize, change: impl Fn(EngineConfig) -> EngineConfig) -> Arc<Mesh> {
+    let mesh = Mesh::with(peers, |config| {
+        change(EngineConfig { scan_bytes_target: 1 << 20, shuffle_bytes_target: 1 << 20, ..config })
+    });
+    for (name, first) in [("t/a.csv", 0), ("t/b.csv", ROWS / 4)] {
+        let mut text = String::from("id,k,s\n");
+        for id in 0..ROWS {
+            let key = if id % 101 == 0 { String::new() } else { (first + id / 2).to_string() };
+            writeln!(text, "{id},{key},the text of row {id}").unwrap();
+        }
+        mesh.put(name, text);
+    }
+    mesh
+}
+
+fn within(task_memory_bytes: u64, sql: &str) -> Query {
+    Query { task_memory_bytes, ..Query::new(sql) }
+}
+
+#[tokio::test]
+async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
+    let roomy = mesh(1, |config| config);
+    let spilling = mesh(3, |config| EngineConfig { exchange_memory_bytes: 0, ..config });
+    for sql in [
+        "SELECT a.s, b.s AS t FROM a FULL JOIN b ON a.k = b.k",
+        "SELECT a.s, b.s AS t FROM a LEFT JOIN b ON a.k = b.k AND a.id % 3 < b.id % 2",
+        "SELECT a.k, b.id FROM a FULL JOIN b ON a.s = b.s AND a.id = b.id",
+        "SELECT s FROM a WHERE EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.s <> a.s)",
+        "SELECT s FROM a WHERE NOT EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.s <> a.s)",
+        "SELECT count(*) FROM (SELECT a.s FROM a FULL JOIN b ON a.k = b.k LIMIT 5000)",
+    ] {
+        let whole = roomy.sql(sql).await.unwrap();
+        let in_parts = roomy.query(within(256 << 10, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
+        let from_disk = spilling.query(within(256 << 10, sql)).await.unwrap();
+        assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
+        assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
+    }
+}
+
+#[tokio::test]
+async fn a_join_with_too_many_rows_of_one_key_says_so() {
+    let sql = "SELECT max(a.s || b.s) FROM a FULL JOIN b ON a.id % 2 = b.id % 2";
+    let failed = mesh(1, |config| config).query(within(256 << 10, sql)).await.err();
+    assert!(matches!(&failed, Some(Error::OutOfMemory { what }) if what.contains("join")), "{failed:?}");
+}
