@@ -16,6 +16,9 @@ pub struct EngineConfig {
     /// Outputs of tasks are kept in memory up to this many bytes, and on disk
     /// past it. A quarter of the machine's memory is a good number.
     pub exchange_memory_bytes: u64,
+    /// What the operators of all tasks and the cache of columns hold together,
+    /// in bytes. The cache gives way to tasks. Without a limit by default.
+    pub working_memory_bytes: u64,
     /// Where outputs and operators spill. Belongs to this engine alone: it is
     /// emptied when the engine starts.
     pub spill_dir: PathBuf,
@@ -52,6 +55,7 @@ impl EngineConfig {
         Self {
             threads: threads.max(1),
             exchange_memory_bytes: Self::EXCHANGE_MEMORY_BYTES,
+            working_memory_bytes: u64::MAX,
             spill_dir: spill_dir.into(),
             task_spill_bytes_max: Self::TASK_SPILL_BYTES_MAX,
             scan_bytes_target: Self::SCAN_BYTES_TARGET,

@@ -22,7 +22,7 @@ use crate::config::EngineConfig;
 use crate::cut::{CutLimits, cutter, ends_record};
 use crate::exchange::{Outputs, SpillDir, output_frames};
 use crate::plan::{Fragment, PlanCache, Planner, tables_of};
-use crate::run::{BuildSides, Stop, TaskRunner, Workshop};
+use crate::run::{Budget, BuildSides, Stop, TaskRunner, Workshop};
 use crate::session::{Surroundings, running_state, runtime_env};
 use crate::tables::{Lessons, check_reading};
 
@@ -60,17 +60,18 @@ impl Engine {
             Arc::new(DefaultCache::new(config.footer_cache_bytes).with_name("footers"));
         let config = EngineConfig { spill_dir: operators, ..config };
         let nothing: Arc<dyn object_store::ObjectStore> = Arc::new(object_store::memory::InMemory::new());
-        let around =
-            Surroundings { store: nothing, footers: Arc::clone(&footers), config: &config, memory_bytes: None };
+        let around = Surroundings { store: nothing, footers: Arc::clone(&footers), config: &config, memory: None };
         let env = runtime_env(&around).map_err(|error| Error::bug(error.strip_backtrace()))?;
         let outputs = Arc::new(Outputs::new(config.exchange_memory_bytes));
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
+        let budget = Arc::new(Budget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
         let planner =
             Planner { config, footers, version: version(), lessons: Lessons::default(), plans: PlanCache::default() };
         let workshop = Workshop {
             planner,
             functions: running_state(env),
             columns,
+            budget,
             build_sides: BuildSides::default(),
             outputs,
             spill_dir,

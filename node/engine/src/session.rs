@@ -78,14 +78,14 @@ pub(crate) struct Surroundings<'a> {
     pub store: Arc<dyn ObjectStore>,
     pub footers: Arc<FileMetadataCache>,
     pub config: &'a EngineConfig,
-    /// The memory that operators may use, in bytes; `None` for planning.
-    pub memory_bytes: Option<u64>,
+    /// The memory that operators may use; `None` for planning.
+    pub memory: Option<Arc<TaskMemory>>,
 }
 
 /// The runtime environment of one task or one planning.
 pub(crate) fn runtime_env(around: &Surroundings<'_>) -> Result<Arc<RuntimeEnv>, DataFusionError> {
-    let pool: Arc<dyn MemoryPool> = match around.memory_bytes {
-        Some(bytes) => Arc::new(TaskMemory::new(usize::try_from(bytes).unwrap_or(usize::MAX))),
+    let pool: Arc<dyn MemoryPool> = match &around.memory {
+        Some(memory) => Arc::clone(memory) as _,
         None => Arc::new(UnboundedMemoryPool::default()),
     };
     let cache = CacheManagerConfig::default()

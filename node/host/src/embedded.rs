@@ -16,8 +16,8 @@ use shoal_programs::end_programs;
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange};
 use tempfile::TempDir;
 
-use crate::start::{Network, Parts, Running, programs};
-use crate::system::{OsRng, SystemFiles, cores, this_machine};
+use crate::start::{Network, Parts, Running, engine_config, programs};
+use crate::system::{OsRng, SystemFiles, cores, memory_bytes, this_machine};
 
 use memory_store::MemoryStore;
 pub(crate) use nobody::Nobody;
@@ -76,8 +76,9 @@ impl Embedded {
             engine: EngineConfig {
                 column_cache_bytes,
                 programs: Some(programs),
-                ..EngineConfig::new(cores(), spill.path().join("spill"))
+                ..engine_config(cores(), spill.path().join("spill"), memory_bytes())
             },
+            memory_bytes: memory_bytes(),
             files,
             info,
             role: RoleChange::default(),

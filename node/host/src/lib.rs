@@ -9,6 +9,7 @@
 //! puts and gets. [`Parts`] are for those who choose each port themselves.
 
 mod embedded;
+mod memory;
 mod mesh_peer;
 mod start;
 mod system;

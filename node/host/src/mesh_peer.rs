@@ -30,7 +30,8 @@ impl MeshPeer {
     /// Starts it. Errors are those of its directory, its secret and its address.
     pub async fn start(self) -> Result<Running> {
         let peer = shoal_net::peer_id(&self.identity);
-        let store = open_store(open_disk(&self.dir, Writing::default())?, peer, memory_bytes())?;
+        let memory_bytes = memory_bytes();
+        let store = open_store(open_disk(&self.dir, Writing::default())?, peer, memory_bytes)?;
         ready_layout(&*store, peer, Layout::REPLICAS, None)?;
         let secrets = remembered_secrets(&*store, SecretText::new(self.secret))?;
         let network = Network::Mesh {
@@ -40,10 +41,11 @@ impl MeshPeer {
             advertise: Vec::new(),
             mdns: false,
         };
-        let engine = engine_config(cores(), self.dir.join("spill"), memory_bytes());
+        let engine = engine_config(cores(), self.dir.join("spill"), memory_bytes);
         let info = PeerInfo { name: self.name, ..this_machine(peer) };
         let form = self.join.is_empty();
         let role = RoleChange::default();
-        Running::start(Parts { network, store, engine, files: None, info, role, join: self.join, form }).await
+        Running::start(Parts { network, store, engine, memory_bytes, files: None, info, role, join: self.join, form })
+            .await
     }
 }

@@ -16,20 +16,12 @@ use tokio::sync::mpsc;
 use tracing::Instrument;
 
 use crate::embedded::Nobody;
+use crate::memory::Shares;
 use crate::system::{OsRng, SystemClock, TokioSpawner};
 
 /// How long the tasks of a peer that has stopped may take to end. What is
 /// left then ends with the process.
 const TASKS_END_TIME_MAX: Duration = Duration::from_secs(5);
-
-/// What a cache has however little memory there is.
-const CACHE_BYTES_MIN: u64 = 32 << 20;
-
-/// The most memory for chunks that were read.
-const CACHE_BYTES_MAX: u64 = 2 << 30;
-
-/// The most memory for columns that were decoded.
-const COLUMN_CACHE_BYTES_MAX: u64 = 8 << 30;
 
 /// How a peer reaches others.
 pub enum Network {
@@ -60,6 +52,8 @@ pub struct Parts {
     pub network: Network,
     pub store: Arc<dyn Store>,
     pub engine: EngineConfig,
+    /// The memory that the peer may use, in bytes.
+    pub memory_bytes: u64,
     /// Local files as tables: only where the peer is alone.
     pub files: Option<Arc<dyn LocalFiles>>,
     /// What the peer says of itself. Its id and addresses are filled in.
@@ -120,21 +114,20 @@ pub fn open_disk(dir: &Path, writing: Writing) -> Result<Arc<dyn Disk>> {
 }
 
 /// Opens a peer's store on its disk. Chunks that queries read are kept in a
-/// sixteenth of the peer's memory, within [`CACHE_BYTES_MAX`].
+/// share of the peer's memory.
 pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<Arc<dyn Store>> {
-    let cache_bytes = (memory_bytes / 16).clamp(CACHE_BYTES_MIN, CACHE_BYTES_MAX);
+    let cache_bytes = Shares::of(memory_bytes).own_chunks;
     let config = StoreConfig { cache_bytes, ..StoreConfig::new(peer, OsRng::key()?) };
     Ok(Arc::new(LocalStore::open(disk, config)?))
 }
 
-/// The engine of a peer that stays. Columns that queries decode are kept in an
-/// eighth of the peer's memory, within [`COLUMN_CACHE_BYTES_MAX`], and results
-/// between tasks in as much, within the engine's default.
+/// The engine of a peer with so much memory.
 pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes: u64) -> EngineConfig {
-    let share = (memory_bytes / 8).max(CACHE_BYTES_MIN);
+    let shares = Shares::of(memory_bytes);
     EngineConfig {
-        column_cache_bytes: share.min(COLUMN_CACHE_BYTES_MAX),
-        exchange_memory_bytes: share.min(EngineConfig::EXCHANGE_MEMORY_BYTES),
+        column_cache_bytes: shares.columns,
+        exchange_memory_bytes: shares.exchange,
+        working_memory_bytes: shares.working,
         ..EngineConfig::new(threads, spill_dir)
     }
 }
@@ -168,6 +161,7 @@ async fn start(parts: Parts, spawner: TokioSpawner) -> Result<Running> {
         files: parts.files,
     };
     let mut config = PeerConfig::new(info);
+    config.bounds.chunk_cache_bytes = Shares::of(parts.memory_bytes).remote_chunks;
     config.secrets = secrets;
     (config.join, config.form) = (parts.join, parts.form);
     match Peer::start(config, ports, inbound).await {

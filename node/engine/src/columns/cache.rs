@@ -10,6 +10,9 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 /// A column of a row group takes at most this share of the cache.
 const COLUMN_SHARE: u64 = 8;
 
+/// The cache shrinks and grows in steps of this size.
+const ROOM_STEP_BYTES: u64 = 1 << 20;
+
 /// Which column: of a file by its content, as the table has it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct ColumnKey {
@@ -60,6 +63,14 @@ impl ColumnCache {
     pub(super) fn insert(&self, key: ColumnKey, batches: Vec<ArrayRef>, bytes: u64) {
         if let Some(columns) = self.columns.as_ref().filter(|_| bytes <= self.column_bytes_max()) {
             columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
+        }
+    }
+
+    /// Keeps no more than `room` bytes, until it is told of more.
+    pub(crate) fn fit_into(&self, room: u64) {
+        let bytes = (room - room % ROOM_STEP_BYTES).max(ROOM_STEP_BYTES).min(self.bytes_max);
+        if let Some(columns) = self.columns.as_ref().filter(|columns| columns.capacity() != bytes) {
+            columns.set_capacity(bytes);
         }
     }
 
@@ -124,6 +135,19 @@ mod tests {
         assert!((1..=64 << 10).contains(&held), "{held}");
         insert(&cache, 200, 4_096);
         assert!(cache.get(&key(200)).is_none(), "a column of half the cache was kept");
+    }
+
+    #[test]
+    fn the_cache_gives_way_and_grows_again() {
+        let cache = ColumnCache::new(8 << 20);
+        let fill = || (0..64).for_each(|row_group| insert(&cache, row_group, 8_192));
+        let held = || (0..64).filter_map(|at| cache.get(&key(at))).map(|column| column.bytes).sum::<u64>();
+        fill();
+        cache.fit_into(0);
+        assert!(held() <= ROOM_STEP_BYTES);
+        cache.fit_into(u64::MAX);
+        fill();
+        assert_eq!(held(), 4 << 20);
     }
 
     #[test]

@@ -63,7 +63,7 @@ pub(crate) use types::name_of;
 use crate::config::EngineConfig;
 use crate::error::{only_here, planning as planning_error};
 use crate::pins::{ByteSource, Pin, PinStore};
-use crate::run::rolled_up;
+use crate::run::{TaskMemory, rolled_up};
 use crate::semantics;
 use crate::session::{Surroundings, planning_state, runtime_env};
 use crate::tables::{Doubt, Lessons, MeshTable, OpenTable, PinnedTable, explained, open_table, pin_tables, references};
@@ -203,14 +203,14 @@ impl Planner {
         tables: &[PinnedTable],
         source: ByteSource,
         now_us: i64,
-        task: Option<(u64, u64)>,
+        task: Option<(&Arc<TaskMemory>, u64)>,
     ) -> Result<(SessionState, Arc<PinStore>, LogicalPlan)> {
         let (mut failure, mut missing) = (None, Vec::new());
         // Columns without a value are text, and numbers where text does not do.
         for unseen in [DataType::Utf8View, DataType::Int64] {
-            let memory_bytes = task.map(|(memory_bytes, _)| memory_bytes);
+            let memory = task.map(|(memory, _)| Arc::clone(memory));
             let (mut state, store, doubts, has_unseen) =
-                self.state(tables, source.clone(), memory_bytes, now_us, &unseen).await?;
+                self.state(tables, source.clone(), memory, now_us, &unseen).await?;
             if let Some((_, seed)) = task {
                 crate::volatile::register(&mut state, seed);
             }
@@ -240,11 +240,11 @@ impl Planner {
         &self,
         tables: &[PinnedTable],
         source: ByteSource,
-        memory_bytes: Option<u64>,
+        memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
     ) -> Result<(SessionState, Arc<PinStore>, Vec<Doubt>, bool)> {
-        let whole = memory_bytes.is_some();
+        let whole = memory.is_some();
         let pins = tables.iter().flat_map(|table| table.pins.iter().cloned());
         let store = Arc::new(PinStore::new(pins, source));
         let mut opened = Vec::with_capacity(tables.len());
@@ -257,7 +257,7 @@ impl Planner {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&self.footers),
             config: &self.config,
-            memory_bytes,
+            memory,
         };
         let env = runtime_env(&around).map_err(planning_error)?;
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
@@ -300,13 +300,13 @@ impl Planner {
         &self,
         whole: &WholeFragment,
         source: ByteSource,
-        memory_bytes: u64,
+        memory: &Arc<TaskMemory>,
         seed: u64,
     ) -> Result<(SessionState, Arc<PinStore>, Arc<dyn ExecutionPlan>)> {
         let Parsed { mut statement, .. } = statement::parse(&whole.sql)?;
         semantics::reworded(&mut statement)?;
         references(&mut statement)?;
-        let task = Some((memory_bytes, seed));
+        let task = Some((memory, seed));
         let (state, store, logical) =
             self.logical(&whole.sql, statement, &whole.tables, source, whole.now_us, task).await?;
         let plan = state.create_physical_plan(&logical).await.map_err(planning_error)?;

@@ -109,7 +109,7 @@ impl Planner {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&self.footers),
             config: &self.config,
-            memory_bytes: None,
+            memory: None,
         };
         let env = runtime_env(&around).map_err(planning_error)?;
         let state = planning_state(env, 1, Utc::now());

@@ -63,6 +63,11 @@ impl BuildSides {
         }
     }
 
+    /// Frees the memory of all; tasks make them again.
+    pub(super) fn clear(&self) {
+        self.lock().clear();
+    }
+
     pub(crate) fn release(&self, job: JobId) {
         self.lock().retain(|(known, _, _)| *known != job);
     }

@@ -1,10 +1,12 @@
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::memory_pool::{
     MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, human_readable_size,
 };
+
+use super::budget::Account;
 
 /// The memory that the operators of one task may use.
 ///
@@ -16,6 +18,7 @@ use datafusion::execution::memory_pool::{
 pub(crate) struct TaskMemory {
     bytes: usize,
     used: Mutex<Used>,
+    account: Arc<Account>,
 }
 
 #[derive(Debug, Default)]
@@ -32,8 +35,8 @@ impl Used {
 }
 
 impl TaskMemory {
-    pub(crate) fn new(bytes: usize) -> Self {
-        Self { bytes, used: Mutex::default() }
+    pub(super) fn new(bytes: u64, account: Arc<Account>) -> Self {
+        Self { bytes: usize::try_from(bytes).unwrap_or(usize::MAX), used: Mutex::default(), account }
     }
 
     fn used(&self) -> MutexGuard<'_, Used> {
@@ -62,10 +65,12 @@ impl MemoryPool for TaskMemory {
 
     fn grow(&self, reservation: &MemoryReservation, additional: usize) {
         *self.used().of(reservation.consumer()) += additional;
+        self.account.take(additional);
     }
 
     fn shrink(&self, reservation: &MemoryReservation, shrink: usize) {
         *self.used().of(reservation.consumer()) -= shrink;
+        self.account.give_back(shrink);
     }
 
     fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> DfResult<()> {
@@ -87,6 +92,9 @@ impl MemoryPool for TaskMemory {
                 human_readable_size(self.bytes)
             )));
         }
+        if !self.account.try_take(additional) {
+            return Err(DataFusionError::Execution("the peer is out of memory".into()));
+        }
         *used.of(consumer) += additional;
         Ok(())
     }
@@ -103,13 +111,34 @@ impl MemoryPool for TaskMemory {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
+    use shoal_types::PeerId;
 
     use super::*;
+    use crate::columns::ColumnCache;
+    use crate::run::Budget;
+
+    fn budget(bytes: u64) -> Arc<Budget> {
+        Arc::new(Budget::new(PeerId::from_bytes([1; 32]), bytes, Arc::new(ColumnCache::new(0))))
+    }
+
+    fn pool(budget: &Arc<Budget>) -> Arc<dyn MemoryPool> {
+        Arc::new(TaskMemory::new(1_000, Account::new(budget)))
+    }
+
+    #[test]
+    fn tasks_together_take_no_more_than_their_peer_has() {
+        let budget = budget(1_500);
+        let [first, second, again] = [(); 3].map(|()| MemoryConsumer::new("join").register(&pool(&budget)));
+        first.try_grow(1_000).unwrap();
+        assert!(second.try_grow(501).is_err());
+        drop(first);
+        assert!(second.try_grow(1).is_err(), "a run that was refused is over");
+        again.try_grow(1_000).unwrap();
+    }
 
     #[test]
     fn operators_that_spill_leave_half_to_what_merges_them() {
-        let pool: Arc<dyn MemoryPool> = Arc::new(TaskMemory::new(1_000));
+        let pool = pool(&budget(u64::MAX));
         let sort = MemoryConsumer::new("sort").with_can_spill(true).register(&pool);
         let merge = MemoryConsumer::new("merge").register(&pool);
         sort.try_grow(500).unwrap();

@@ -1,6 +1,7 @@
 //! Running one task: one partition of a stage's plan, from its inputs to its
 //! buckets.
 
+mod budget;
 mod build_sides;
 mod dealer;
 mod grace_join;
@@ -11,6 +12,7 @@ mod rollup;
 mod stopping;
 mod task;
 
+pub(crate) use budget::Budget;
 pub(crate) use build_sides::BuildSides;
 pub(crate) use in_order::InOrderExec;
 pub(crate) use memory::TaskMemory;

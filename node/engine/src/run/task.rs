@@ -2,6 +2,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::session_state::SessionState;
@@ -21,9 +22,11 @@ use crate::programs::{Runner, Work, WorkExec};
 use crate::session::{Surroundings, runtime_env};
 use crate::volatile;
 
+use super::budget::{Account, Budget};
 use super::build_sides::{BuildSides, Joins, with_build_sides};
 use super::dealer::Dealer;
 use super::grace_join::with_grace_joins;
+use super::memory::TaskMemory;
 use super::plain::{plain_batches, plain_schema};
 use super::stopping::{Stop, stoppable};
 
@@ -32,6 +35,7 @@ pub(crate) struct Workshop {
     pub planner: Planner,
     pub functions: SessionState,
     pub columns: Arc<ColumnCache>,
+    pub budget: Arc<Budget>,
     pub build_sides: BuildSides,
     pub outputs: Arc<Outputs>,
     pub spill_dir: Arc<SpillDir>,
@@ -59,6 +63,7 @@ struct Bound {
     plan: Arc<dyn ExecutionPlan>,
     partition: usize,
     context: Arc<TaskContext>,
+    account: Arc<Account>,
     store: Arc<PinStore>,
     inputs: Arc<TaskInputs>,
     /// How rows are dealt, and to which bucket the first deal goes.
@@ -76,14 +81,39 @@ impl TaskRunner {
     /// Runs the task and keeps its output.
     pub(crate) async fn run(self, part: &Part) -> Result<TaskReport> {
         let start = Instant::now();
-        let bound = match part {
-            Part::Stage(stage) => self.bind_stage(stage)?,
-            Part::Whole(whole) => self.bind_whole(whole, &[]).await?,
-            Part::WholeProgram(whole, works) => self.bind_whole(whole, works).await?,
+        let budget = &self.workshop.budget;
+        let bound = self.bind(part).await?;
+        // Programs may run for hours, and nobody waits for that.
+        let has_program = bound.plan.exists(|node| Ok(node.downcast_ref::<WorkExec>().is_some())).unwrap_or(false);
+        let turn = if has_program { None } else { Some(budget.turn.read().await) };
+        let beside_others = self.within_budget(bound).await?;
+        drop(turn);
+        let mut report = match beside_others {
+            Some(report) => report,
+            None => {
+                tracing::debug!(output = %self.task.output, "memory is short: a task runs again, alone");
+                let _alone = budget.turn.write().await;
+                self.workshop.build_sides.clear();
+                self.within_budget(self.bind(part).await?).await?.ok_or_else(|| budget.exceeded())?
+            }
         };
-        let mut report = self.execute(bound).await?;
         report.elapsed_ms = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
         Ok(report)
+    }
+
+    /// Runs it once; `None` if the peer ran out of memory.
+    async fn within_budget(&self, bound: Bound) -> Result<Option<TaskReport>> {
+        let account = Arc::clone(&bound.account);
+        let report = self.execute(bound).await;
+        if account.is_refused() { Ok(None) } else { report.map(Some) }
+    }
+
+    async fn bind(&self, part: &Part) -> Result<Bound> {
+        match part {
+            Part::Stage(stage) => self.bind_stage(stage),
+            Part::Whole(whole) => self.bind_whole(whole, &[]).await,
+            Part::WholeProgram(whole, works) => self.bind_whole(whole, works).await,
+        }
     }
 
     fn bind_stage(&self, stage: &StageFragment) -> Result<Bound> {
@@ -91,11 +121,12 @@ impl TaskRunner {
         let partition = self.task.output.task.partition as usize;
         let store = Arc::new(PinStore::new(stage.pins.iter().cloned(), ByteSource::Task(Arc::clone(&self.io))));
         let inputs = self.inputs();
+        let (memory, account) = self.memory();
         let around = Surroundings {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&workshop.planner.footers),
             config: &workshop.planner.config,
-            memory_bytes: Some(self.task.memory_bytes),
+            memory: Some(memory),
         };
         let unplannable = |error| running(error, "a stage's plan");
         let env = runtime_env(&around).map_err(unplannable)?;
@@ -117,6 +148,7 @@ impl TaskRunner {
             plan,
             partition,
             context: Arc::new(context),
+            account,
             store,
             inputs,
             dealer,
@@ -132,7 +164,8 @@ impl TaskRunner {
         let source = ByteSource::Task(Arc::clone(&self.io));
         let seed = volatile::seed(self.task.output.task);
         let planner = &self.workshop.planner;
-        let (state, store, plan) = planner.plan_whole(whole, source, self.task.memory_bytes, seed).await?;
+        let (memory, account) = self.memory();
+        let (state, store, plan) = planner.plan_whole(whole, source, &memory, seed).await?;
         let plan = with_cached_columns(plan, &self.workshop.columns).map_err(|error| running(error, "a plan"))?;
         let plan = works
             .iter()
@@ -142,6 +175,7 @@ impl TaskRunner {
             plan,
             partition: 0,
             context: state.task_ctx(),
+            account,
             store,
             inputs: self.inputs(),
             dealer: None,
@@ -151,6 +185,11 @@ impl TaskRunner {
             joins: Joins::new(),
             reads: names(&pins),
         })
+    }
+
+    fn memory(&self) -> (Arc<TaskMemory>, Arc<Account>) {
+        let account = Account::new(&self.workshop.budget);
+        (Arc::new(TaskMemory::new(self.task.memory_bytes, Arc::clone(&account))), account)
     }
 
     fn runner(&self) -> Arc<Runner> {
@@ -173,7 +212,9 @@ impl TaskRunner {
         let plan = with_grace_joins(plan, self.task.memory_bytes, &self.workshop.outputs, &self.workshop.spill_dir)
             .map_err(failed)?;
         let mut rows = plan.execute(bound.partition, Arc::clone(&bound.context)).map_err(failed)?;
-        while let Some(batch) = rows.next().await {
+        while let Some(batch) = rows.next().await
+            && !bound.account.is_refused()
+        {
             for batch in plain_batches(batch.map_err(failed)?, &schema).map_err(|error| failed(error.into()))? {
                 if bound.answer {
                     fingerprinter.add(&batch)?;
@@ -191,6 +232,9 @@ impl TaskRunner {
             tokio::task::consume_budget().await;
         }
         drop(rows);
+        if bound.account.is_refused() {
+            return Err(self.workshop.budget.exceeded());
+        }
         self.workshop.build_sides.keep(self.task.output.task, bound.joins);
         let (mut output, rows, bytes) = writer.finish()?;
         output.is_answer = bound.answer;

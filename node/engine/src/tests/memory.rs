@@ -57,3 +57,25 @@ async fn a_join_with_too_many_rows_of_one_key_says_so() {
     let failed = mesh(1, |config| config).query(within(256 << 10, sql)).await.err();
     assert!(matches!(&failed, Some(Error::OutOfMemory { what }) if what.contains("join")), "{failed:?}");
 }
+
+const WIDE_GROUPS: &str =
+    "SELECT sum(n), count(wide) FROM (SELECT repeat(s, 20) AS wide, sum(sqrt(id)) AS n FROM a GROUP BY wide)";
+
+#[tokio::test]
+async fn queries_that_fit_a_peer_only_one_by_one_give_the_same_bits() {
+    let expected = mesh(1, |config| config).sql(WIDE_GROUPS).await.unwrap().table();
+    let tight = mesh(1, |config| EngineConfig { working_memory_bytes: 24 << 20, threads: 8, ..config });
+    for answer in futures::future::join_all((0..6).map(|_| tight.sql(WIDE_GROUPS))).await {
+        assert_eq!(answer.unwrap().table(), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_task_too_large_for_its_peer_names_a_limit_with_which_it_works() {
+    let sql = "SELECT max(a.s || b.s) FROM (SELECT k, repeat(s, 20) AS s FROM a) a \
+               FULL JOIN (SELECT k, repeat(s, 20) AS s FROM b) b ON a.k = b.k";
+    let tight = mesh(1, |config| EngineConfig { working_memory_bytes: 4 << 20, ..config });
+    let error = tight.sql(sql).await.err().unwrap();
+    assert!(error.to_string().contains("4 MiB") && error.hint().contains("--task-memory 2MiB"), "{error:?}");
+    assert_eq!(tight.query(within(2 << 20, sql)).await.unwrap().rows(), 1);
+}

@@ -225,6 +225,7 @@ impl UpArgs {
             },
             store,
             engine: EngineConfig { programs, ..engine_config(slots as usize, home.spill(), memory) },
+            memory_bytes: memory,
             files: None,
             info: PeerInfo {
                 name: name.clone(),

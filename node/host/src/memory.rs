@@ -1,0 +1,51 @@
+//! How a peer shares out its memory.
+
+use shoal_engine::EngineConfig;
+
+const MIB: u64 = 1 << 20;
+
+/// What the process needs whatever it does, with chunks and frames on their way.
+const BASE_BYTES: u64 = 256 * MIB;
+
+/// The shares of a peer's memory, in bytes. A quarter is left for chunks, and
+/// for what operators take before they count it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shares {
+    /// Verified chunks of its own disk.
+    pub own_chunks: u64,
+    /// Verified chunks of other peers.
+    pub remote_chunks: u64,
+    /// Outputs of tasks.
+    pub exchange: u64,
+    /// Operators of all tasks, and decoded columns.
+    pub working: u64,
+    /// Decoded columns at most, while tasks leave room.
+    pub columns: u64,
+}
+
+impl Shares {
+    pub(crate) fn of(bytes: u64) -> Self {
+        let exchange = (bytes / 8).clamp(32 * MIB, EngineConfig::EXCHANGE_MEMORY_BYTES);
+        Self {
+            own_chunks: (bytes / 16).clamp(32 * MIB, 2048 * MIB),
+            remote_chunks: (bytes / 32).clamp(32 * MIB, 256 * MIB),
+            exchange,
+            working: (bytes / 4 * 3).saturating_sub(BASE_BYTES + exchange).max(128 * MIB),
+            columns: (bytes / 8).clamp(32 * MIB, 8192 * MIB),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shares_fit_into_any_memory_from_512_mib_on() {
+        for bytes in (4..8192).map(|steps| steps * 128 * MIB) {
+            let Shares { own_chunks, remote_chunks, exchange, working, columns } = Shares::of(bytes);
+            assert!(own_chunks + remote_chunks + exchange + working + BASE_BYTES <= bytes, "{bytes}");
+            assert!(columns <= working, "{bytes}");
+        }
+    }
+}
