@@ -236,6 +236,7 @@ impl Compute for Engine {
 
     fn forget(&self, job: JobId) {
         self.workshop.outputs.forget(job);
+        self.workshop.build_sides.release(job);
     }
 
     fn release(&self, job: JobId) {

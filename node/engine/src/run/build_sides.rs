@@ -1,12 +1,10 @@
 //! Build sides of joins that several tasks of a stage read whole.
 //!
-//! The first tasks make them, each for itself. Those that begin later take the
-//! hash table of one that has finished.
+//! The first task on a peer makes the hash table, and the others wait for it.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
@@ -16,80 +14,86 @@ use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
 use datafusion::logical_expr::Accumulator;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
-use futures::{StreamExt, stream};
-use shoal_types::{JobId, StageId, TaskId};
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_types::{JobId, TaskSpec};
 
+use super::per_stage::PerStage;
 use crate::columns::{KeyRange, has_range, narrowed};
+use crate::exchange::ExchangeReadExec;
 use crate::plan::may_broadcast;
 
-/// Stages of which build sides are kept; a job's go with it.
-const STAGES_MAX: usize = 32;
+/// Joins without a probe side whose hash tables are made, by the input of the
+/// stage that they were made of.
+pub(super) type Built = BTreeMap<usize, Arc<HashJoinExec>>;
 
-/// The joins of a plan that read a build side whole, in the order of the plan.
-pub(super) type Joins = Vec<Arc<dyn ExecutionPlan>>;
-
-/// Joins of finished tasks, with their hash tables.
+/// The hash tables of broadcast joins.
 #[derive(Debug, Default)]
-pub(crate) struct BuildSides(Mutex<VecDeque<(JobId, StageId, Arc<Joins>)>>);
+pub(crate) struct BuildSides(PerStage<HashJoinExec>);
 
 impl BuildSides {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<(JobId, StageId, Arc<Joins>)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn of_stage(&self, task: TaskId) -> Option<Arc<Joins>> {
-        let known = self.lock();
-        let (_, _, joins) = known.iter().find(|(job, stage, _)| (*job, *stage) == (task.job, task.stage))?;
-        Some(Arc::clone(joins))
-    }
-
-    /// Keeps the joins of a task that has finished, if it has read all their
-    /// build sides. Those that mark rows of it as matched are of no use to others.
-    pub(super) fn keep(&self, task: TaskId, joins: Joins) {
-        let is_read = |join: &Arc<dyn ExecutionPlan>| {
-            let join = join.downcast_ref::<HashJoinExec>().filter(|join| may_broadcast(*join.join_type()));
-            join.and_then(build_side).is_some_and(BuildSideExec::is_read)
-        };
-        if joins.is_empty() || !joins.iter().all(is_read) || self.of_stage(task).is_some() {
-            return;
+    /// The hash tables of a task's broadcast joins, made now if no other task has.
+    pub(super) async fn of(
+        &self,
+        task: &TaskSpec,
+        plan: &Arc<dyn ExecutionPlan>,
+        context: &Arc<TaskContext>,
+    ) -> DfResult<Built> {
+        let (mut built, mut nodes) = (Built::new(), vec![plan]);
+        while let Some(node) = nodes.pop() {
+            nodes.extend(node.children());
+            if let Some(join) = node.downcast_ref::<HashJoinExec>()
+                && let Some(input) = broadcast_input(join)
+            {
+                built.insert(input, self.0.get_or_make(task, input, build(join, context)).await?);
+            }
         }
-        let mut known = self.lock();
-        known.push_back((task.job, task.stage, Arc::new(joins)));
-        if known.len() > STAGES_MAX {
-            known.pop_front();
-        }
+        Ok(built)
     }
 
     /// Frees the memory of all; tasks make them again.
     pub(super) fn clear(&self) {
-        self.lock().clear();
+        self.0.clear();
     }
 
     pub(crate) fn release(&self, job: JobId) {
-        self.lock().retain(|(known, _, _)| *known != job);
+        self.0.release(job);
     }
+}
+
+/// The input of the stage that is a join's build side, if tasks can share it.
+/// A join that marks rows of it as matched cannot.
+fn broadcast_input(join: &HashJoinExec) -> Option<usize> {
+    let reader = join.left().downcast_ref::<ExchangeReadExec>()?;
+    let is_shared = *join.partition_mode() == PartitionMode::CollectLeft && may_broadcast(*join.join_type());
+    (is_shared && reader.broadcast && !join.null_aware).then_some(reader.input)
+}
+
+/// Makes the hash table of a join by joining it with nothing.
+async fn build(join: &HashJoinExec, context: &Arc<TaskContext>) -> DfResult<HashJoinExec> {
+    let (side, probe) = BuildSideExec::of(join)?;
+    let nothing = EmptyExec::new(probe.schema());
+    let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
+    join.execute(0, Arc::clone(context))?.try_next().await?;
+    Ok(join)
 }
 
 fn build_side(join: &HashJoinExec) -> Option<&BuildSideExec> {
     join.left().downcast_ref()
 }
 
-/// The plan of one task, whose joins take the build sides of an `earlier` task
-/// of the stage, and tell the scans of their probe sides which keys they look for.
-pub(super) fn with_build_sides(
-    plan: Arc<dyn ExecutionPlan>,
-    earlier: Option<&Joins>,
-) -> DfResult<(Arc<dyn ExecutionPlan>, Joins)> {
-    let mut joins = Joins::new();
+/// The plan of one task, whose joins take the hash tables that are `built`, and
+/// tell the scans of their probe sides which keys they look for.
+pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> DfResult<Arc<dyn ExecutionPlan>> {
     let plan = plan.transform_up(|node| {
         let Some(join) = node.downcast_ref::<HashJoinExec>() else { return Ok(Transformed::no(node)) };
         if *join.partition_mode() != PartitionMode::CollectLeft {
             return Ok(Transformed::no(node));
         }
-        let known = earlier.and_then(|earlier| earlier.get(joins.len())?.downcast_ref::<HashJoinExec>());
+        let known = broadcast_input(join).and_then(|input| built.get(&input));
         let mut probe = Arc::clone(join.right());
         let join = match known {
             // It keeps the hash table, whatever it is joined with.
@@ -104,11 +108,9 @@ pub(super) fn with_build_sides(
                 join.builder().with_new_children(vec![Arc::new(build), probe])?
             }
         };
-        let join = join.build_exec()?;
-        joins.push(Arc::clone(&join));
-        Ok(Transformed::yes(join))
+        Ok(Transformed::yes(join.build_exec()?))
     });
-    plan.data().map(|plan| (plan, joins))
+    plan.data()
 }
 
 /// The build side of a join. At its end it tells the least and greatest keys.
@@ -116,7 +118,6 @@ pub(super) fn with_build_sides(
 struct BuildSideExec {
     input: Arc<dyn ExecutionPlan>,
     keys: Vec<Key>,
-    is_read: Arc<AtomicBool>,
 }
 
 /// A key of which a scan on the probe side wants to know the range.
@@ -142,16 +143,12 @@ impl BuildSideExec {
                 keys.push(Key { expr: Arc::clone(expr), partner: column.index(), range });
             }
         }
-        Ok((Self { input, keys, is_read: Arc::default() }, probe))
-    }
-
-    fn is_read(&self) -> bool {
-        self.is_read.load(Ordering::Acquire)
+        Ok((Self { input, keys }, probe))
     }
 
     fn with_input(&self, mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
         match children.pop() {
-            Some(input) => Ok(Arc::new(Self { input, keys: self.keys.clone(), is_read: Arc::clone(&self.is_read) })),
+            Some(input) => Ok(Arc::new(Self { input, keys: self.keys.clone() })),
             None => internal_err!("BuildSideExec has one input"),
         }
     }
@@ -212,14 +209,13 @@ impl ExecutionPlan for BuildSideExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let rows = self.input.execute(partition, context)?;
         let mut keys = self.keys.iter().map(|key| Seen::new(key, self)).collect::<DfResult<Vec<_>>>()?;
-        let is_read = Arc::clone(&self.is_read);
         // `None` marks the end of the rows, when the ranges of the keys are known.
         let items = rows.map(Some).chain(stream::iter([None]));
         let seen = items.filter_map(move |item| {
             let seen = match &item {
                 Some(Ok(batch)) => keys.iter_mut().try_for_each(|key| key.see(batch)),
                 Some(Err(_)) => Ok(()),
-                None => keys.iter_mut().try_for_each(Seen::tell).map(|()| is_read.store(true, Ordering::Release)),
+                None => keys.iter_mut().try_for_each(Seen::tell),
             };
             std::future::ready(seen.map_or_else(|error| Some(Err(error)), |()| item))
         });

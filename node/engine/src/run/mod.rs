@@ -7,6 +7,7 @@ mod dealer;
 mod grace_join;
 mod in_order;
 mod memory;
+mod per_stage;
 mod plain;
 mod rollup;
 mod stopping;

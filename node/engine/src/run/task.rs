@@ -2,6 +2,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -23,7 +24,7 @@ use crate::session::{Surroundings, runtime_env};
 use crate::volatile;
 
 use super::budget::{Account, Budget};
-use super::build_sides::{BuildSides, Joins, with_build_sides};
+use super::build_sides::{BuildSides, Built, with_build_sides};
 use super::dealer::Dealer;
 use super::grace_join::with_grace_joins;
 use super::memory::TaskMemory;
@@ -71,10 +72,20 @@ struct Bound {
     bucket_offset: usize,
     buckets: usize,
     answer: bool,
-    /// Joins with build sides that later tasks of the stage may take.
     joins: Joins,
     /// What the task reads, for messages.
     reads: String,
+}
+
+/// What is done for the joins of a plan.
+#[derive(Clone, Copy)]
+enum Joins {
+    /// They share their hash tables with the other tasks of the stage.
+    Shared,
+    /// They make their own, as random values are drawn anew in each task.
+    Own,
+    /// Nothing: in a query that runs whole, a recursion may run them again with other rows.
+    AsPlanned,
 }
 
 impl TaskRunner {
@@ -135,10 +146,6 @@ impl TaskRunner {
         let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), seed);
         let root = decode_plan(&stage.plan, &context, &codec).map_err(unplannable)?;
         let root = with_cached_columns(root, &workshop.columns).map_err(unplannable)?;
-        // Random values are drawn anew in each task.
-        let earlier = if codec.has_drawn() { None } else { workshop.build_sides.of_stage(self.task.output.task) };
-        let (root, joins) = with_build_sides(root, earlier.as_deref()).map_err(unplannable)?;
-        let joins = if codec.has_drawn() { Joins::new() } else { joins };
         let (plan, dealer) = if stage.dealt { dealt(&root)? } else { (root, None) };
         if stage.buckets != self.task.buckets {
             let (asked, planned) = (self.task.buckets, stage.buckets);
@@ -155,7 +162,7 @@ impl TaskRunner {
             bucket_offset: stage.bucket_offset as usize,
             buckets: stage.buckets as usize,
             answer: stage.answer,
-            joins,
+            joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared },
             reads: names(&stage.pins),
         })
     }
@@ -182,7 +189,7 @@ impl TaskRunner {
             bucket_offset: 0,
             buckets: 1,
             answer: true,
-            joins: Joins::new(),
+            joins: Joins::AsPlanned,
             reads: names(&pins),
         })
     }
@@ -202,15 +209,29 @@ impl TaskRunner {
         Arc::new(TaskInputs::new(self.task.inputs.clone(), Arc::clone(&self.io), outputs))
     }
 
+    /// The plan with joins that share, stop and spill.
+    async fn with_joins(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        joins: Joins,
+        context: &Arc<TaskContext>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let Workshop { build_sides, outputs, spill_dir, .. } = &*self.workshop;
+        let plan = match joins {
+            Joins::Shared => with_build_sides(Arc::clone(&plan), &build_sides.of(&self.task, &plan, context).await?)?,
+            Joins::Own => with_build_sides(plan, &Built::new())?,
+            Joins::AsPlanned => plan,
+        };
+        with_grace_joins(stoppable(plan, &self.stop)?, self.task.memory_bytes, outputs, spill_dir)
+    }
+
     async fn execute(&self, mut bound: Bound) -> Result<TaskReport> {
         let failed = |error| running(error, &bound.reads);
         let schema = plain_schema(&bound.plan.schema(), bound.answer);
         let (outputs, spill_dir) = (Arc::clone(&self.workshop.outputs), Arc::clone(&self.workshop.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
         let mut fingerprinter = Fingerprinter::default();
-        let plan = stoppable(Arc::clone(&bound.plan), &self.stop).map_err(failed)?;
-        let plan = with_grace_joins(plan, self.task.memory_bytes, &self.workshop.outputs, &self.workshop.spill_dir)
-            .map_err(failed)?;
+        let plan = self.with_joins(Arc::clone(&bound.plan), bound.joins, &bound.context).await.map_err(failed)?;
         let mut rows = plan.execute(bound.partition, Arc::clone(&bound.context)).map_err(failed)?;
         while let Some(batch) = rows.next().await
             && !bound.account.is_refused()
@@ -235,7 +256,6 @@ impl TaskRunner {
         if bound.account.is_refused() {
             return Err(self.workshop.budget.exceeded());
         }
-        self.workshop.build_sides.keep(self.task.output.task, bound.joins);
         let (mut output, rows, bytes) = writer.finish()?;
         output.is_answer = bound.answer;
         self.workshop.outputs.put(self.task.output, output);

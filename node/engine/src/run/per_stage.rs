@@ -1,0 +1,72 @@
+//! Values that a peer makes once for all tasks of a stage.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use datafusion::common::Result as DfResult;
+use shoal_types::{InputPin, JobId, StageId, TaskSpec};
+use tokio::sync::OnceCell;
+
+/// Values that are kept, the oldest dropped first. A job's go with it.
+const KEPT_MAX: usize = 64;
+
+/// Values that are made of one input of a stage.
+#[derive(Debug)]
+pub(crate) struct PerStage<T>(Mutex<VecDeque<Entry<T>>>);
+
+type Entry<T> = (Key, Arc<OnceCell<Arc<T>>>);
+
+#[derive(Debug, PartialEq)]
+struct Key {
+    job: JobId,
+    stage: StageId,
+    input: usize,
+    /// A job that is planned again has stages of the same numbers, but other attempts.
+    pins: Option<Vec<InputPin>>,
+}
+
+impl<T> Default for PerStage<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T> PerStage<T> {
+    /// The value of an input. Tasks wait for the one that makes it; if that
+    /// fails or is cancelled, the next one tries.
+    pub(super) async fn get_or_make(
+        &self,
+        task: &TaskSpec,
+        input: usize,
+        make: impl Future<Output = DfResult<T>>,
+    ) -> DfResult<Arc<T>> {
+        let id = task.output.task;
+        let cell = self.cell(Key { job: id.job, stage: id.stage, input, pins: task.inputs.get(input).cloned() });
+        cell.get_or_try_init(|| async { make.await.map(Arc::new) }).await.cloned()
+    }
+
+    pub(super) fn clear(&self) {
+        self.lock().clear();
+    }
+
+    pub(crate) fn release(&self, job: JobId) {
+        self.lock().retain(|(key, _)| key.job != job);
+    }
+
+    fn cell(&self, key: Key) -> Arc<OnceCell<Arc<T>>> {
+        let mut kept = self.lock();
+        if let Some((_, cell)) = kept.iter().find(|(known, _)| *known == key) {
+            return Arc::clone(cell);
+        }
+        if kept.len() >= KEPT_MAX {
+            kept.pop_front();
+        }
+        let cell = Arc::default();
+        kept.push_back((key, Arc::clone(&cell)));
+        cell
+    }
+
+    fn lock(&self) -> MutexGuard<'_, VecDeque<Entry<T>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
