@@ -20,6 +20,7 @@
 //! are read in fixed order, a task has a fixed memory budget, and `random()`
 //! and `now()` are fixed by the job. [`fingerprint`] shows it.
 
+mod bloom;
 mod columns;
 mod config;
 mod csv;

@@ -2,7 +2,8 @@
 //!
 //! A join reads its build side first. A scan of its probe side, as of a table
 //! that was written day by day, then leaves out the row groups whose keys are
-//! all below the least or above the greatest key of the build side.
+//! all below the least or above the greatest key of the build side. Of the
+//! others, it drops the rows that a Bloom filter of the keys rules out.
 
 use std::sync::{Arc, OnceLock};
 
@@ -19,26 +20,31 @@ use datafusion::physical_plan::joins::utils::build_join_schema;
 use datafusion::physical_plan::projection::ProjectionExec;
 
 use super::scan::ColumnScanExec;
+use crate::bloom::Bloom;
 
 /// Nodes through which rows go as they are.
 const PASSING: [&str; 2] = ["CoalesceBatchesExec", "CooperativeExec"];
 
 /// The least and the greatest key of a build side, once all of it was read.
 #[derive(Debug, Default)]
-pub(crate) struct KeyRange(OnceLock<Option<(ScalarValue, ScalarValue)>>);
+pub(crate) struct KeyRange {
+    bounds: OnceLock<Option<(ScalarValue, ScalarValue)>>,
+    /// The keys between them, if they are few.
+    pub bloom: OnceLock<Arc<Bloom>>,
+}
 
 impl KeyRange {
     /// Tells them; with no key, they are NULL.
     pub(crate) fn tell(&self, least: ScalarValue, greatest: ScalarValue) {
         // A second reader of the same rows would tell the same.
-        let _ = self.0.set((!least.is_null()).then_some((least, greatest)));
+        let _ = self.bounds.set((!least.is_null()).then_some((least, greatest)));
     }
 
     /// What a column that must have one of the keys fulfils. `None` while that
     /// is not known.
     pub(super) fn filter(&self, column: &Column, table: &Schema) -> Option<Arc<dyn PhysicalExpr>> {
         let column: Arc<dyn PhysicalExpr> = Arc::new(column.clone());
-        let Some((least, greatest)) = self.0.get()? else { return Some(lit(false)) };
+        let Some((least, greatest)) = self.bounds.get()? else { return Some(lit(false)) };
         let above = binary(Arc::clone(&column), GtEq, lit(least.clone()), table).ok()?;
         let below = binary(column, LtEq, lit(greatest.clone()), table).ok()?;
         binary(above, And, below, table).ok()

@@ -24,6 +24,7 @@ use parquet::file::metadata::ParquetMetaData;
 use super::access::wanted;
 use super::cache::{ColumnCache, ColumnKey, DecodedColumn, Held};
 use super::key_range::KeyRange;
+use crate::bloom::Sieve;
 use crate::exchange::BatchStream;
 
 /// Where pages with at most this share of a row group's rows are wanted, only
@@ -53,6 +54,8 @@ struct Reading {
     schema: SchemaRef,
     /// Columns of the table, and what joins look for in them.
     ranges: Vec<(Column, Arc<KeyRange>)>,
+    /// The same by the columns of the scan.
+    keys: Vec<(Column, Arc<KeyRange>)>,
 }
 
 impl ColumnScanExec {
@@ -62,6 +65,7 @@ impl ColumnScanExec {
         let mut reading = Reading::clone(&self.reading);
         let read = reading.exprs.get(column)?.downcast_ref::<Column>()?;
         let place = *reading.columns.get(read.index())?;
+        reading.keys.push((Column::new(reading.schema.field(column).name(), column), Arc::clone(range)));
         reading.ranges.push((Column::new(read.name(), place), Arc::clone(range)));
         Some(Self { reading: Arc::new(reading), properties: Arc::clone(&self.properties) })
     }
@@ -99,6 +103,7 @@ impl ColumnScanExec {
             exprs,
             schema: node.schema(),
             ranges: Vec::new(),
+            keys: Vec::new(),
         };
         Ok(Some(Self { reading: Arc::new(reading), properties: Arc::clone(node.properties()) }))
     }
@@ -168,7 +173,17 @@ impl Reading {
         let runs = groups.chunk_by(|one, next| one.missing == next.missing && one.is_whole() == next.is_whole());
         let count = metadata.num_row_groups();
         let streams: Vec<_> = runs.map(|run| Arc::clone(&self).run(&file, count, run.to_vec(), &context)).collect();
-        Ok(stream::iter(streams).try_flatten().boxed())
+        Ok(self.sifted(stream::iter(streams).try_flatten().boxed()))
+    }
+
+    /// The batches without most of the rows for which joins have no partner.
+    fn sifted(&self, batches: BatchStream) -> BatchStream {
+        let sieve = |(key, range): &(Column, Arc<KeyRange>)| {
+            Some(Sieve::new(Arc::clone(range.bloom.get()?), vec![Arc::new(key.clone())]))
+        };
+        let mut sieves: Vec<Sieve> = self.keys.iter().filter_map(sieve).collect();
+        let sifted = batches.map(move |batch| sieves.iter_mut().try_fold(batch?, |batch, sieve| sieve.sift(batch)));
+        sifted.try_filter(|batch| std::future::ready(batch.num_rows() > 0)).boxed()
     }
 
     /// `None` if nothing of it is wanted.

@@ -22,6 +22,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{JobId, TaskSpec};
 
 use super::per_stage::PerStage;
+use crate::bloom::{Bloom, KEYS_MAX, key_hashes};
 use crate::columns::{KeyRange, has_range, narrowed};
 use crate::exchange::ExchangeReadExec;
 use crate::plan::may_broadcast;
@@ -137,6 +138,10 @@ impl BuildSideExec {
         for (expr, partner) in join.on().iter().filter(|_| drops_unmatched(join)) {
             let data_type = expr.data_type(&input.schema())?;
             let Some(column) = partner.downcast_ref::<Column>().filter(|_| has_range(&data_type)) else { continue };
+            // Equal values of two types have different hashes.
+            if partner.data_type(&probe.schema())? != data_type {
+                continue;
+            }
             let range = Arc::new(KeyRange::default());
             if let Some(narrowed) = narrowed(&probe, column.index(), &range)? {
                 probe = narrowed;
@@ -160,7 +165,7 @@ fn drops_unmatched(join: &HashJoinExec) -> bool {
         JoinType::Inner | JoinType::Left | JoinType::LeftSemi | JoinType::LeftMark | JoinType::RightSemi => true,
         JoinType::LeftAnti | JoinType::Right | JoinType::Full | JoinType::RightAnti | JoinType::RightMark => false,
     };
-    drops && join.null_equality() == NullEquality::NullEqualsNothing
+    drops && !join.null_aware && join.null_equality() == NullEquality::NullEqualsNothing
 }
 
 impl DisplayAs for BuildSideExec {
@@ -228,22 +233,31 @@ struct Seen {
     key: Key,
     least: MinAccumulator,
     greatest: MaxAccumulator,
+    /// `None` if they are too many.
+    hashes: Option<Vec<u32>>,
 }
 
 impl Seen {
     fn new(key: &Key, side: &BuildSideExec) -> DfResult<Self> {
         let data_type = key.expr.data_type(&side.schema())?;
         let (least, greatest) = (MinAccumulator::try_new(&data_type)?, MaxAccumulator::try_new(&data_type)?);
-        Ok(Self { key: key.clone(), least, greatest })
+        Ok(Self { key: key.clone(), least, greatest, hashes: Some(Vec::new()) })
     }
 
     fn see(&mut self, batch: &RecordBatch) -> DfResult<()> {
         let keys = [self.key.expr.evaluate(batch)?.into_array(batch.num_rows())?];
+        self.hashes.take_if(|hashes| hashes.len() + batch.num_rows() > KEYS_MAX);
+        if let Some(hashes) = &mut self.hashes {
+            hashes.extend(key_hashes(&keys)?);
+        }
         self.least.update_batch(&keys)?;
         self.greatest.update_batch(&keys)
     }
 
     fn tell(&mut self) -> DfResult<()> {
+        if let Some(hashes) = self.hashes.take() {
+            self.key.range.bloom.get_or_init(|| Arc::new(Bloom::of(&hashes)));
+        }
         self.key.range.tell(self.least.evaluate()?, self.greatest.evaluate()?);
         Ok(())
     }
