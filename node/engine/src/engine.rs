@@ -22,7 +22,7 @@ use crate::config::EngineConfig;
 use crate::cut::{CutLimits, cutter, ends_record};
 use crate::exchange::{Outputs, SpillDir, output_frames};
 use crate::plan::{Fragment, PlanCache, Planner, tables_of};
-use crate::run::{Budget, BuildSides, Stop, TaskRunner, Workshop};
+use crate::run::{Budget, BuildSides, PerStage, Stop, TaskRunner, Workshop};
 use crate::session::{Surroundings, running_state, runtime_env};
 use crate::tables::{Lessons, check_reading};
 
@@ -73,6 +73,7 @@ impl Engine {
             columns,
             budget,
             build_sides: BuildSides::default(),
+            blooms: PerStage::default(),
             outputs,
             spill_dir,
         };
@@ -106,7 +107,8 @@ impl Engine {
 
     /// One bucket of an output that is kept here.
     fn frames(&self, output: OutputId, bucket: u32, compression: Option<CompressionType>) -> Result<FrameStream> {
-        let kept = self.workshop.outputs.get(output).ok_or(Error::OutputLost { output, holder: self.peer })?;
+        let (kept, bucket) =
+            self.workshop.outputs.get(output, bucket).ok_or(Error::OutputLost { output, holder: self.peer })?;
         let Some(runtime) = &self.runtime else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
@@ -237,11 +239,13 @@ impl Compute for Engine {
     fn forget(&self, job: JobId) {
         self.workshop.outputs.forget(job);
         self.workshop.build_sides.release(job);
+        self.workshop.blooms.release(job);
     }
 
     fn release(&self, job: JobId) {
         self.workshop.outputs.release(job);
         self.workshop.build_sides.release(job);
+        self.workshop.blooms.release(job);
     }
 
     fn check_reading(&self, name: &str, format: Format, options: &str) -> Result<()> {

@@ -38,11 +38,8 @@ pub(crate) fn check(plan: &JobPlan) -> Result<(), GraphError> {
                 return fail(format!("stage {at} reads stage {producer}, which does not come before it"));
             }
             let buckets = plan.stages[producer].buckets;
-            let wanted = match input {
-                StageInput::Partitioned(_) => stage.partitions,
-                StageInput::Broadcast(_) => 1,
-            };
-            if buckets != wanted {
+            let wanted = stage.partitions;
+            if matches!(input, StageInput::Partitioned(_)) && buckets != wanted {
                 return fail(format!("stage {at} wants {wanted} buckets of stage {producer}, which makes {buckets}"));
             }
         }

@@ -66,7 +66,8 @@ pub struct StagePlan {
 pub enum StageInput {
     /// Partition `p` reads bucket `p` of every producer.
     Partitioned(StageId),
-    /// Every partition reads the single bucket of every producer.
+    /// Every partition reads the same of every producer: its single bucket, or
+    /// the keys by which it has dealt its rows.
     Broadcast(StageId),
 }
 

@@ -34,6 +34,11 @@ pub(crate) struct KeyRange {
 }
 
 impl KeyRange {
+    /// Keys of which only a filter is known.
+    pub(crate) fn of(bloom: &Arc<Bloom>) -> Self {
+        Self { bounds: OnceLock::new(), bloom: Arc::clone(bloom).into() }
+    }
+
     /// Tells them; with no key, they are NULL.
     pub(crate) fn tell(&self, least: ScalarValue, greatest: ScalarValue) {
         // A second reader of the same rows would tell the same.

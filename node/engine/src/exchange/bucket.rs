@@ -104,6 +104,7 @@ impl BucketWriter {
             buckets: self.buckets.into_iter().map(|open| open.bucket).collect(),
             spilled: self.spill.map(|(writer, _)| writer.finish()),
             is_answer: false,
+            keys: None,
             _memory: self.memory,
         };
         Ok((output, rows, bytes))

@@ -80,7 +80,7 @@ impl TaskInputs {
     async fn open(self: Arc<Self>, pin: InputPin, bucket: u32, schema: SchemaRef) -> DfResult<BatchStream> {
         if self.io.is_local(&pin) {
             let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
-            let output = self.outputs.get(pin.output).ok_or_else(lost)?;
+            let (output, bucket) = self.outputs.get(pin.output, bucket).ok_or_else(lost)?;
             return local(output, bucket, &schema);
         }
         let mut frames = self.io.fetch(pin, bucket).await.map_err(external)?;

@@ -24,7 +24,7 @@ pub(crate) use bucket::BucketWriter;
 pub(crate) use frames::FrameEncoder;
 pub(crate) use frames::output_frames;
 pub(crate) use inputs::{BatchStream, TaskInputs, local};
-pub(crate) use outputs::Outputs;
+pub(crate) use outputs::{KEYS_BUCKET, Output, Outputs};
 pub(crate) use read::{ExchangeReadExec, Gather, limited};
 pub(crate) use size::row_bytes;
 pub(crate) use spill::SpillDir;

@@ -12,6 +12,9 @@ use super::spill::{FrameSpan, SpillFile};
 /// finishes after its job's end is not kept for ever.
 const RELEASED_JOBS_REMEMBERED: usize = 1024;
 
+/// The bucket by which the published keys of an output are asked for.
+pub(crate) const KEYS_BUCKET: u32 = u32::MAX;
+
 /// The outputs of the tasks that ran here, until their jobs are released.
 #[derive(Debug)]
 pub(crate) struct Outputs {
@@ -85,6 +88,8 @@ pub(crate) struct Output {
     pub spilled: Option<Arc<SpillFile>>,
     /// Whether clients read it, and not tasks.
     pub is_answer: bool,
+    /// The keys of its rows in one bucket, if its stage publishes them.
+    pub keys: Option<Arc<Output>>,
     pub _memory: MemoryShare,
 }
 
@@ -114,8 +119,13 @@ impl Outputs {
         }
     }
 
-    pub(crate) fn get(&self, id: OutputId) -> Option<Arc<Output>> {
-        self.lock().jobs.get(&id.task.job)?.get(&id).cloned()
+    /// The output that has a bucket, and its number there.
+    pub(crate) fn get(&self, id: OutputId, bucket: u32) -> Option<(Arc<Output>, u32)> {
+        let output = self.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
+        match &output.keys {
+            Some(keys) if bucket == KEYS_BUCKET => Some((Arc::clone(keys), 0)),
+            _ => Some((output, bucket)),
+        }
     }
 
     pub(crate) fn forget(&self, job: JobId) {

@@ -3,10 +3,12 @@ use std::sync::Arc;
 use arrow::array::{Int64Array, RecordBatch, StringArray};
 use arrow::datatypes::{DataType, Field, Schema};
 use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::physical_plan::displayable;
 use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan, wire};
 
 use super::codec::{ShoalCodec, encode_plan};
-use super::fragment::{Fragment, Part, StageFragment};
+use super::fragment::{Fragment, JoinKeys, Part, StageFragment};
+use super::split::Draft;
 use super::{Planned, title_of};
 
 /// The text of a job's plan: a row per line, with the number of its stage.
@@ -21,7 +23,7 @@ pub(super) fn text(planned: &Planned) -> Result<RecordBatch> {
             numbers.push(at as i64);
             lines.push(text);
         };
-        line(heading(stage, at + 1 == planned.job.stages.len()));
+        line(heading(&planned.job, stage, at + 1 == planned.job.stages.len()));
         display.lines().for_each(|text| line(format!("  {text}")));
     }
     let schema = Arc::new(Schema::new(vec![
@@ -32,6 +34,15 @@ pub(super) fn text(planned: &Planned) -> Result<RecordBatch> {
     RecordBatch::try_new(schema, columns).map_err(|error| Error::bug(format!("writing a plan as rows: {error}")))
 }
 
+/// The operators of a stage, one in each line.
+pub(super) fn stage(draft: &Draft) -> String {
+    let plan = displayable(draft.plan.as_ref()).indent(false);
+    match draft.join_keys {
+        JoinKeys::FilteredBy(input) => format!("Bloom filter: keys of stage {}\n{plan}", draft.inputs[input].stage()),
+        JoinKeys::Unused | JoinKeys::Published => plan.to_string(),
+    }
+}
+
 /// A job whose answer is these rows, which are known without one.
 pub(super) fn constant(title: &str, rows: &RecordBatch, version: &str, codec: &ShoalCodec) -> Result<JobPlan> {
     let failed = |what: String| Error::bug(format!("writing rows into a plan: {what}"));
@@ -40,6 +51,7 @@ pub(super) fn constant(title: &str, rows: &RecordBatch, version: &str, codec: &S
     let fragment = StageFragment {
         plan: encode_plan(&(plan as _), codec).map_err(|error| failed(error.to_string()))?,
         dealt: false,
+        join_keys: JoinKeys::Unused,
         bucket_offset: 0,
         buckets: 1,
         answer: true,
@@ -57,12 +69,15 @@ pub(super) fn constant(title: &str, rows: &RecordBatch, version: &str, codec: &S
     Ok(JobPlan { title: title_of(title), stages: vec![stage], engine: version.to_owned() })
 }
 
-fn heading(stage: &StagePlan, last: bool) -> String {
+fn heading(job: &JobPlan, stage: &StagePlan, last: bool) -> String {
     let inputs: Vec<String> = stage
         .inputs
         .iter()
         .map(|input| match input {
             StageInput::Partitioned(stage) => format!("its bucket of stage {stage}"),
+            StageInput::Broadcast(stage) if job.stages[stage.0 as usize].buckets > 1 => {
+                format!("the keys of stage {stage}")
+            }
             StageInput::Broadcast(stage) => format!("all of stage {stage}"),
         })
         .collect();

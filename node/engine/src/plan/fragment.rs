@@ -41,11 +41,22 @@ pub(crate) struct StageFragment {
     /// partitions of the consumer, its root is the repartition that says how.
     pub plan: Bytes,
     pub dealt: bool,
+    pub join_keys: JoinKeys,
     pub bucket_offset: u32,
     pub buckets: u32,
     /// Whether its rows are the answer.
     pub answer: bool,
     pub pins: Vec<Pin>,
+}
+
+/// The part of a stage in a semi-join reduction. Its keys are those by which it deals its rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum JoinKeys {
+    Unused,
+    /// Its tasks keep their keys beside their rows.
+    Published,
+    /// It may drop rows whose keys this input has not published.
+    FilteredBy(usize),
 }
 
 /// A query that one task plans and runs.
@@ -94,6 +105,7 @@ pub(super) fn stage_plan(draft: &Draft, scope: &Scope<'_>, answer: bool) -> Resu
     let part = Part::Stage(StageFragment {
         plan,
         dealt: draft.deal.is_some(),
+        join_keys: draft.join_keys,
         bucket_offset: narrow(draft.bucket_offset)?,
         buckets,
         answer,

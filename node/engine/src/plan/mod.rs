@@ -28,6 +28,7 @@ mod place;
 mod prepare;
 mod program;
 mod ranges;
+mod reduction;
 mod scalar;
 mod shorthand;
 mod spelling;
@@ -45,7 +46,6 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::displayable;
 use datafusion::sql::parser::Statement;
 use shoal_ports::Planning;
 use shoal_types::{Error, JobPlan, Query, Result, StagePlan, wire};
@@ -53,7 +53,7 @@ use shoal_types::{Error, JobPlan, Query, Result, StagePlan, wire};
 pub(crate) use cache::PlanCache;
 pub(crate) use codec::{ShoalCodec, decode_plan, schema_bytes, schema_of};
 pub(crate) use demote::{DemoteBroadcast, may_broadcast};
-pub(crate) use fragment::{Fragment, Part, StageFragment, WholeFragment};
+pub(crate) use fragment::{Fragment, JoinKeys, Part, StageFragment, WholeFragment};
 pub(crate) use grammar::{Grammar, written};
 pub(crate) use join_order::JoinOrder;
 pub(crate) use nodes::has_dictionary;
@@ -338,7 +338,7 @@ impl Scope<'_> {
         for (at, draft) in drafts.into_iter().enumerate() {
             let draft = distinct.redirected(draft)?;
             if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
-                displays.push(displayable(draft.plan.as_ref()).indent(false).to_string());
+                displays.push(explain::stage(&draft));
             }
         }
         let (engine, stages) = (self.planner.version.clone(), distinct.stages);

@@ -132,7 +132,7 @@ impl Placer {
 }
 
 /// The files that each partition of a leaf reads.
-fn file_ranges(leaf: &dyn ExecutionPlan) -> Vec<Vec<FileRange>> {
+pub(super) fn file_ranges(leaf: &dyn ExecutionPlan) -> Vec<Vec<FileRange>> {
     if let Some(scan) = leaf.downcast_ref::<RecordScanExec>() {
         let scan = &scan.scan;
         let range = |slice: &crate::scan::Slice| {

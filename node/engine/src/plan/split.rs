@@ -12,8 +12,10 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProperties};
 use shoal_types::{StageId, StageInput};
 
+use super::fragment::JoinKeys;
 use super::nodes;
 use super::place::{self, Placed};
+use super::reduction::Reduction;
 use crate::exchange::{ExchangeReadExec, Gather};
 
 /// A task merges the rows of at most this many others, as it holds some of
@@ -25,6 +27,7 @@ pub(super) struct Draft {
     pub plan: Arc<dyn ExecutionPlan>,
     /// How rows are dealt to buckets; `None`: all go into one.
     pub deal: Option<Partitioning>,
+    pub join_keys: JoinKeys,
     pub inputs: Vec<StageInput>,
     /// The files that each partition reads: key and byte range.
     pub reads: Vec<Vec<place::FileRange>>,
@@ -66,10 +69,10 @@ struct Splitter {
 impl Splitter {
     /// The part of the plan that stays in the stage of its consumer.
     fn cut(&mut self, plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
-        let mut children = Vec::new();
-        for child in plan.children() {
-            children.push(self.cut(child)?);
-        }
+        let children = match Reduction::of(plan) {
+            Some(reduction) => self.cut_reduced(&reduction)?,
+            None => plan.children().into_iter().map(|child| self.cut(child)).collect::<Result<_, _>>()?,
+        };
         if let (Some(repartition), [child]) = (plan.downcast_ref::<RepartitionExec>(), &children[..]) {
             return self.cut_repartition(repartition, child);
         }
@@ -89,6 +92,20 @@ impl Splitter {
         let node = self.cut_build_sides(node)?;
         nodes::check(node.as_ref())?;
         Ok(node)
+    }
+
+    /// The readers of a join's sides, of which one is filtered by the keys of the other.
+    fn cut_reduced(&mut self, reduction: &Reduction) -> Result<Vec<Arc<dyn ExecutionPlan>>, String> {
+        // Each side is a repartition, so the stage that ends last deals its rows.
+        let source = self.cut(&reduction.source)?;
+        let publisher = self.drafts.len() - 1;
+        self.drafts[publisher].join_keys = JoinKeys::Published;
+        let target = self.cut(&reduction.target)?;
+        if let Some(filtered) = self.drafts.last_mut() {
+            filtered.join_keys = JoinKeys::FilteredBy(filtered.inputs.len());
+            filtered.inputs.push(StageInput::Broadcast(StageId(publisher as u32)));
+        }
+        Ok(if reduction.is_source_left { vec![source, target] } else { vec![target, source] })
     }
 
     fn cut_repartition(
@@ -165,7 +182,15 @@ impl Splitter {
             (draft.bucket_offset, draft.buckets) = (offset, total);
         }
         let id = u32::try_from(self.drafts.len()).map_err(|_| "too many stages".to_owned())?;
-        self.drafts.push(Draft { plan, deal, inputs, reads, bucket_offset: 0, buckets: 1 });
+        self.drafts.push(Draft {
+            plan,
+            deal,
+            join_keys: JoinKeys::Unused,
+            inputs,
+            reads,
+            bucket_offset: 0,
+            buckets: 1,
+        });
         Ok(StageId(id))
     }
 }

@@ -12,7 +12,7 @@ use datafusion::physical_plan::repartition::BatchPartitioner;
 
 /// Says for each row to which bucket it goes.
 pub(super) enum Dealer {
-    Hash(BatchPartitioner),
+    Hash(BatchPartitioner, Vec<Arc<dyn PhysicalExpr>>),
     Ranges(Ranges),
 }
 
@@ -20,18 +20,26 @@ impl Dealer {
     /// `None` for a partitioning that no stage has.
     pub(super) fn new(partitioning: &Partitioning, input: &arrow::datatypes::Schema) -> DfResult<Option<Self>> {
         Ok(match partitioning {
-            Partitioning::Hash(exprs, count) => {
-                Some(Self::Hash(BatchPartitioner::new_hash_partitioner(exprs.clone(), *count, Time::new())?))
-            }
+            Partitioning::Hash(exprs, count) => Some(Self::Hash(
+                BatchPartitioner::new_hash_partitioner(exprs.clone(), *count, Time::new())?,
+                exprs.clone(),
+            )),
             Partitioning::Range(ranges) => Some(Self::Ranges(Ranges::new(ranges, input)?)),
             Partitioning::RoundRobinBatch(_) | Partitioning::UnknownPartitioning(_) => None,
         })
     }
 
+    /// What rows are dealt by.
+    pub(super) fn keys(&self) -> Vec<Arc<dyn PhysicalExpr>> {
+        match self {
+            Self::Hash(_, keys) | Self::Ranges(Ranges { keys, .. }) => keys.clone(),
+        }
+    }
+
     /// The rows of each bucket that gets some, in their order.
     pub(super) fn deal(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         match self {
-            Self::Hash(hash) => hash.partition_iter(batch)?.collect(),
+            Self::Hash(hash, _) => hash.partition_iter(batch)?.collect(),
             Self::Ranges(ranges) => ranges.deal(&batch),
         }
     }

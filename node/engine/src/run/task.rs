@@ -13,12 +13,13 @@ use futures::StreamExt;
 use shoal_ports::TaskIo;
 use shoal_types::{Error, Result, TaskReport, TaskSpec};
 
+use crate::bloom::{Bloom, Sieve};
 use crate::columns::{ColumnCache, with_cached_columns};
 use crate::error::running;
 use crate::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
 use crate::fingerprint::Fingerprinter;
 use crate::pins::{ByteSource, Pin, PinStore};
-use crate::plan::{Part, Planner, ShoalCodec, StageFragment, WholeFragment, decode_plan};
+use crate::plan::{JoinKeys, Part, Planner, ShoalCodec, StageFragment, WholeFragment, decode_plan};
 use crate::programs::{Runner, Work, WorkExec};
 use crate::session::{Surroundings, runtime_env};
 use crate::volatile;
@@ -27,7 +28,9 @@ use super::budget::{Account, Budget};
 use super::build_sides::{BuildSides, Built, with_build_sides};
 use super::dealer::Dealer;
 use super::grace_join::with_grace_joins;
+use super::join_keys::{KeyWriter, in_scan, published};
 use super::memory::TaskMemory;
+use super::per_stage::PerStage;
 use super::plain::{plain_batches, plain_schema};
 use super::stopping::{Stop, stoppable};
 
@@ -38,6 +41,8 @@ pub(crate) struct Workshop {
     pub columns: Arc<ColumnCache>,
     pub budget: Arc<Budget>,
     pub build_sides: BuildSides,
+    /// Filters of the keys that stages have published.
+    pub blooms: PerStage<Option<Arc<Bloom>>>,
     pub outputs: Arc<Outputs>,
     pub spill_dir: Arc<SpillDir>,
 }
@@ -73,6 +78,7 @@ struct Bound {
     buckets: usize,
     answer: bool,
     joins: Joins,
+    join_keys: JoinKeys,
     /// What the task reads, for messages.
     reads: String,
 }
@@ -162,6 +168,7 @@ impl TaskRunner {
             bucket_offset: stage.bucket_offset as usize,
             buckets: stage.buckets as usize,
             answer: stage.answer,
+            join_keys: stage.join_keys,
             joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared },
             reads: names(&stage.pins),
         })
@@ -189,6 +196,7 @@ impl TaskRunner {
             bucket_offset: 0,
             buckets: 1,
             answer: true,
+            join_keys: JoinKeys::Unused,
             joins: Joins::AsPlanned,
             reads: names(&pins),
         })
@@ -231,12 +239,33 @@ impl TaskRunner {
         let (outputs, spill_dir) = (Arc::clone(&self.workshop.outputs), Arc::clone(&self.workshop.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
         let mut fingerprinter = Fingerprinter::default();
+        let keys = bound.dealer.as_ref().map(Dealer::keys).unwrap_or_default();
+        let (mut key_writer, mut sieve) = (None, None);
+        match bound.join_keys {
+            JoinKeys::Unused => {}
+            JoinKeys::Published => {
+                key_writer = Some(KeyWriter::new(keys, bound.plan.properties().partitioning.partition_count()))
+            }
+            JoinKeys::FilteredBy(input) => {
+                let bloom = self.workshop.blooms.get_or_make(&self.task, input, published(&bound.inputs, input));
+                if let Some(bloom) = &*bloom.await.map_err(failed)? {
+                    bound.plan = in_scan(&bound.plan, &keys, bloom).map_err(failed)?.unwrap_or(bound.plan);
+                    sieve = Some(Sieve::new(Arc::clone(bloom), keys));
+                }
+            }
+        }
         let plan = self.with_joins(Arc::clone(&bound.plan), bound.joins, &bound.context).await.map_err(failed)?;
         let mut rows = plan.execute(bound.partition, Arc::clone(&bound.context)).map_err(failed)?;
         while let Some(batch) = rows.next().await
             && !bound.account.is_refused()
         {
-            for batch in plain_batches(batch.map_err(failed)?, &schema).map_err(|error| failed(error.into()))? {
+            for mut batch in plain_batches(batch.map_err(failed)?, &schema).map_err(|error| failed(error.into()))? {
+                if let Some(sieve) = &mut sieve {
+                    batch = sieve.sift(batch).map_err(failed)?;
+                }
+                if let Some(key_writer) = &mut key_writer {
+                    key_writer.push(&batch).map_err(failed)?;
+                }
                 if bound.answer {
                     fingerprinter.add(&batch)?;
                 }
@@ -257,6 +286,9 @@ impl TaskRunner {
             return Err(self.workshop.budget.exceeded());
         }
         let (mut output, rows, bytes) = writer.finish()?;
+        if let Some(key_writer) = key_writer {
+            output.keys = Some(key_writer.finish(&self.workshop.outputs, &self.workshop.spill_dir).map_err(failed)?);
+        }
         output.is_answer = bound.answer;
         self.workshop.outputs.put(self.task.output, output);
         let counters = bound.store.counters();

@@ -302,6 +302,38 @@ async fn aggregates_windows_and_sets_give_what_datafusion_gives() {
 }
 
 #[tokio::test]
+async fn joins_that_drop_rows_by_the_keys_of_the_other_side_give_what_datafusion_gives() {
+    let shapes = shapes().await;
+    let few = "(SELECT * FROM l WHERE id % 500 = 0) f";
+    for on in ["f.k = l.k", "f.s = l.s", "f.k = l.k AND f.s = l.s", "f.k IS NOT DISTINCT FROM l.k", "f.k + 1 = l.id"] {
+        for join in ["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"] {
+            shapes.check_cut(&[&format!("SELECT f.id AS f, l.id FROM {few} {join} l ON {on}")]).await;
+        }
+        for (outer, inner) in [(few, "l"), ("l", few)] {
+            for exists in ["EXISTS", "NOT EXISTS", "id < 600 OR EXISTS"] {
+                let partner = format!("SELECT 1 FROM {inner} WHERE ({on}) AND f.id < l.id");
+                shapes.check(&format!("SELECT id FROM {outer} WHERE {exists} ({partner})")).await;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn rows_without_a_partner_are_not_shuffled() {
+    let mesh = Mesh::new(3);
+    mesh.put("t/l.parquet", parquet(&tables().swap_remove(0).1, 700));
+    mesh.put("t/c.csv", (0..ROWS).fold("id,x\n".to_owned(), |text, id| text + &format!("{id},{id}.5\n")));
+    for table in ["l", "c"] {
+        let sql =
+            format!("SELECT f.id, t.x FROM (SELECT id FROM l WHERE id % 500 = 0) f LEFT JOIN {table} t USING (id)");
+        let answer = mesh.sql(&sql).await.unwrap();
+        let exchanged: u64 = answer.reports.iter().flat_map(|report| &report.rows).sum();
+        assert!(answer.rows() == 24 && exchanged < 200, "{table}: {exchanged}");
+        assert!(mesh.sql(&format!("EXPLAIN {sql}")).await.unwrap().text().contains("Bloom filter: keys of stage"));
+    }
+}
+
+#[tokio::test]
 async fn orders_and_limits_give_what_datafusion_gives() {
     let shapes = shapes().await;
     let queries = [
