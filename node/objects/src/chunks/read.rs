@@ -7,6 +7,9 @@ use shoal_types::{ChunkId, HashedChunk, ReplicationFactor, Result};
 use crate::chunks::Chunks;
 use crate::chunks::hedged_read::Fetched;
 
+/// Chunks of other peers that a client reads whole are cached up to this size.
+const DOWNLOAD_CACHED_BYTES_MAX: usize = 1 << 20;
+
 impl Chunks {
     /// The bytes of a chunk, or of a range (start, end) of it, verified; and whether
     /// they were read here. A copy that is missing or broken here, though this peer
@@ -58,7 +61,10 @@ impl Chunks {
             }
             (None, _) => self.fetch(chunk).await?,
         };
-        self.cache.put(whole.clone());
+        // A download would only push out what tasks and readers of ranges come back for.
+        if asked.is_some() || whole.bytes().len() <= DOWNLOAD_CACHED_BYTES_MAX {
+            self.cache.put(whole.clone());
+        }
         if let (Some(copies), false) = (lost, self.has_injected(InjectedBug::RepairTrusts)) {
             self.heal_in_background(whole.clone(), copies);
         }
