@@ -1,4 +1,4 @@
-//! `shoal bench store`: what it prints. No test claims a speed.
+//! `shoal bench`: what it prints. No test claims a speed.
 
 use std::fs;
 
@@ -68,4 +68,13 @@ fn the_store_is_told_in_figures_beside_those_of_the_machine() {
         assert!(mesh["repair"].is_null(), "nobody was killed: {mesh}");
     }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0, "something was left behind");
+}
+
+#[test]
+fn a_sort_on_small_peers_says_how_much_memory_they_used() {
+    let dir = tempfile::tempdir().unwrap();
+    let args: Vec<&str> = "bench sort --mb 5 --memory 512MiB --json".split(' ').collect();
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    check_ratio(number(&report, "ratio"), number(&report, "mesh_seconds"), number(&report, "sort_seconds"));
+    assert!((1e6..512e6).contains(&number(&report, "peak_bytes")), "{report}");
 }

@@ -15,6 +15,7 @@ mod start;
 mod system;
 
 pub use embedded::Embedded;
+pub use memory::slots;
 pub use mesh_peer::MeshPeer;
 pub use shoal_programs::end_programs;
 pub use start::{Network, Parts, Running, Writing, engine_config, open_disk, open_store, programs};

@@ -7,6 +7,15 @@ const MIB: u64 = 1 << 20;
 /// What the process needs whatever it does, with chunks and frames on their way.
 const BASE_BYTES: u64 = 256 * MIB;
 
+/// What one task may need: chunks on their way to it and from here, and what its operators take.
+const SLOT_BYTES: u64 = 384 * MIB;
+
+/// How many tasks a peer runs at once if nothing else is said.
+pub fn slots(cores: usize, memory_bytes: u64) -> u32 {
+    let fit = (memory_bytes / SLOT_BYTES).max(1);
+    u32::try_from(fit.min(cores as u64)).unwrap_or(1)
+}
+
 /// The shares of a peer's memory, in bytes. A quarter is left for chunks, and
 /// for what operators take before they count it.
 #[derive(Debug, Clone, Copy)]
@@ -39,6 +48,14 @@ impl Shares {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_more_tasks_run_than_memory_bears() {
+        assert_eq!(slots(2, 512 << 20), 1);
+        assert_eq!(slots(2, 1 << 30), 2);
+        assert_eq!(slots(16, 64 << 30), 16);
+        assert_eq!(slots(16, 0), 1);
+    }
 
     #[test]
     fn the_shares_fit_into_any_memory_from_512_mib_on() {

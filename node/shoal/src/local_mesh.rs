@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use shoal_gateway::Client;
-use shoal_host::{Writing, cores, memory_bytes};
+use shoal_host::{Writing, cores, memory_bytes, slots};
 use tempfile::TempDir;
 
 pub(crate) use self::child::Child;
@@ -28,6 +28,8 @@ pub(crate) struct MeshOptions {
     pub(crate) replicas: Option<u32>,
     /// Tasks at once on each peer; when `None` the cores are shared out, at least two to each.
     pub(crate) slots: Option<u32>,
+    /// The memory of each peer; when `None` the machine's is shared out.
+    pub(crate) memory_bytes: Option<u64>,
     pub(crate) writing: Writing,
     /// Whether the peers run programs.
     pub(crate) allow_exec: bool,
@@ -39,7 +41,16 @@ pub(crate) struct MeshOptions {
 impl Default for MeshOptions {
     fn default() -> Self {
         let writing = Writing::default();
-        Self { peers: 3, dir: None, replicas: None, slots: None, writing, allow_exec: false, timeout: None }
+        Self {
+            peers: 3,
+            dir: None,
+            replicas: None,
+            slots: None,
+            memory_bytes: None,
+            writing,
+            allow_exec: false,
+            timeout: None,
+        }
     }
 }
 
@@ -67,11 +78,12 @@ impl LocalMesh {
         secret.secret(None, None, false)?;
         // With one task each, cores stand idle at the end of every stage.
         let share = u32::try_from(cores() / usize::from(options.peers)).unwrap_or(1).max(2);
+        let share = options.memory_bytes.map_or(share, |bytes| slots(share as usize, bytes));
         let shared = child::Options {
             secret_file: secret.secret_file(),
             replicas: options.replicas,
             slots: options.slots.unwrap_or(share),
-            memory_bytes: memory_bytes() / u64::from(options.peers.max(1)),
+            memory_bytes: options.memory_bytes.unwrap_or_else(|| memory_bytes() / u64::from(options.peers.max(1))),
             writing: options.writing,
             allow_exec: options.allow_exec,
         };

@@ -1,4 +1,5 @@
 mod placement;
+mod processes;
 mod programs;
 mod sort;
 mod store;

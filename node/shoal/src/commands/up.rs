@@ -13,7 +13,7 @@ use shoal_engine::EngineConfig;
 use shoal_gateway::Gateway;
 use shoal_host::{
     Network, Parts, Running, Writing, cores, end_programs, end_with_parent, engine_config, host_name, leave_session,
-    memory_bytes, open_disk, open_store, programs, this_machine,
+    memory_bytes, open_disk, open_store, programs, slots, this_machine,
 };
 use shoal_runtime::{Peer, Stopped, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
@@ -45,10 +45,6 @@ const MEMORY_SHORT_BYTES: u64 = 2 << 30;
 /// The environment variable that says in how many milliseconds freed memory is
 /// given back. The allocator reads it before anything else runs.
 const PURGE_VAR: &str = "MIMALLOC_PURGE_DELAY";
-
-/// What one task may need of a peer's memory: chunks on their way to it and
-/// from here, and what its operators take.
-const SLOT_MEMORY_BYTES: u64 = 384 << 20;
 
 /// The ports on which it listens if nothing is said: for other peers, and for commands.
 const PEERS_PORT: u16 = 7400;
@@ -138,7 +134,7 @@ pub(crate) struct UpArgs {
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     slots: Option<u32>,
 
-    /// Memory of which this peer takes its shares for caches and results between tasks: less than the machine has
+    /// Memory that this peer shares out to tasks, their results and caches: less than the machine has
     /// where others run there too [default: the machine's].
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     memory: Option<u64>,
@@ -335,12 +331,6 @@ fn read_line() -> Result<String, Failure> {
     Ok(line)
 }
 
-/// Tasks that run at once if nothing is said.
-fn slots(cores: usize, memory_bytes: u64) -> u32 {
-    let fit = (memory_bytes / SLOT_MEMORY_BYTES).max(1);
-    u32::try_from(fit.min(cores as u64)).unwrap_or(1)
-}
-
 /// Gives this process over to the same program with other arguments and one
 /// more variable in its environment; returns only when that fails.
 fn restart(arguments: impl IntoIterator<Item = OsString>, variable: &str, value: &str) -> io::Error {
@@ -439,14 +429,6 @@ fn host_and_port(text: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn no_more_tasks_run_than_memory_bears() {
-        assert_eq!(slots(2, 512 << 20), 1);
-        assert_eq!(slots(2, 1 << 30), 2);
-        assert_eq!(slots(16, 64 << 30), 16);
-        assert_eq!(slots(16, 0), 1);
-    }
 
     #[test]
     fn an_address_to_join_has_a_host_and_a_port() {

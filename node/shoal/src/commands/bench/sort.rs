@@ -7,7 +7,7 @@ use std::time::Instant;
 use arrow::array::{Array, AsArray, RecordBatch};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
-use clap::Args;
+use clap::{Args, ValueEnum};
 use serde::Serialize;
 use shoal_engine::AnswerReader;
 use shoal_gateway::{Client, SqlUpdate};
@@ -17,17 +17,19 @@ use shoal_types::{Format, ObjectName, Query};
 use tokio::process::Command;
 
 use super::median;
+use super::processes::peak_bytes;
+use super::versus::HINT;
 use crate::failure::Failure;
 use crate::local_mesh::{LocalMesh, MeshOptions};
 use crate::stdout;
 use crate::transfer::{Reading, Source, progress};
-use crate::units::parse_bytes;
+use crate::units::{bytes, parse_bytes};
 
-/// A sort as TeraSort has it: lines of 100 bytes with random keys, on the mesh and by the command `sort`.
+/// A sort as TeraSort has it: lines of 100 bytes with random keys, on the mesh and by `sort` or DuckDB.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench sort --mb 1000
-  shoal bench sort --mb 6400 --peers 2 --task-memory 64MiB --json")]
+  shoal bench sort --mb 6400 --peers 2 --memory 512MiB --task-memory 64MiB --versus duckdb --python venv/bin/python")]
 pub(super) struct SortArgs {
     /// Megabytes of text.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
@@ -37,9 +39,21 @@ pub(super) struct SortArgs {
     #[arg(short = 'n', long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=64))]
     peers: u16,
 
-    /// Memory of one task; `sort` gets as much for each peer.
+    /// Memory of each peer [default: an equal share of the machine's].
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    memory: Option<u64>,
+
+    /// Memory of one task. The other side gets as much for each peer, or their --memory if that is given.
     #[arg(long, value_name = "SIZE", default_value = "256MiB", value_parser = parse_bytes)]
     task_memory: u64,
+
+    /// What to compare with.
+    #[arg(long, value_enum, default_value = "sort")]
+    versus: Versus,
+
+    /// The Python that has the packages duckdb and pyarrow.
+    #[arg(long, value_name = "PATH", default_value = "python3")]
+    python: PathBuf,
 
     /// Runs, of which the median counts.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -49,6 +63,14 @@ pub(super) struct SortArgs {
     json: bool,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Versus {
+    /// The command of GNU coreutils.
+    Sort,
+    /// DuckDB in one process, from Python.
+    Duckdb,
+}
+
 #[derive(Debug, Serialize)]
 struct Report {
     megabytes: f64,
@@ -56,9 +78,12 @@ struct Report {
     cores: usize,
     runs: u16,
     task_memory_bytes: u64,
+    /// The most memory that a peer has used.
+    peak_bytes: u64,
+    versus: &'static str,
     mesh_seconds: f64,
     sort_seconds: f64,
-    /// Mesh over `sort`: below 1 the mesh is faster.
+    /// Mesh over the other: below 1 the mesh is faster.
     ratio: f64,
 }
 
@@ -68,7 +93,8 @@ const SQL: &str = "SELECT line FROM lines('sort/lines.txt') ORDER BY line";
 
 impl SortArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = LocalMesh::start(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let options = MeshOptions { peers: self.peers, memory_bytes: self.memory, ..MeshOptions::default() };
+        let mesh = LocalMesh::start(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         let report = outcome?;
@@ -79,10 +105,11 @@ impl SortArgs {
             "a sort of {:.0} MB, {} peers, {} cores, median of {} runs",
             report.megabytes, report.peers, report.cores, report.runs
         );
+        eprintln!("no peer used more than {} of memory", bytes(report.peak_bytes));
         let row = |who: &str, seconds: f64| {
             vec![who.into(), format!("{seconds:.1}"), format!("{:.2}", seconds / report.sort_seconds)]
         };
-        let rows = vec![row("mesh", report.mesh_seconds), row("sort", report.sort_seconds)];
+        let rows = vec![row("mesh", report.mesh_seconds), row(report.versus, report.sort_seconds)];
         stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)
     }
 
@@ -97,9 +124,14 @@ impl SortArgs {
         let body = Reading::of(Source::File(path.clone())).open(progress(None)).await?;
         client.put(&ObjectName::new("sort/lines.txt")?, Some(Format::Text), &PutCondition::Always, body).await?;
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+        let memory = self.memory.unwrap_or(self.task_memory).saturating_mul(u64::from(self.peers));
+        let (versus, mut other, hint) = match self.versus {
+            Versus::Sort => ("sort", sort(&path, &dir, memory), "it is a part of GNU coreutils"),
+            Versus::Duckdb => ("duckdb", duckdb(&self.python, &path, &dir, memory), HINT),
+        };
         for _ in 0..self.runs {
             ours.push(on_mesh(&client, self.task_memory, lines).await?);
-            theirs.push(by_command(&path, &dir, self.task_memory * u64::from(self.peers)).await?);
+            theirs.push(timed(&mut other, hint).await?);
         }
         let (mesh_seconds, sort_seconds) = (median(ours), median(theirs));
         Ok(Report {
@@ -108,6 +140,8 @@ impl SortArgs {
             cores: cores(),
             runs: self.runs,
             task_memory_bytes: self.task_memory,
+            peak_bytes: peak_bytes(mesh),
+            versus,
             mesh_seconds,
             sort_seconds,
             ratio: mesh_seconds / sort_seconds,
@@ -161,25 +195,27 @@ fn ascending(batch: &RecordBatch, last: String) -> Result<String, Failure> {
     Ok(if lines.is_empty() { last } else { lines.value(lines.len() - 1).to_owned() })
 }
 
-/// The seconds that the command `sort` takes for the same lines.
-async fn by_command(path: &Path, dir: &Path, memory: u64) -> Result<f64, Failure> {
+fn sort(path: &Path, dir: &Path, memory: u64) -> Command {
+    let mut sort = Command::new("sort");
+    sort.env("LC_ALL", "C").args(["-S", &format!("{}K", memory >> 10), &format!("--parallel={}", cores())]);
+    sort.arg("-T").arg(dir).arg("-o").args([&dir.join("sorted.txt"), path]);
+    sort
+}
+
+fn duckdb(python: &Path, path: &Path, dir: &Path, memory: u64) -> Command {
+    let mut duckdb = Command::new(python);
+    duckdb.args(["-c", include_str!("sort/sort_lines.py")]).args([path, &dir.join("duckdb")]).arg(memory.to_string());
+    duckdb
+}
+
+/// The seconds that a command takes; `hint` says where it comes from.
+async fn timed(command: &mut Command, hint: &str) -> Result<f64, Failure> {
+    let name = command.as_std().get_program().display().to_string();
     let started = Instant::now();
-    let output: PathBuf = dir.join("sorted.txt");
-    let status = Command::new("sort")
-        .env("LC_ALL", "C")
-        .args(["-S", &format!("{}K", memory >> 10)])
-        .arg(format!("--parallel={}", cores()))
-        .arg("-T")
-        .arg(dir)
-        .arg("-o")
-        .args([&output, path])
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
-        .status()
-        .await
-        .map_err(|error| Failure::usage(format!("cannot start 'sort': {error}"), "it is a part of GNU coreutils"))?;
+    let status = command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).status().await;
+    let status = status.map_err(|error| Failure::usage(format!("cannot start '{name}': {error}"), hint))?;
     if !status.success() {
-        return Err(Failure::request(format!("'sort' ended with {status}"), "what it said is above"));
+        return Err(Failure::request(format!("'{name}' ended with {status}"), "what it said is above"));
     }
     Ok(started.elapsed().as_secs_f64())
 }

@@ -3,7 +3,6 @@ mod machine;
 mod mesh;
 mod names;
 mod pace;
-mod processes;
 mod repair;
 mod scratch;
 mod scrub;

@@ -3,6 +3,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use tokio::process::Command;
 
+use super::processes::peak_bytes;
 use super::versus::{Comparison, HINT, Report, Versus};
 use crate::commands::generate::parse_scale;
 use crate::failure::Failure;
@@ -71,7 +72,7 @@ impl TpcdsArgs {
                 rows.push(comparison.query(number, &sql).await?);
             }
         }
-        Ok(Report::new(self.sf, self.peers, self.runs, rows))
+        Ok(Report::new(self.sf, self.peers, self.runs, peak_bytes(mesh), rows))
     }
 
     /// Has DuckDB make tables and queries.

@@ -3,10 +3,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use shoal_engine::tpch_query;
 
+use super::processes::peak_bytes;
 use super::versus::{Comparison, Report, Versus};
 use crate::commands::generate::parse_scale;
 use crate::failure::Failure;
 use crate::local_mesh::{LocalMesh, MeshOptions};
+use crate::units::parse_bytes;
 use crate::{stdout, tpch};
 
 /// The queries of TPC-H: seconds on the mesh and by the other engine, on the same files.
@@ -23,6 +25,10 @@ pub(super) struct TpchArgs {
     /// How many peers, on this machine: they share its cores.
     #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
     peers: u16,
+
+    /// Memory of each peer [default: an equal share of the machine's].
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    memory: Option<u64>,
 
     /// What to compare with.
     #[arg(long, value_enum, default_value = "datafusion")]
@@ -50,7 +56,8 @@ pub(super) struct TpchArgs {
 
 impl TpchArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = LocalMesh::start(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let options = MeshOptions { peers: self.peers, memory_bytes: self.memory, ..MeshOptions::default() };
+        let mesh = LocalMesh::start(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         let report = outcome?;
@@ -72,7 +79,7 @@ impl TpchArgs {
                 rows.push(comparison.query(number, sql).await?);
             }
         }
-        Ok(Report::new(self.sf, self.peers, self.runs, rows))
+        Ok(Report::new(self.sf, self.peers, self.runs, peak_bytes(mesh), rows))
     }
 }
 

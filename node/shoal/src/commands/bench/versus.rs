@@ -21,6 +21,7 @@ use super::median;
 use crate::failure::Failure;
 use crate::stdout;
 use crate::transfer::{Reading, Source, progress};
+use crate::units::bytes;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Versus {
@@ -52,6 +53,8 @@ pub(super) struct Report {
     peers: u16,
     cores: usize,
     runs: u16,
+    /// The most memory that a peer has used.
+    peak_bytes: u64,
     queries: Vec<Row>,
     mesh_seconds: f64,
     versus_seconds: f64,
@@ -166,11 +169,11 @@ async fn on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize,
 }
 
 impl Report {
-    pub(super) fn new(sf: f64, peers: u16, runs: u16, queries: Vec<Row>) -> Self {
+    pub(super) fn new(sf: f64, peers: u16, runs: u16, peak_bytes: u64, queries: Vec<Row>) -> Self {
         let mesh_seconds: f64 = queries.iter().map(|row| row.mesh_seconds).sum();
         let versus_seconds: f64 = queries.iter().map(|row| row.versus_seconds).sum();
         let ratio = mesh_seconds / versus_seconds;
-        Self { sf, peers, cores: cores(), runs, queries, mesh_seconds, versus_seconds, ratio }
+        Self { sf, peers, cores: cores(), runs, peak_bytes, queries, mesh_seconds, versus_seconds, ratio }
     }
 
     pub(super) fn print(&self, benchmark: &str, versus: Versus) -> Result<(), Failure> {
@@ -202,6 +205,7 @@ impl Report {
         ]);
         let Self { sf, peers, cores, runs, .. } = self;
         eprintln!("{benchmark} SF {sf}, {peers} peers, {cores} cores, median of {runs} runs, all files read before");
+        eprintln!("no peer used more than {} of memory", bytes(self.peak_bytes));
         let other = match versus {
             Versus::Datafusion => "DATAFUSION_S",
             Versus::Duckdb => "DUCKDB_S",

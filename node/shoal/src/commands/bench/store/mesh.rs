@@ -14,7 +14,8 @@ use super::pace::{Pace, repeat};
 use super::repair::{self, Repair};
 use super::scratch::{Scratch, blocking};
 use super::small::{self, Get, Put, Swap};
-use super::{Load, Shape, large, mb_per_second, names, processes, scrub};
+use super::{Load, Shape, large, mb_per_second, names, scrub};
+use crate::commands::bench::processes;
 use crate::failure::Failure;
 use crate::local_mesh::{LocalMesh, MeshOptions};
 

@@ -12,7 +12,16 @@ pub(super) fn written_bytes(mesh: &LocalMesh) -> Option<u64> {
 
 /// Bytes in memory of each peer.
 pub(super) fn resident_bytes(mesh: &LocalMesh) -> Vec<u64> {
-    let of = |pid| value(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?, "VmRSS:");
+    memory(mesh, "VmRSS:")
+}
+
+/// The most bytes that any peer has had in memory.
+pub(super) fn peak_bytes(mesh: &LocalMesh) -> u64 {
+    memory(mesh, "VmHWM:").into_iter().max().unwrap_or(0)
+}
+
+fn memory(mesh: &LocalMesh, field: &str) -> Vec<u64> {
+    let of = |pid| value(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?, field);
     pids(mesh).filter_map(of).map(|kib| kib * 1024).collect()
 }
 
