@@ -28,6 +28,7 @@ mod layering;
 mod log;
 mod machines;
 mod membership;
+mod memory;
 mod metrics;
 mod names;
 mod objects;
