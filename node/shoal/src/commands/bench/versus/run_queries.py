@@ -21,6 +21,8 @@ def duckdb_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
     import duckdb
 
     connection = duckdb.connect()
+    # Long queries would draw it between the answers.
+    connection.execute("SET enable_progress_bar = false")
     for file in files:
         path = file.replace("'", "''")
         connection.execute(f"CREATE VIEW \"{pathlib.Path(file).stem}\" AS SELECT * FROM read_parquet('{path}')")
