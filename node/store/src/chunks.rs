@@ -2,11 +2,13 @@
 
 mod cache;
 mod index;
+mod leaves;
 mod path;
 mod quarantine;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -17,6 +19,7 @@ use shoal_types::{ChunkId, Error, Layout, ReplicationFactor, Result};
 use crate::health::{Health, is_full};
 use cache::Cache;
 use index::{Entry, Index};
+use leaves::Leaves;
 use quarantine::Quarantine;
 
 /// The longest chunk, in bytes.
@@ -32,6 +35,9 @@ const TMP: &str = "tmp";
 /// Of so many copies that were set aside it is remembered how wanted they are.
 const WANTED_MAX: usize = 65_536;
 
+/// Leaves of hash trees take this share of what the cache takes, beside it.
+const LEAVES_SHARE: u64 = 8;
+
 /// A directory per first byte.
 const SHARDS: usize = 256;
 
@@ -40,6 +46,7 @@ pub(crate) struct Chunks {
     health: Arc<Health>,
     index: Mutex<Index>,
     cache: Cache,
+    leaves: Leaves,
     /// Held while an entry of the directory and its line in the index change together.
     shards: Vec<Mutex<Shard>>,
     /// Held while a chunk is read into the cache: many who want ranges of it wait for one read.
@@ -86,6 +93,7 @@ impl Chunks {
         Ok(Self {
             index: Mutex::new(index),
             cache: Cache::new(cache_bytes),
+            leaves: Leaves::new(cache_bytes / LEAVES_SHARE),
             shards: (0..SHARDS).map(|_| Mutex::default()).collect(),
             loading: (0..SHARDS).map(|_| Mutex::default()).collect(),
             quarantine,
@@ -220,31 +228,38 @@ impl Chunks {
 
     /// A whole chunk is read and hashed each time, so that a scrub sees the
     /// disk. A range comes out of a whole chunk that this process has read and
-    /// verified, and keeps in memory for the next one.
+    /// verified, and keeps in memory for the next one; once the chunk has left
+    /// memory, a short range is read alone.
     pub(crate) fn get(&self, id: ChunkId, range: Option<(u32, u32)>) -> Result<Option<Bytes>> {
         let Some(range) = range else { return self.read(id) };
         // One that was deleted while it was read may linger in the cache.
-        if self.len(id).is_none() {
-            return Ok(None);
-        }
+        let Some(len) = self.len(id) else { return Ok(None) };
         if let Some(whole) = self.cache.get(id) {
             return Ok(Some(cut(&whole, range)));
+        }
+        let read = |range| read_range(&*self.open_file(id).ok()?, range).ok();
+        if let Some(part) = self.leaves.part(id, len as usize, range.0 as usize..range.1.min(len) as usize, read) {
+            return Ok(Some(part));
         }
         let _one_at_a_time = lock(&self.loading[shard_of(id)]);
         if let Some(whole) = self.cache.get(id) {
             return Ok(Some(cut(&whole, range)));
         }
-        let Some(whole) = self.read(id)? else { return Ok(None) };
+        let Some(whole) = self.read_verified(id, |bytes| self.leaves.verify(id, bytes))? else { return Ok(None) };
         let bytes = cut(&whole, range);
         self.cache.insert(id, whole);
         Ok(Some(bytes))
     }
 
     fn read(&self, id: ChunkId) -> Result<Option<Bytes>> {
+        self.read_verified(id, |bytes| ChunkId::of(bytes) == id)
+    }
+
+    fn read_verified(&self, id: ChunkId, is_good: impl Fn(&[u8]) -> bool) -> Result<Option<Bytes>> {
         if self.len(id).is_none() {
             return Ok(None);
         }
-        match self.read_copy(id)? {
+        match self.read_copy(id, is_good)? {
             Copy::Good(bytes) => Ok(Some(bytes)),
             Copy::Missing | Copy::Bad(_) | Copy::Unreadable(_) => self.set_aside(id),
         }
@@ -254,7 +269,7 @@ impl Chunks {
     /// since a good one may have come in between; then out of the way.
     fn set_aside(&self, id: ChunkId) -> Result<Option<Bytes>> {
         let _shard = self.shard(id);
-        let why = match self.read_copy(id)? {
+        let why = match self.read_copy(id, |bytes| ChunkId::of(bytes) == id)? {
             Copy::Good(bytes) => return Ok(Some(bytes)),
             Copy::Missing => "its file is gone".to_owned(),
             Copy::Bad(why) => {
@@ -280,19 +295,17 @@ impl Chunks {
         Ok(None)
     }
 
-    fn read_copy(&self, id: ChunkId) -> Result<Copy> {
+    fn read_copy(&self, id: ChunkId, is_good: impl Fn(&[u8]) -> bool) -> Result<Copy> {
         let read = || -> io::Result<Option<Bytes>> {
             let file = self.open_file(id)?;
             let bytes = file.len()?;
             if bytes > CHUNK_BYTES_MAX as u64 {
                 return Ok(None);
             }
-            let mut buffer = vec![0; bytes as usize];
-            file.read_at(0, &mut buffer)?;
-            Ok(Some(Bytes::from(buffer)))
+            read_range(&*file, 0..bytes as usize).map(Some)
         };
         match read() {
-            Ok(Some(bytes)) if ChunkId::of(&bytes) == id => Ok(Copy::Good(bytes)),
+            Ok(Some(bytes)) if is_good(&bytes) => Ok(Copy::Good(bytes)),
             Ok(_) => Ok(Copy::Bad("its bytes are not what its name says".into())),
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 // With the whole directory every file is gone: that says nothing of this one.
@@ -360,6 +373,12 @@ impl Chunks {
     fn shard(&self, id: ChunkId) -> MutexGuard<'_, Shard> {
         lock(&self.shards[shard_of(id)])
     }
+}
+
+fn read_range(file: &dyn DiskFile, range: Range<usize>) -> io::Result<Bytes> {
+    let mut buffer = vec![0; range.len()];
+    file.read_at(range.start as u64, &mut buffer)?;
+    Ok(buffer.into())
 }
 
 fn shard_of(id: ChunkId) -> usize {

@@ -12,7 +12,7 @@ pub struct StoreConfig {
     pub reserve_bytes: Option<u64>,
     /// Memory for verified chunks of which ranges are read. Sane: the chunks
     /// that are scanned at a time. 0 reads and hashes a whole chunk for each
-    /// range.
+    /// range. An eighth as much again holds hashes of the parts of chunks.
     pub cache_bytes: u64,
     /// Memory for pages of the registers' B-tree.
     pub register_cache_bytes: u64,

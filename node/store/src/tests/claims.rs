@@ -2,7 +2,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use shoal_ports::Store;
-use shoal_types::{Error, MeshId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan};
+use shoal_types::{ChunkId, Error, MeshId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan};
 
 use super::{chunk, config, entry};
 use crate::{LocalDisk, LocalStore, StoreConfig};
@@ -104,6 +104,23 @@ fn a_corrupt_copy_is_set_aside_and_counts_as_absent_until_it_is_put_again() {
         store.chunk_put(id, &bytes).unwrap();
         assert_eq!(store.chunk_get(id, None).unwrap().unwrap(), bytes);
     }
+}
+
+#[test]
+fn a_short_range_of_a_chunk_that_left_memory_is_read_and_verified_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open_with(dir.path(), StoreConfig { cache_bytes: 1 << 20, ..config() });
+    let mut bytes = chunk(1).1.repeat(300);
+    let id = ChunkId::of(&bytes);
+    store.chunk_put(id, &bytes).unwrap();
+    assert_eq!(store.chunk_get(id, Some((0, 4))).unwrap().unwrap(), bytes[..4]);
+
+    bytes[500] ^= 1;
+    let name = id.to_string();
+    std::fs::write(dir.path().join("chunks").join(&name[..2]).join(&name[2..]), &bytes).unwrap();
+    assert_eq!(store.chunk_get(id, Some((2_000_000, u32::MAX))).unwrap().unwrap(), bytes[2_000_000..]);
+    assert_eq!(store.chunk_get(id, Some((400, 600))).unwrap(), None);
+    assert_eq!(store.chunk_len(id).unwrap(), None, "the damaged copy is set aside");
 }
 
 #[test]
