@@ -50,7 +50,7 @@ pub trait Store: Send + Sync {
 
     /// The bytes of `range` (start, end), or all when `None`, verified against `id`. A corrupt
     /// copy is quarantined and counts as missing: `Ok(None)`. The range is cut to the chunk's
-    /// length.
+    /// length. Damage outside of it may go unnoticed.
     fn chunk_get(&self, id: ChunkId, range: Option<(u32, u32)>) -> Result<Option<Bytes>>;
 
     /// Whether a copy of a chunk was quarantined here and not replaced since. Any other missing

@@ -6,7 +6,7 @@ use shoal_types::ChunkId;
 
 use super::lock;
 
-/// Whole, verified chunks of which ranges were read lately, within a budget
+/// Verified chunks that were read lately, or their leaves, within a budget
 /// of bytes; the one that was asked for longest ago goes first.
 pub(super) struct Cache {
     bytes_max: u64,
