@@ -14,6 +14,9 @@ use rustix::process::{Pid, Signal, kill_process};
 /// for one, which takes milliseconds.
 const CURRENT_FOR: Duration = Duration::from_millis(200);
 
+/// How long processes are waited for that are just loading another program.
+const EXEC_TIME_MAX: Duration = Duration::from_secs(2);
+
 /// What a process group uses.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Use {
@@ -65,13 +68,35 @@ pub fn end_programs(dir: &Path) {
     end_all_in(dir);
     let Ok(dir) = dir.canonicalize() else { return };
     let home = [b"HOME=", dir.as_os_str().as_bytes(), b"/"].concat();
-    for (pid, process) in processes() {
-        let environment = fs::read(process.join("environ")).unwrap_or_default();
-        if environment.split(|byte| *byte == 0).any(|variable| variable.starts_with(&home)) {
-            // It may have ended just now.
-            let _ = kill_process(pid, Signal::KILL);
+    // Kernels of some sandboxes do not tell whether an environment is whole.
+    let is_told = environment(Path::new("/proc/self")).1;
+    let began = Instant::now();
+    let mut unknown: Vec<_> = processes().collect();
+    loop {
+        unknown.retain(|(pid, process)| {
+            let (variables, is_whole) = environment(process);
+            let is_ours = variables.split(|byte| *byte == 0).any(|variable| variable.starts_with(&home));
+            if is_ours {
+                // It may have ended just now.
+                let _ = kill_process(*pid, Signal::KILL);
+            }
+            !is_ours && !is_whole
+        });
+        if unknown.is_empty() || !is_told || began.elapsed() > EXEC_TIME_MAX {
+            return;
         }
+        std::thread::sleep(Duration::from_millis(1));
     }
+}
+
+/// The environment of a process, and whether that is all there is to read.
+/// During an `exec` it reads empty or cut off.
+fn environment(process: &Path) -> (Vec<u8>, bool) {
+    let Ok(variables) = fs::read(process.join("environ")) else { return (Vec::new(), true) };
+    let stat = fs::read_to_string(process.join("stat")).unwrap_or_default();
+    let [memory, code, start, end] = [23, 26, 50, 51].map(|number| field(&stat, number).unwrap_or(0));
+    let is_whole = memory == 0 || (code != 0 && start + variables.len() as u64 == end);
+    (variables, is_whole)
 }
 
 fn processes() -> impl Iterator<Item = (Pid, PathBuf)> {
@@ -82,10 +107,15 @@ fn processes() -> impl Iterator<Item = (Pid, PathBuf)> {
     })
 }
 
-/// The process group in a `stat` of proc(5). The name before it may have blanks
-/// and parentheses.
+/// The process group in a `stat`.
 fn group_of(stat: &str) -> Option<i32> {
-    stat.rsplit_once(')')?.1.split_whitespace().nth(2)?.parse().ok()
+    field(stat, 5)?.try_into().ok()
+}
+
+/// A field of a `stat` by its number in proc(5). The second is a name that may
+/// have blanks and parentheses.
+fn field(stat: &str, number: usize) -> Option<u64> {
+    stat.rsplit_once(')')?.1.split_whitespace().nth(number - 3)?.parse().ok()
 }
 
 /// The memory in a `status` that is the process's own, and no part of a file.
@@ -106,6 +136,22 @@ mod tests {
         assert_eq!(group_of("7 (a) b) S 1 42 42 0 -1"), Some(42));
         assert_eq!(own_bytes("Name:\ta\nRssAnon:\t     300 kB\nRssFile:\t 5 kB\nRssShmem:\t 1 kB\n"), Some(301 << 10));
         assert_eq!((group_of(""), own_bytes("Name:\tkthreadd\n")), (None, None));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_program_is_ended_while_it_loads_another() {
+        use std::os::unix::process::ExitStatusExt;
+
+        const AGAIN: &str = r#"[ "$0" = 5000 ] || exec /bin/sh -c "$AGAIN" $(($0 + 1))"#;
+        let dir = tempfile::tempdir().unwrap();
+        let home = dir.path().canonicalize().unwrap().join("home");
+        for round in 0..100 {
+            let mut shell = std::process::Command::new("/bin/sh");
+            let mut child = shell.args(["-c", AGAIN, "0"]).env("AGAIN", AGAIN).env("HOME", &home).spawn().unwrap();
+            end_programs(dir.path());
+            assert_eq!(child.wait().unwrap().signal(), Some(9), "round {round}");
+        }
     }
 
     #[test]

@@ -221,7 +221,7 @@ async fn a_program_that_waits_is_asked_again_and_one_that_has_ended_is_told() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_programs_of_a_peer_can_be_ended_wherever_they_work() {
     let machine = Here::new();
-    let elsewhere = program("cd / && echo $$ && exec sleep 1000");
+    let elsewhere = program("cd / && echo $$ && exec sleep 100");
     let mut output = machine.programs.run(elsewhere, Arc::new(NoChunks), stream::empty().boxed());
     let pid = String::from_utf8(output.next().await.unwrap().unwrap().to_vec()).unwrap();
     end_programs(&machine.dir.path().join("programs"));
