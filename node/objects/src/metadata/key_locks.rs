@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use bytes::Bytes;
 use shoal_cluster::common::lock;
 use shoal_types::{Error, ObjectName, PeerId, Result};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
@@ -16,12 +17,23 @@ pub(crate) struct KeyLocks(Mutex<BTreeMap<ObjectName, KeyLock>>);
 #[derive(Default)]
 struct KeyLock {
     users: usize,
-    lock: Arc<AsyncMutex<()>>,
+    /// How many operations have come so far.
+    arrivals: u64,
+    lock: Arc<AsyncMutex<Option<SharedRead>>>,
+}
+
+/// A committed value of the name, read after so many operations had come.
+struct SharedRead {
+    value: Option<Bytes>,
+    arrivals: u64,
 }
 
 /// Holds the lock of a name until it is dropped.
 pub(crate) struct KeyGuard<'a> {
-    _held: OwnedMutexGuard<()>,
+    read: OwnedMutexGuard<Option<SharedRead>>,
+    /// The operations that came before this one, and before it got the lock.
+    before: u64,
+    arrivals: u64,
     _user: User<'a>,
 }
 
@@ -34,16 +46,31 @@ struct User<'a> {
 impl KeyLocks {
     /// Locks a name for an operation of `peer`.
     pub(crate) async fn of<'a>(&'a self, name: &'a ObjectName, peer: PeerId) -> Result<KeyGuard<'a>> {
-        let (user, key_lock) = {
+        let (user, before, key_lock) = {
             let mut all = lock(&self.0);
             let key_lock = all.entry(name.clone()).or_default();
             if key_lock.users >= USERS_MAX {
                 return Err(Error::Busy { peer, retry_after_ms: 100 });
             }
             key_lock.users += 1;
-            (User { locks: self, name }, key_lock.lock.clone())
+            key_lock.arrivals += 1;
+            (User { locks: self, name }, key_lock.arrivals - 1, key_lock.lock.clone())
         };
-        Ok(KeyGuard { _held: key_lock.lock_owned().await, _user: user })
+        let read = key_lock.lock_owned().await;
+        let arrivals = lock(&self.0).get(name).map_or(0, |key_lock| key_lock.arrivals);
+        Ok(KeyGuard { read, before, arrivals, _user: user })
+    }
+}
+
+impl KeyGuard<'_> {
+    /// A value that the name had while this operation waited, if one was shared.
+    pub(super) fn shared(&self) -> Option<&Option<Bytes>> {
+        self.read.as_ref().filter(|read| self.before < read.arrivals).map(|read| &read.value)
+    }
+
+    /// Shares a value that was read under this lock with all who waited before the read began.
+    pub(super) fn share(&mut self, value: Option<Bytes>) {
+        *self.read = Some(SharedRead { value, arrivals: self.arrivals });
     }
 }
 
@@ -76,5 +103,25 @@ mod tests {
         drop(held);
         drop(waiting.now_or_never().unwrap().unwrap());
         assert!(lock(&locks.0).is_empty());
+    }
+
+    #[test]
+    fn a_read_is_shared_only_with_those_who_came_before_it_began() {
+        let (locks, me) = (KeyLocks::default(), PeerId::from_bytes([1; 32]));
+        let name: ObjectName = "b/one".parse().unwrap();
+        let come = || {
+            let mut waiting = Box::pin(locks.of(&name, me));
+            assert!((&mut waiting).now_or_never().is_none());
+            waiting
+        };
+        let first = locks.of(&name, me).now_or_never();
+        let (reader, early) = (come(), come());
+        drop(first);
+        let mut reader = reader.now_or_never().unwrap().unwrap();
+        let late = come();
+        reader.share(Some("read".into()));
+        drop(reader);
+        assert_eq!(early.now_or_never().unwrap().unwrap().shared(), Some(&Some("read".into())));
+        assert_eq!(late.now_or_never().unwrap().unwrap().shared(), None);
     }
 }

@@ -23,13 +23,22 @@ impl Metadata {
         change: Change<'_>,
     ) -> Result<Outcome> {
         let changed = async {
-            let _lock = self.write_locks.of(name, self.me).await?;
+            let mut lock = self.write_locks.of(name, self.me).await?;
             loop {
                 let believed = self.cached_settings(&name.bucket_name()).await?;
                 if believed.settings.history_s > 0 {
                     return self.write_versioned(name, is_kept, change).await;
                 }
+                // Of many who race for one version most lose, and one round tells them all.
+                if let Some(value) = lock.shared().filter(|_| begin == Begin::Racing)
+                    && matches!(change(value.as_ref()), Decision::Refuse)
+                {
+                    return Ok(Outcome { value: value.clone(), ending: Ending::Refused });
+                }
                 if let Some(outcome) = self.write_unversioned(name, &believed, begin, change).await? {
+                    if outcome.ending == Ending::Refused {
+                        lock.share(outcome.value.clone());
+                    }
                     return Ok(outcome);
                 }
             }
