@@ -32,6 +32,7 @@ mod sums;
 mod templates;
 mod times;
 mod tuples;
+mod twins;
 mod whole;
 mod zones;
 
@@ -105,6 +106,7 @@ pub(crate) fn reworded(statement: &mut Statement) -> Result<()> {
     functions::reworded(statement)?;
     clauses::reworded(statement)?;
     zones::reworded(statement);
+    twins::reworded(statement);
     Ok(())
 }
 
@@ -146,7 +148,7 @@ pub(crate) fn narrows_windows(plan: &LogicalPlan) -> DfResult<bool> {
 }
 
 /// A call as a statement writes it.
-fn call(name: &str, args: [Expr; 2]) -> Expr {
+fn call<const N: usize>(name: &str, args: [Expr; N]) -> Expr {
     let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
     Expr::Function(Function {
         name: ObjectName::from(vec![Ident::new(name)]),

@@ -66,7 +66,7 @@ pub(super) fn ordered(query: &mut Query) {
 }
 
 /// The expression as text, with the names of functions in small letters.
-fn written(expr: &Expr) -> String {
+pub(super) fn written(expr: &Expr) -> String {
     let mut expr = expr.clone();
     let _ = visit_expressions_mut(&mut expr, |part| {
         if let Expr::Function(call) = part {
