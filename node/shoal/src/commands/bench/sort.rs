@@ -152,11 +152,12 @@ impl SortArgs {
 /// Ten random letters, the number of the line, and filling.
 fn write_lines(path: &Path, lines: u64) -> std::io::Result<()> {
     let mut file = BufWriter::with_capacity(1 << 20, File::create(path)?);
+    let filling = ".".repeat(53);
     for line in 0..lines {
         let mut key = *blake3::hash(&line.to_le_bytes()).as_bytes();
         key.iter_mut().for_each(|byte| *byte = b'A' + *byte % 26);
         let key = std::str::from_utf8(&key[..10]).unwrap_or_default();
-        writeln!(file, "{key}  {line:032}  {:.<53}", "")?;
+        writeln!(file, "{key}  {line:032}  {filling}")?;
     }
     file.flush()
 }

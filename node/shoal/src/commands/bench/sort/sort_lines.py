@@ -8,13 +8,12 @@ import sys
 
 import duckdb
 
-SQL = "SELECT line FROM read_csv($path, header = false, columns = {'line': 'VARCHAR'}) ORDER BY line"
-
 
 def main() -> None:
     path, spill, memory = sys.argv[1:]
     connection = duckdb.connect(config={"memory_limit": f"{memory}B", "temp_directory": spill})
-    for _ in connection.execute(SQL, {"path": path}).to_arrow_reader(8192):
+    lines = connection.read_csv(path, header=False, columns={"line": "VARCHAR"})
+    for _ in lines.order("line").to_arrow_reader(8192):
         pass
 
 
