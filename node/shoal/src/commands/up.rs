@@ -38,13 +38,16 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 /// The environment variable that may hold an invite.
 const INVITE_VAR: &str = "SHOAL_INVITE";
 
-/// With less memory than this, a peer gives back at once what it frees; with
-/// more, after a while, which is faster.
+/// With less memory than this, a peer gives back what it frees after [`PURGE_MS`];
+/// with more, later, which is faster.
 const MEMORY_SHORT_BYTES: u64 = 2 << 30;
 
 /// The environment variable that says in how many milliseconds freed memory is
 /// given back. The allocator reads it before anything else runs.
 const PURGE_VAR: &str = "MIMALLOC_PURGE_DELAY";
+
+/// Long enough for the next batch to use the pages of the last one.
+const PURGE_MS: &str = "100";
 
 /// The ports on which it listens if nothing is said: for other peers, and for commands.
 const PEERS_PORT: u16 = 7400;
@@ -173,7 +176,7 @@ impl UpArgs {
         }
         let memory = self.memory.unwrap_or_else(memory_bytes);
         if memory < MEMORY_SHORT_BYTES && std::env::var_os(PURGE_VAR).is_none() {
-            let error = restart(std::env::args_os().skip(1), PURGE_VAR, "0");
+            let error = restart(std::env::args_os().skip(1), PURGE_VAR, PURGE_MS);
             tracing::warn!(%error, "memory that is free is given back late");
         }
         if self.detached {
