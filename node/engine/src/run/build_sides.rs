@@ -1,14 +1,16 @@
 //! Build sides of joins that several tasks of a stage read whole.
 //!
 //! The first task on a peer makes the hash table, and the others wait for it.
+//! A side that turns out too large is not shared: each task joins it in parts.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::array::RecordBatch;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
-use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_err};
+use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_err, resources_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
 use datafusion::logical_expr::Accumulator;
@@ -21,19 +23,23 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{JobId, TaskSpec};
 
+use super::grace_join::table_bytes;
 use super::per_stage::PerStage;
 use crate::bloom::{Bloom, KEYS_MAX, key_hashes};
 use crate::columns::{KeyRange, has_range, narrowed};
 use crate::exchange::ExchangeReadExec;
 use crate::plan::may_broadcast;
 
+/// A shared hash table takes at most this share of a task's memory.
+const SHARED_SHARE: u64 = 3;
+
 /// Joins without a probe side whose hash tables are made, by the input of the
 /// stage that they were made of.
 pub(super) type Built = BTreeMap<usize, Arc<HashJoinExec>>;
 
-/// The hash tables of broadcast joins.
+/// The hash tables of broadcast joins; `None` for those that are too large.
 #[derive(Debug, Default)]
-pub(crate) struct BuildSides(PerStage<HashJoinExec>);
+pub(crate) struct BuildSides(PerStage<Option<Arc<HashJoinExec>>>);
 
 impl BuildSides {
     /// The hash tables of a task's broadcast joins, made now if no other task has.
@@ -49,7 +55,10 @@ impl BuildSides {
             if let Some(join) = node.downcast_ref::<HashJoinExec>()
                 && let Some(input) = broadcast_input(join)
             {
-                built.insert(input, self.0.get_or_make(task, input, build(join, context)).await?);
+                let build = build(join, task.memory_bytes / SHARED_SHARE, context);
+                if let Some(table) = &*self.0.get_or_make(task, input, build).await? {
+                    built.insert(input, Arc::clone(table));
+                }
             }
         }
         Ok(built)
@@ -69,17 +78,25 @@ impl BuildSides {
 /// A join that marks rows of it as matched cannot.
 fn broadcast_input(join: &HashJoinExec) -> Option<usize> {
     let reader = join.left().downcast_ref::<ExchangeReadExec>()?;
-    let is_shared = *join.partition_mode() == PartitionMode::CollectLeft && may_broadcast(*join.join_type());
-    (is_shared && reader.broadcast && !join.null_aware).then_some(reader.input)
+    let may_share = *join.partition_mode() == PartitionMode::CollectLeft && may_broadcast(*join.join_type());
+    (may_share && reader.broadcast && !join.null_aware).then_some(reader.input)
 }
 
-/// Makes the hash table of a join by joining it with nothing.
-async fn build(join: &HashJoinExec, context: &Arc<TaskContext>) -> DfResult<HashJoinExec> {
+/// Makes the hash table of a join by joining it with nothing; `None` if it
+/// needs more than `bytes_max`.
+async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) -> DfResult<Option<Arc<HashJoinExec>>> {
     let (side, probe) = BuildSideExec::of(join)?;
+    let room = Arc::new(Room { bytes_max, bytes: AtomicU64::new(0) });
+    let side = BuildSideExec { shared: Some(Arc::clone(&room)), ..side };
     let nothing = EmptyExec::new(probe.schema());
     let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
-    join.execute(0, Arc::clone(context))?.try_next().await?;
-    Ok(join)
+    let made = join.execute(0, Arc::clone(context))?.try_next().await;
+    if room.is_exceeded() { Ok(None) } else { made.map(|_| Some(Arc::new(join))) }
+}
+
+/// Whether a join uses a hash table that was made for all tasks of its stage.
+pub(super) fn is_shared(join: &HashJoinExec) -> bool {
+    build_side(join).is_some_and(|side| side.shared.is_some())
 }
 
 fn build_side(join: &HashJoinExec) -> Option<&BuildSideExec> {
@@ -119,6 +136,26 @@ pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> D
 struct BuildSideExec {
     input: Arc<dyn ExecutionPlan>,
     keys: Vec<Key>,
+    /// There if tasks share the hash table.
+    shared: Option<Arc<Room>>,
+}
+
+/// The bytes of a hash table, against the most that it may have.
+#[derive(Debug)]
+struct Room {
+    bytes_max: u64,
+    bytes: AtomicU64,
+}
+
+impl Room {
+    fn add(&self, batch: &RecordBatch) -> DfResult<()> {
+        self.bytes.fetch_add(table_bytes(batch) as u64, Ordering::Relaxed);
+        if self.is_exceeded() { resources_err!("the build side of a join is too large to share") } else { Ok(()) }
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.bytes.load(Ordering::Relaxed) > self.bytes_max
+    }
 }
 
 /// A key of which a scan on the probe side wants to know the range.
@@ -148,12 +185,12 @@ impl BuildSideExec {
                 keys.push(Key { expr: Arc::clone(expr), partner: column.index(), range });
             }
         }
-        Ok((Self { input, keys }, probe))
+        Ok((Self { input, keys, shared: None }, probe))
     }
 
     fn with_input(&self, mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
         match children.pop() {
-            Some(input) => Ok(Arc::new(Self { input, keys: self.keys.clone() })),
+            Some(input) => Ok(Arc::new(Self { input, keys: self.keys.clone(), shared: self.shared.clone() })),
             None => internal_err!("BuildSideExec has one input"),
         }
     }
@@ -214,11 +251,15 @@ impl ExecutionPlan for BuildSideExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let rows = self.input.execute(partition, context)?;
         let mut keys = self.keys.iter().map(|key| Seen::new(key, self)).collect::<DfResult<Vec<_>>>()?;
+        let shared = self.shared.clone();
         // `None` marks the end of the rows, when the ranges of the keys are known.
         let items = rows.map(Some).chain(stream::iter([None]));
         let seen = items.filter_map(move |item| {
             let seen = match &item {
-                Some(Ok(batch)) => keys.iter_mut().try_for_each(|key| key.see(batch)),
+                Some(Ok(batch)) => shared
+                    .iter()
+                    .try_for_each(|room| room.add(batch))
+                    .and_then(|()| keys.iter_mut().try_for_each(|key| key.see(batch))),
                 Some(Err(_)) => Ok(()),
                 None => keys.iter_mut().try_for_each(Seen::tell),
             };

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use arrow::array::UInt32Array;
+use arrow::array::{RecordBatch, UInt32Array};
 use arrow::compute::take_record_batch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
@@ -23,8 +23,10 @@ use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, StreamExt, TryStreamExt};
 
+use super::build_sides::is_shared;
 use crate::error::external;
-use crate::exchange::{BatchStream, BucketWriter, Outputs, SpillDir, limited, local, row_bytes};
+use crate::exchange::{BatchStream, BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local, row_bytes};
+use crate::plan::may_broadcast;
 
 /// A build side takes at most this share of its task's memory. It is copied
 /// once, and a task may have several joins.
@@ -39,18 +41,13 @@ const PART_BITS: u32 = 4;
 /// How often parts are split again. Rows of one key never come apart.
 const DEPTH_MAX: u64 = 3;
 
-/// The plan with shuffled joins that spill, unless they must keep an order.
+/// The plan with hash joins that spill, unless they must keep an order.
 pub(super) fn with_grace_joins(
     plan: Arc<dyn ExecutionPlan>,
     task_memory_bytes: u64,
     outputs: &Arc<Outputs>,
     spill_dir: &Arc<SpillDir>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let may_split = |join: &HashJoinExec| {
-        *join.partition_mode() == PartitionMode::Partitioned
-            && !join.null_aware
-            && join.properties().output_ordering().is_none()
-    };
     plan.transform_up(|join| {
         if !join.downcast_ref().is_some_and(may_split) {
             return Ok(Transformed::no(join));
@@ -60,6 +57,24 @@ pub(super) fn with_grace_joins(
         Ok(Transformed::yes(Arc::new(GraceJoinExec { join, build_bytes_max, outputs, spill_dir }) as _))
     })
     .data()
+}
+
+fn may_split(join: &HashJoinExec) -> bool {
+    let is_by_itself = *join.partition_mode() == PartitionMode::Partitioned
+        || join.properties().partitioning.partition_count() == 1
+        || is_broadcast(join);
+    is_by_itself && !is_shared(join) && !join.null_aware && join.properties().output_ordering().is_none()
+}
+
+/// Whether each partition can read the build side for itself, and gets the same rows.
+fn is_broadcast(join: &HashJoinExec) -> bool {
+    let is_read = |node: &Arc<dyn ExecutionPlan>| Ok(node.downcast_ref::<ExchangeReadExec>().is_some());
+    may_broadcast(*join.join_type()) && join.left().exists(is_read).unwrap_or(false)
+}
+
+/// The bytes of these rows in a hash table. They are the same on every peer.
+pub(super) fn table_bytes(batch: &RecordBatch) -> usize {
+    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
 }
 
 /// Runs the hash join below it, whole or part by part.
@@ -82,7 +97,7 @@ impl GraceJoinExec {
             let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
             let mut read = Vec::new();
             while let Some(batch) = build.try_next().await? {
-                let bytes = row_bytes(&batch) + batch.num_rows() * TABLE_ROW_BYTES;
+                let bytes = table_bytes(&batch);
                 read.push(Ok(batch));
                 if (memory.size() + bytes) as u64 > self.build_bytes_max && depth < DEPTH_MAX {
                     return self.in_parts(stream::iter(read).chain(build).boxed(), probe, depth + 1, context).await;
@@ -190,7 +205,8 @@ impl ExecutionPlan for GraceJoinExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let join = self.join()?;
-        let build = join.left().execute(partition, Arc::clone(&context))?.boxed();
+        let of_build = if *join.partition_mode() == PartitionMode::Partitioned { partition } else { 0 };
+        let build = join.left().execute(of_build, Arc::clone(&context))?.boxed();
         let probe = join.right().execute(partition, Arc::clone(&context))?.boxed();
         let rows = RecordBatchStreamAdapter::new(self.schema(), self.clone().joined(build, probe, 0, context));
         Ok(limited(Box::pin(rows), join.fetch(), partition))

@@ -3,9 +3,9 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use shoal_types::{Error, Query};
+use shoal_types::{Error, Query, StageInput};
 
-use super::mesh::Mesh;
+use super::mesh::{Answer, Mesh};
 use crate::EngineConfig;
 
 const ROWS: usize = 40_000;
@@ -49,6 +49,38 @@ async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
         assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
         assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
     }
+}
+
+/// Checks that a query gives the same rows with little memory, and in the same order on any mesh.
+async fn spills(sql: &str, is_planned: impl Fn(&Answer) -> bool) {
+    let roomy = mesh(1, |config| config);
+    let spilling = mesh(3, |config| EngineConfig { exchange_memory_bytes: 0, ..config });
+    let whole = roomy.sql(sql).await.unwrap();
+    assert!(is_planned(&whole), "another plan: {sql}");
+    let in_parts = roomy.query(within(1 << 20, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
+    let from_disk = spilling.query(within(1 << 20, sql)).await.unwrap();
+    assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
+    assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
+}
+
+#[tokio::test]
+async fn a_broadcast_side_larger_than_a_tasks_memory_gives_the_same_rows() {
+    let is_broadcast = |answer: &Answer| {
+        let mut inputs = answer.plan.stages.iter().flat_map(|stage| &stage.inputs);
+        inputs.any(|input| matches!(input, StageInput::Broadcast(_)))
+    };
+    spills("SELECT a.s, b.s AS t FROM a JOIN b ON a.k = b.k", is_broadcast).await;
+    spills("SELECT a.s, b.s AS t FROM a RIGHT JOIN b ON a.k = b.k AND a.id % 3 < b.id % 2", is_broadcast).await;
+}
+
+#[tokio::test]
+async fn joins_of_a_query_that_runs_whole_spill_in_each_round_of_a_recursion() {
+    let sql = "WITH RECURSIVE r AS (SELECT k, s, 0 AS round FROM a UNION ALL \
+               SELECT b.k, b.s, round + 1 FROM r JOIN b ON b.id = r.k WHERE round < 2) SELECT * FROM r";
+    let roomy = mesh(1, |config| config);
+    let whole = roomy.sql(sql).await.unwrap();
+    assert!(whole.is_whole());
+    assert_eq!(roomy.query(within(6 << 20, sql)).await.unwrap().fingerprint, whole.fingerprint);
 }
 
 #[tokio::test]
