@@ -28,7 +28,7 @@ def duckdb_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
         connection.execute(f"CREATE VIEW \"{pathlib.Path(file).stem}\" AS SELECT * FROM read_parquet('{path}')")
 
     def run(sql: str) -> Callable[[], Columns]:
-        answer = connection.execute(sql)
+        answer = connection.sql(sql)
         # The method has another name since DuckDB 2.
         table = answer.to_arrow_table() if hasattr(answer, "to_arrow_table") else answer.fetch_arrow_table()
         return lambda: [column.to_pylist() for column in table.columns]
