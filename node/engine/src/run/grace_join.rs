@@ -7,7 +7,7 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use arrow::array::{RecordBatch, UInt32Array};
+use arrow::array::UInt32Array;
 use arrow::compute::take_record_batch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
@@ -23,17 +23,14 @@ use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, StreamExt, TryStreamExt};
 
-use super::build_sides::is_shared;
+use super::build_sides::{is_shared, table_bytes};
 use crate::error::external;
-use crate::exchange::{BatchStream, BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local, row_bytes};
+use crate::exchange::{BatchStream, BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local};
 use crate::plan::may_broadcast;
 
 /// A build side takes at most this share of its task's memory. It is copied
 /// once, and a task may have several joins.
 const BUILD_SHARE: u64 = 6;
-
-/// What a hash table needs for each row.
-const TABLE_ROW_BYTES: usize = 32;
 
 /// Rows are split into two to the power of this many parts at once.
 const PART_BITS: u32 = 4;
@@ -70,11 +67,6 @@ fn may_split(join: &HashJoinExec) -> bool {
 fn is_broadcast(join: &HashJoinExec) -> bool {
     let is_read = |node: &Arc<dyn ExecutionPlan>| Ok(node.downcast_ref::<ExchangeReadExec>().is_some());
     may_broadcast(*join.join_type()) && join.left().exists(is_read).unwrap_or(false)
-}
-
-/// The bytes of these rows in a hash table. They are the same on every peer.
-pub(super) fn table_bytes(batch: &RecordBatch) -> usize {
-    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
 }
 
 /// Runs the hash join below it, whole or part by part.
