@@ -31,10 +31,21 @@ fn within(task_memory_bytes: u64, sql: &str) -> Query {
     Query { task_memory_bytes, ..Query::new(sql) }
 }
 
-#[tokio::test]
-async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
+/// Checks that a query gives the same rows with little memory, and in the same
+/// order on any mesh. Returns its answer with enough memory.
+async fn check_spilled(task_memory_bytes: u64, sql: &str) -> Answer {
     let roomy = mesh(1, |config| config);
     let spilling = mesh(3, |config| EngineConfig { exchange_memory_bytes: 0, ..config });
+    let whole = roomy.sql(sql).await.unwrap();
+    let in_parts = roomy.query(within(task_memory_bytes, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
+    let from_disk = spilling.query(within(task_memory_bytes, sql)).await.unwrap();
+    assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
+    assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
+    whole
+}
+
+#[tokio::test]
+async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
     for sql in [
         "SELECT a.s, b.s AS t FROM a FULL JOIN b ON a.k = b.k",
         "SELECT a.s, b.s AS t FROM a LEFT JOIN b ON a.k = b.k AND a.id % 3 < b.id % 2",
@@ -43,44 +54,27 @@ async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
         "SELECT s FROM a WHERE NOT EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.s <> a.s)",
         "SELECT count(*) FROM (SELECT a.s FROM a FULL JOIN b ON a.k = b.k LIMIT 5000)",
     ] {
-        let whole = roomy.sql(sql).await.unwrap();
-        let in_parts = roomy.query(within(256 << 10, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
-        let from_disk = spilling.query(within(256 << 10, sql)).await.unwrap();
-        assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
-        assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
+        check_spilled(256 << 10, sql).await;
     }
-}
-
-/// Checks that a query gives the same rows with little memory, and in the same order on any mesh.
-async fn spills(sql: &str, is_planned: impl Fn(&Answer) -> bool) {
-    let roomy = mesh(1, |config| config);
-    let spilling = mesh(3, |config| EngineConfig { exchange_memory_bytes: 0, ..config });
-    let whole = roomy.sql(sql).await.unwrap();
-    assert!(is_planned(&whole), "another plan: {sql}");
-    let in_parts = roomy.query(within(1 << 20, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
-    let from_disk = spilling.query(within(1 << 20, sql)).await.unwrap();
-    assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
-    assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
 }
 
 #[tokio::test]
 async fn a_broadcast_side_larger_than_a_tasks_memory_gives_the_same_rows() {
-    let is_broadcast = |answer: &Answer| {
+    for sql in [
+        "SELECT a.s, b.s AS t FROM a JOIN b ON a.k = b.k",
+        "SELECT a.s, b.s AS t FROM a RIGHT JOIN b ON a.k = b.k AND a.id % 3 < b.id % 2",
+    ] {
+        let answer = check_spilled(1 << 20, sql).await;
         let mut inputs = answer.plan.stages.iter().flat_map(|stage| &stage.inputs);
-        inputs.any(|input| matches!(input, StageInput::Broadcast(_)))
-    };
-    spills("SELECT a.s, b.s AS t FROM a JOIN b ON a.k = b.k", is_broadcast).await;
-    spills("SELECT a.s, b.s AS t FROM a RIGHT JOIN b ON a.k = b.k AND a.id % 3 < b.id % 2", is_broadcast).await;
+        assert!(inputs.any(|input| matches!(input, StageInput::Broadcast(_))), "nothing is broadcast: {sql}");
+    }
 }
 
 #[tokio::test]
 async fn joins_of_a_query_that_runs_whole_spill_in_each_round_of_a_recursion() {
     let sql = "WITH RECURSIVE r AS (SELECT k, s, 0 AS round FROM a UNION ALL \
                SELECT b.k, b.s, round + 1 FROM r JOIN b ON b.id = r.k WHERE round < 2) SELECT * FROM r";
-    let roomy = mesh(1, |config| config);
-    let whole = roomy.sql(sql).await.unwrap();
-    assert!(whole.is_whole());
-    assert_eq!(roomy.query(within(6 << 20, sql)).await.unwrap().fingerprint, whole.fingerprint);
+    assert!(check_spilled(6 << 20, sql).await.is_whole());
 }
 
 #[tokio::test]
