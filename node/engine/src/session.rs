@@ -29,7 +29,7 @@ use crate::{semantics, volatile};
 pub(crate) const BATCH_ROWS: usize = 8192;
 
 /// A build side of a join up to this size is sent to every task instead of
-/// shuffling both sides. It is built once per task.
+/// shuffling both sides. Each peer builds its hash table once.
 const BROADCAST_BYTES_MAX: usize = 8 << 20;
 const BROADCAST_ROWS_MAX: usize = 500_000;
 

@@ -90,7 +90,7 @@ enum Joins {
     Shared,
     /// They make their own, as random values are drawn anew in each task.
     Own,
-    /// Nothing: in a query that runs whole, a recursion may run them again with other rows.
+    /// They only spill: in a query that runs whole, a recursion may run them again with other rows.
     AsPlanned,
 }
 
