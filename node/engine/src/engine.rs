@@ -159,7 +159,7 @@ impl Drop for Engine {
 }
 
 /// Raised with every change of what fragments say, or of what readers make of bytes.
-const PLANS: u32 = 7;
+const PLANS: u32 = 8;
 
 /// What must be the same for a fragment to be understood, and to give the same bits.
 fn version() -> String {

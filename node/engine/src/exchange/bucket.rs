@@ -15,7 +15,7 @@ use crate::session::BATCH_ROWS;
 
 /// Rows of a bucket are put together into batches of about this many bytes
 /// (or [`BATCH_ROWS`] rows): smaller ones cost more than they hold.
-const BATCH_BYTES_TARGET: usize = 1 << 20;
+pub(crate) const BATCH_BYTES_TARGET: usize = 1 << 20;
 
 /// A task spills no less than this at once, so that each bucket gets a piece
 /// that is worth a read.

@@ -7,14 +7,14 @@ use arrow::array::{Array, AsArray, OffsetSizeTrait, RecordBatch};
 use arrow::datatypes::DataType;
 
 /// A view of text, and the guess for a value of a rare type.
-const VIEW_BYTES: usize = 16;
+pub(crate) const VIEW_BYTES: usize = 16;
 
 /// The bytes that a batch's rows need, whatever larger buffers they lie in.
 pub(crate) fn row_bytes(batch: &RecordBatch) -> usize {
     batch.columns().iter().map(|column| value_bytes(column)).sum()
 }
 
-fn value_bytes(column: &dyn Array) -> usize {
+pub(crate) fn value_bytes(column: &dyn Array) -> usize {
     let rows = column.len();
     match column.data_type() {
         DataType::Null | DataType::Boolean => rows.div_ceil(8),

@@ -184,7 +184,7 @@ impl Planner {
         let is_timeless = cache::is_timeless(&logical).map_err(planning_error)?;
         let plan = scope.physical(logical).await?;
         let by_ranges = match works.0.is_empty() {
-            true => Box::pin(ranges::sorted_by_ranges(&scope, &plan)).await?,
+            true => Box::pin(ranges::sorted_by_ranges(&scope, &plan, query.task_memory_bytes)).await?,
             false => None,
         };
         let planned = match by_ranges {

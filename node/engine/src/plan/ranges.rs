@@ -14,19 +14,27 @@ use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
-use datafusion::physical_plan::{ExecutionPlan, displayable};
+use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs, StatisticsContext, displayable};
 use shoal_types::Result;
 
 use super::split::partitions;
 use super::{Obstacle, Scope};
 use crate::error::planning as planning_error;
-use crate::exchange::read_frames;
+use crate::exchange::{VIEW_BYTES, read_frames};
+use crate::run::SORTED_ROW_BYTES;
 
 /// One task merges the rows of fewer sorted partitions than this.
 const PARTITIONS_MIN: usize = 8;
 
 /// Ranges that a sort has at most.
-const RANGES_MAX: usize = 256;
+const RANGES_MAX: usize = 512;
+
+/// The share of a task's memory that a range should take. A sort may use half,
+/// and ranges are uneven.
+const RANGE_PERCENT: u64 = 44;
+
+/// Smaller ranges cost more to exchange than to spill.
+const RANGE_BYTES_MIN: u64 = 8 << 20;
 
 /// With fewer ranges than this, as where a key has few values, merging is as good.
 const RANGES_MIN: usize = 4;
@@ -44,6 +52,7 @@ const CHEAP: [&str; 6] =
 pub(super) async fn sorted_by_ranges(
     scope: &Scope<'_>,
     plan: &Arc<dyn ExecutionPlan>,
+    task_memory_bytes: u64,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>, Obstacle> {
     let Some(sort) = last_sort(plan, false).filter(|sort| is_large_scan(sort.input())) else {
         return Ok(None);
@@ -53,7 +62,7 @@ pub(super) async fn sorted_by_ranges(
     let frames = scope.planning.evaluate(scope.staged(sample, true)?.job).await?;
     let (schema, batches) = read_frames(frames)?;
     let sampled = concat_batches(&schema, &batches).map_err(|error| planning_error(error.into()))?;
-    let ranges = partitions(sort.input()).min(RANGES_MAX);
+    let ranges = ranges_of(sort.input(), task_memory_bytes);
     let split_points = split_points(sort, &sampled, ranges).map_err(planning_error)?;
     if split_points.len() + 1 < RANGES_MIN {
         return Ok(None);
@@ -80,6 +89,18 @@ fn is_large_scan(plan: &Arc<dyn ExecutionPlan>) -> bool {
         CHEAP.contains(&plan.name()) && plan.children().into_iter().all(is_cheap)
     }
     partitions(plan) >= PARTITIONS_MIN && is_cheap(plan)
+}
+
+/// As many ranges as partitions, or more if each can then be sorted in memory.
+fn ranges_of(rows: &Arc<dyn ExecutionPlan>, task_memory_bytes: u64) -> usize {
+    let estimate = || {
+        let statistics = StatisticsContext::new().compute(rows.as_ref(), &StatisticsArgs::new()).ok()?;
+        let (count, bytes) = (statistics.num_rows.get_value()?, statistics.total_byte_size.get_value()?);
+        Some(bytes.saturating_add(count.saturating_mul(SORTED_ROW_BYTES + VIEW_BYTES)) as u64)
+    };
+    let range_bytes = (task_memory_bytes / 100 * RANGE_PERCENT).max(RANGE_BYTES_MIN);
+    let fitting = estimate().unwrap_or(0).div_ceil(range_bytes);
+    usize::try_from(fitting).unwrap_or(usize::MAX).max(partitions(rows)).min(RANGES_MAX)
 }
 
 /// The keys of the first rows of every partition.

@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
 use arrow::compute::take_record_batch;
-use arrow::row::{OwnedRow, RowConverter, SortField};
+use arrow::row::{OwnedRow, RowConverter};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::physical_expr::{Partitioning, PhysicalExpr, RangePartitioning};
 use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::repartition::BatchPartitioner;
+
+use super::prefix::Prefix;
+use super::sort::sort_fields;
 
 /// Says for each row to which bucket it goes.
 pub(super) enum Dealer {
@@ -49,20 +52,18 @@ impl Dealer {
 pub(super) struct Ranges {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     converter: RowConverter,
-    bounds: Vec<OwnedRow>,
+    bounds: Vec<(Prefix, OwnedRow)>,
     rows: Vec<Vec<u32>>,
 }
 
 impl Ranges {
     fn new(ranges: &RangePartitioning, input: &arrow::datatypes::Schema) -> DfResult<Self> {
         let ordering = ranges.ordering();
-        let field = |key: &datafusion::physical_expr::PhysicalSortExpr| {
-            Ok(SortField::new_with_options(key.expr.data_type(input)?, key.options))
-        };
-        let converter = RowConverter::new(ordering.iter().map(field).collect::<DfResult<_>>()?)?;
-        let bound = |values: &[ScalarValue]| -> DfResult<OwnedRow> {
+        let converter = RowConverter::new(sort_fields(ordering, input)?)?;
+        let bound = |values: &[ScalarValue]| -> DfResult<(Prefix, OwnedRow)> {
             let columns = values.iter().map(|value| value.to_array()).collect::<DfResult<Vec<ArrayRef>>>()?;
-            Ok(converter.convert_columns(&columns)?.row(0).owned())
+            let key = converter.convert_columns(&columns)?.row(0).owned();
+            Ok((Prefix::of(key.row()), key))
         };
         let bounds = ranges.split_points().iter().map(|point| bound(point.values())).collect::<DfResult<Vec<_>>>()?;
         let rows = vec![Vec::new(); bounds.len() + 1];
@@ -73,7 +74,10 @@ impl Ranges {
         let columns = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
         let keys = self.converter.convert_columns(&columns.collect::<DfResult<Vec<_>>>()?)?;
         for (key, row) in keys.iter().zip(0u32..) {
-            let bucket = self.bounds.partition_point(|bound| bound.row() <= key);
+            let prefix = Prefix::of(key);
+            let bucket = self
+                .bounds
+                .partition_point(|(its, bound)| its.cmp(&prefix).then_with(|| bound.row().cmp(&key)).is_le());
             self.rows[bucket].push(row);
         }
         let dealt = self.rows.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty());

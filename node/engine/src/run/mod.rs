@@ -10,7 +10,9 @@ mod join_keys;
 mod memory;
 mod per_stage;
 mod plain;
+mod prefix;
 mod rollup;
+mod sort;
 mod stopping;
 mod task;
 
@@ -21,5 +23,6 @@ pub(crate) use memory::TaskMemory;
 pub(crate) use per_stage::PerStage;
 pub(crate) use plain::{plain_batches, plain_schema};
 pub(crate) use rollup::{RollupExec, rolled_up};
+pub(crate) use sort::SORTED_ROW_BYTES;
 pub(crate) use stopping::Stop;
 pub(crate) use task::{TaskRunner, Workshop};

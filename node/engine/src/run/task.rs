@@ -32,6 +32,7 @@ use super::join_keys::{KeyWriter, in_scan, published};
 use super::memory::TaskMemory;
 use super::per_stage::PerStage;
 use super::plain::{plain_batches, plain_schema};
+use super::sort::with_stable_sorts;
 use super::stopping::{Stop, stoppable};
 
 /// What all tasks of an engine share.
@@ -217,8 +218,8 @@ impl TaskRunner {
         Arc::new(TaskInputs::new(self.task.inputs.clone(), Arc::clone(&self.io), outputs))
     }
 
-    /// The plan with joins that share, stop and spill.
-    async fn with_joins(
+    /// The plan with joins that share, stop and spill, and with stable sorts.
+    async fn with_own_operators(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         joins: Joins,
@@ -230,7 +231,8 @@ impl TaskRunner {
             Joins::Own => with_build_sides(plan, &Built::new())?,
             Joins::AsPlanned => plan,
         };
-        with_grace_joins(stoppable(plan, &self.stop)?, self.task.memory_bytes, outputs, spill_dir)
+        let plan = with_grace_joins(stoppable(plan, &self.stop)?, self.task.memory_bytes, outputs, spill_dir)?;
+        with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 
     async fn execute(&self, mut bound: Bound) -> Result<TaskReport> {
@@ -254,7 +256,8 @@ impl TaskRunner {
                 }
             }
         }
-        let plan = self.with_joins(Arc::clone(&bound.plan), bound.joins, &bound.context).await.map_err(failed)?;
+        let plan =
+            self.with_own_operators(Arc::clone(&bound.plan), bound.joins, &bound.context).await.map_err(failed)?;
         let mut rows = plan.execute(bound.partition, Arc::clone(&bound.context)).map_err(failed)?;
         while let Some(batch) = rows.next().await
             && !bound.account.is_refused()

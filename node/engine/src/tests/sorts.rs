@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use arrow::array::{Array, AsArray};
 use arrow::datatypes::{DataType, Int64Type};
-use shoal_types::Query;
+use shoal_types::{Error, Query};
 
 use super::mesh::{Answer, Mesh};
 use crate::EngineConfig;
@@ -90,6 +90,44 @@ async fn sorts_that_do_not_fit_into_memory_spill() {
     let answer = mesh.query(Query { task_memory_bytes: 2 << 20, ..query }).await.unwrap();
     let column = arrow::compute::cast(answer.table().column(0), &DataType::Utf8).unwrap();
     assert!(column.as_string::<i32>().iter().flatten().eq(sorted));
+}
+
+/// The ids of [`table`] in the order of a key, and those of one key as the file has them.
+fn stably<K: Ord>(key: impl Fn(i64) -> K) -> Vec<i64> {
+    let mut ids: Vec<i64> = (0..ROWS).map(|id| id * 7_919 % ROWS).collect();
+    ids.sort_by_key(|id| key(*id));
+    ids
+}
+
+#[tokio::test]
+async fn equal_rows_stay_in_their_order_however_much_is_spilled() {
+    let word = |id: i64| ["eel", "cod", "Ray"][id as usize % 3];
+    let orders = [
+        ("word", stably(word)),
+        ("id % 7 DESC, word", stably(|id| (-(id % 7), word(id)))),
+        ("repeat('a long beginning ', 3) || (id % 100)", stably(|id| (id % 100).to_string())),
+        ("id % 2, id % 3, id % 5, id % 11", stably(|id| [2, 3, 5, 11].map(|by| id % by))),
+    ];
+    for (peers, exchange_memory_bytes, task_memory_bytes) in [(1, 1 << 30, 1 << 30), (3, 0, 128 << 10), (1, 0, 1)] {
+        let mesh = Mesh::with(peers, |config| EngineConfig { exchange_memory_bytes, ..config });
+        mesh.put("b/t.csv", table());
+        for (order, expected) in &orders {
+            // All rows come to one task, which needs no memory but for its sort.
+            let sql = format!("SELECT id FROM (SELECT * FROM 'b/t.csv' LIMIT {ROWS}) ORDER BY {order}");
+            let answer = mesh.query(Query { task_memory_bytes, ..Query::new(sql) }).await.unwrap();
+            assert!(ids(&answer) == *expected, "{order} in {task_memory_bytes} bytes");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_sort_that_would_spill_more_than_it_may_says_so() {
+    let mesh = Mesh::with(1, |config| EngineConfig { task_spill_bytes_max: 64 << 10, ..config });
+    mesh.put("b/t.csv", table());
+    let query = Query::new(format!("SELECT * FROM (SELECT * FROM 'b/t.csv' LIMIT {ROWS}) ORDER BY x"));
+    assert_eq!(mesh.query(query.clone()).await.unwrap().rows(), ROWS as usize);
+    let failed = mesh.query(Query { task_memory_bytes: 128 << 10, ..query }).await.err();
+    assert!(matches!(&failed, Some(Error::OutOfMemory { what }) if what.contains("may spill")), "{failed:?}");
 }
 
 #[tokio::test]

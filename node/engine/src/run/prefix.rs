@@ -1,0 +1,23 @@
+//! The first bytes of a sort key, which decide most comparisons.
+
+use arrow::row::Row;
+
+/// The bytes of a key that a prefix has: two numbers, or 21 bytes of a text.
+pub(super) const PREFIX_BYTES: usize = 24;
+
+/// Prefixes that differ are in the order of their keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Prefix(u64, u64, u64);
+
+impl Prefix {
+    pub(super) fn of(key: Row<'_>) -> Self {
+        let key = key.data();
+        let bytes = key.first_chunk().copied().unwrap_or_else(|| {
+            let mut padded = [0; PREFIX_BYTES];
+            padded[..key.len()].copy_from_slice(key);
+            padded
+        });
+        let word = |at: usize| u64::from_be_bytes(std::array::from_fn(|byte| bytes[8 * at + byte]));
+        Self(word(0), word(1), word(2))
+    }
+}
