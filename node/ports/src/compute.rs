@@ -3,9 +3,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
-use futures::stream::BoxStream;
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
-    ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, ProgramJob, ProgramLog,
+    ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob, ProgramLog,
     ProgramOutput, Query, Result, TaskReport, TaskSpec,
 };
 
@@ -15,7 +15,7 @@ use crate::ByteStream;
 /// messages. The first frame is the schema message; the end-of-stream mark is
 /// left out, so that the frames of several outputs of one stage (the schema
 /// of all but the first dropped) followed by one mark are again a stream. A
-/// message longer than a transport frame is several frames.
+/// message longer than a transport frame is several frames. No frame is empty.
 pub type FrameStream = BoxStream<'static, Result<Bytes>>;
 
 /// The engine: turns queries into plans, and runs tasks.
@@ -157,6 +157,22 @@ pub trait TaskIo: Send + Sync {
     /// One bucket of an output held by another peer. For one held here the
     /// engine looks at its own.
     fn fetch(&self, pin: InputPin, bucket: u32) -> BoxFuture<'static, Result<FrameStream>>;
+
+    /// One bucket of each of these outputs of one other peer, in their order, with an
+    /// empty frame between two. Asking for many at once costs less than asking for each.
+    fn fetch_several(
+        &self,
+        holder: PeerId,
+        outputs: Vec<OutputId>,
+        bucket: u32,
+    ) -> BoxFuture<'static, Result<FrameStream>> {
+        let fetches: Vec<_> =
+            outputs.into_iter().map(|output| self.fetch(InputPin { output, holder }, bucket)).collect();
+        let frames = stream::iter(fetches).enumerate().flat_map(|(at, fetch)| {
+            stream::iter((at > 0).then(|| Ok(Bytes::new()))).chain(stream::once(fetch).try_flatten())
+        });
+        futures::future::ready(Ok(frames.boxed())).boxed()
+    }
 
     /// Whether the pin's holder is this peer.
     fn is_local(&self, pin: &InputPin) -> bool;

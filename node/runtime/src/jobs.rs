@@ -3,6 +3,7 @@
 
 pub(crate) mod answer;
 pub(crate) mod coordinator;
+mod exchange;
 pub(crate) mod executors;
 pub(crate) mod output;
 pub(crate) mod output_retention;

@@ -241,6 +241,9 @@ pub enum FlowHeader {
     /// `Result<RegisterSlot, Error>` each half second while the sender waits, and one when
     /// its slot begins, which lasts a second. Closing the flow ends either.
     RegisterSlot { key: RegisterKey },
+    /// Like `OutputGet`, for several outputs in their order, with an empty frame between
+    /// two. The flow ends before the empty frame of one that the receiver does not have.
+    OutputsGet { outputs: Vec<OutputId>, bucket: u32 },
 }
 
 /// Whether a peer has its slot for writing a contended register.

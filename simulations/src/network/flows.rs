@@ -204,7 +204,8 @@ impl World {
                 | FlowHeader::ChunkRepair { .. }
                 | FlowHeader::ChunkGet { .. }
                 | FlowHeader::ChunkSlice { .. }
-                | FlowHeader::OutputGet { .. })
+                | FlowHeader::OutputGet { .. }
+                | FlowHeader::OutputsGet { .. })
         );
         let flow = {
             let mut state = self.state();

@@ -1,3 +1,4 @@
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,21 +11,31 @@ use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_ports::TaskIo;
-use shoal_types::{Error, InputPin, Result};
-use tokio::sync::mpsc;
+use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
 
 use super::answer::AnswerReader;
 use super::borders::Borders;
+use super::fetch::Fetch;
 use super::frames::spilled_frames;
 use super::outputs::{Bucket, Output, Outputs};
 use crate::error::external;
 
-/// Producers from which frames are fetched at the same time, ahead of the
-/// one that is being read.
-pub(crate) const FETCH_AHEAD: usize = 4;
+/// A group is fetched from at most this many peers, by one flow from each.
+const GROUP_HOLDERS_MAX: usize = 4;
 
-/// Frames of one producer that wait to be read.
-const FRAMES_AHEAD: usize = 4;
+/// Producers that a group has at most.
+const GROUP_PINS_MAX: usize = 1024;
+
+/// Groups that are fetched at the same time: the one that is read, and the next.
+const GROUPS_AT_ONCE: usize = 2;
+
+/// Producers that follow each other, and are fetched together.
+#[derive(Default)]
+struct Group {
+    pins: Vec<InputPin>,
+    /// The outputs that other peers hold.
+    remote: BTreeMap<PeerId, Vec<OutputId>>,
+}
 
 pub(crate) type BatchStream = BoxStream<'static, DfResult<RecordBatch>>;
 
@@ -63,43 +74,54 @@ impl TaskInputs {
     /// being fetched meanwhile.
     pub(crate) fn in_order(self: &Arc<Self>, pins: &[InputPin], bucket: u32, schema: &SchemaRef) -> BatchStream {
         let (this, schema) = (Arc::clone(self), Arc::clone(schema));
-        stream::iter(pins.to_vec())
-            .map(move |pin| Arc::clone(&this).open(pin, bucket, Arc::clone(&schema)))
-            .buffered(FETCH_AHEAD)
-            .try_flatten()
+        stream::iter(self.groups(pins))
+            .map(move |group| std::future::ready(this.open(group, bucket, &schema)))
+            .buffered(GROUPS_AT_ONCE)
+            .flatten()
             .boxed()
     }
 
     /// One bucket of one producer.
     pub(crate) fn one(self: &Arc<Self>, pin: InputPin, bucket: u32, schema: &SchemaRef) -> SendableRecordBatchStream {
-        let opened = Arc::clone(self).open(pin, bucket, Arc::clone(schema));
-        let batches = stream::once(opened).try_flatten();
-        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), batches))
+        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), self.in_order(&[pin], bucket, schema)))
     }
 
-    async fn open(self: Arc<Self>, pin: InputPin, bucket: u32, schema: SchemaRef) -> DfResult<BatchStream> {
-        if self.io.is_local(&pin) {
-            let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
-            let (output, bucket) = self.outputs.get(pin.output, bucket).ok_or_else(lost)?;
-            return local(output, bucket, &schema);
-        }
-        let mut frames = self.io.fetch(pin, bucket).await.map_err(external)?;
-        let (to_reader, mut arrived) = mpsc::channel::<Result<Bytes>>(FRAMES_AHEAD);
-        let fetched = Arc::clone(&self.fetched_bytes);
-        // The pump ends with the frames, or when nobody reads them any more.
-        tokio::spawn(async move {
-            while let Some(frame) = frames.next().await {
-                if let Ok(frame) = &frame {
-                    fetched.fetch_add(frame.len() as u64, Ordering::Relaxed);
-                }
-                let broken = frame.is_err();
-                if to_reader.send(frame).await.is_err() || broken {
-                    break;
-                }
+    /// The pins in their order, cut into groups of few other holders.
+    fn groups(&self, pins: &[InputPin]) -> Vec<Group> {
+        let mut groups: Vec<Group> = Vec::new();
+        for pin in pins {
+            let is_local = self.io.is_local(pin);
+            let has_room = |group: &Group| {
+                let has_flow =
+                    is_local || group.remote.contains_key(&pin.holder) || group.remote.len() < GROUP_HOLDERS_MAX;
+                has_flow && group.pins.len() < GROUP_PINS_MAX
+            };
+            let mut group = groups.pop_if(|group| has_room(group)).unwrap_or_default();
+            group.pins.push(*pin);
+            if !is_local {
+                group.remote.entry(pin.holder).or_default().push(pin.output);
             }
-        });
-        let frames = stream::poll_fn(move |cx| arrived.poll_recv(cx)).boxed();
-        Ok(rejoined(decoded(frames), schema))
+            groups.push(group);
+        }
+        groups
+    }
+
+    /// The batches of a group. Its flows begin now.
+    fn open(&self, group: Group, bucket: u32, schema: &SchemaRef) -> BatchStream {
+        let fetch = |(holder, outputs)| {
+            (holder, Fetch::start(self.io.fetch_several(holder, outputs, bucket), Arc::clone(&self.fetched_bytes)))
+        };
+        let fetches: BTreeMap<PeerId, Fetch> = group.remote.into_iter().map(fetch).collect();
+        let (outputs, schema) = (Arc::clone(&self.outputs), Arc::clone(schema));
+        let batches = move |pin: InputPin| match fetches.get(&pin.holder) {
+            Some(fetch) => Ok(rejoined(decoded(fetch.next_output()), Arc::clone(&schema))),
+            None => {
+                let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
+                let (output, bucket) = outputs.get(pin.output, bucket).ok_or_else(lost)?;
+                local(output, bucket, &schema)
+            }
+        };
+        stream::iter(group.pins).map(batches).try_flatten().boxed()
     }
 }
 

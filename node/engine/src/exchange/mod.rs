@@ -10,6 +10,7 @@ mod answer;
 mod borders;
 mod bucket;
 mod compact;
+mod fetch;
 mod frames;
 mod inputs;
 mod outputs;

@@ -1,11 +1,10 @@
 //! Sends plans and outputs to the peers that run the tasks of a job.
 
-use futures::StreamExt;
 use shoal_cluster::common::rpc::{send_error, send_with_length};
 use shoal_ports::FlowWriter;
-use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Result, wire};
+use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Result};
 
-use crate::jobs::Jobs;
+use crate::jobs::{Jobs, exchange};
 
 impl Jobs {
     /// Sends a plan fragment of a job that this peer coordinates.
@@ -21,27 +20,19 @@ impl Jobs {
         }
     }
 
-    /// Sends a peer one bucket of a task's output that is kept here.
-    pub(crate) async fn serve_output(
+    /// Sends a peer one bucket of each of these outputs, as far as they are kept here.
+    pub(crate) async fn serve_outputs(
         &self,
         to: PeerId,
-        output: OutputId,
+        outputs: &[OutputId],
         bucket: u32,
-        mut writer: Box<dyn FlowWriter>,
+        writer: Box<dyn FlowWriter>,
     ) -> Result<()> {
-        let frames = match self.members.look(|members| members.machine(to)) == Some(self.config.info.machine) {
-            true => self.ports.compute.output_nearby(output, bucket),
-            false => self.ports.compute.output(output, bucket),
-        };
-        let mut frames = match frames {
-            Ok(frames) => frames,
-            Err(error) => return send_error(writer, error).await,
-        };
-        writer.send(wire::encode(&Ok::<(), Error>(()))?).await?;
-        while let Some(frame) = frames.next().await {
-            // An error here resets the flow, and the reader tries elsewhere.
-            writer.send(frame?).await?;
-        }
-        writer.finish().await
+        let is_nearby = self.members.look(|members| members.machine(to)) == Some(self.config.info.machine);
+        let frames = outputs.iter().map(|output| match is_nearby {
+            true => self.ports.compute.output_nearby(*output, bucket),
+            false => self.ports.compute.output(*output, bucket),
+        });
+        exchange::send(frames, writer).await
     }
 }

@@ -120,7 +120,10 @@ impl Services {
                 worker.cast(WorkerMsg::Run { from, spec, flow }).map_err(|_| Error::Cancelled)
             }
             FlowHeader::OutputGet { output, bucket } => {
-                self.jobs.serve_output(from, output, bucket, read_end(flow).await?).await
+                self.jobs.serve_outputs(from, &[output], bucket, read_end(flow).await?).await
+            }
+            FlowHeader::OutputsGet { outputs, bucket } => {
+                self.jobs.serve_outputs(from, &outputs, bucket, read_end(flow).await?).await
             }
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await

@@ -187,6 +187,7 @@ fn every_kind_of_value_reads_back_as_it_was_written_and_only_whole() {
         FlowHeader::ChunkRepair { chunk: ChunkId::of(b"x"), bytes: 1, copies: ReplicationFactor::DEFAULT },
         FlowHeader::ChunkSlice { chunk: ChunkId::of(b"x"), range: (1, 2) },
         FlowHeader::RegisterSlot { key: RegisterKey::Object("b/k".parse().unwrap()) },
+        FlowHeader::OutputsGet { outputs: vec![output(), output()], bucket: 1 },
     ] {
         check(header);
     }
