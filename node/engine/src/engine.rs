@@ -21,7 +21,7 @@ use crate::columns::ColumnCache;
 use crate::config::EngineConfig;
 use crate::cut::{CutLimits, cutter, ends_record};
 use crate::exchange::{Outputs, SpillDir, output_frames};
-use crate::plan::{Fragment, PlanCache, Planner, tables_of};
+use crate::plan::{Fragment, PlanCache, Planner, Sessions, tables_of};
 use crate::run::{Budget, BuildSides, PerStage, Stop, TaskRunner, Workshop};
 use crate::session::{Surroundings, running_state, runtime_env};
 use crate::tables::{Lessons, check_reading};
@@ -65,8 +65,14 @@ impl Engine {
         let outputs = Arc::new(Outputs::new(config.exchange_memory_bytes));
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
         let budget = Arc::new(Budget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
-        let planner =
-            Planner { config, footers, version: version(), lessons: Lessons::default(), plans: PlanCache::default() };
+        let planner = Planner {
+            config,
+            footers,
+            version: version(),
+            lessons: Lessons::default(),
+            plans: PlanCache::default(),
+            sessions: Sessions::default(),
+        };
         let workshop = Workshop {
             planner,
             functions: running_state(env),

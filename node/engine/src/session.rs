@@ -5,7 +5,6 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::Arc;
 
-use chrono::{DateTime, Utc};
 use datafusion::common::DataFusionError;
 use datafusion::execution::cache::cache_manager::{CacheManagerConfig, FileMetadataCache};
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
@@ -13,7 +12,6 @@ use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::execution_props::ExecutionProps;
 use datafusion::optimizer::Optimizer;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::prelude::{SessionConfig, SessionContext};
@@ -35,11 +33,9 @@ const BROADCAST_ROWS_MAX: usize = 500_000;
 
 /// The settings of every plan and task. They are a part of the engine's
 /// version: another value may give another order of float additions.
-pub(crate) fn settings(target_partitions: usize) -> SessionConfig {
-    let mut config = SessionConfig::new()
-        .with_target_partitions(target_partitions)
-        .with_batch_size(BATCH_ROWS)
-        .with_information_schema(false);
+pub(crate) fn settings() -> SessionConfig {
+    let mut config =
+        SessionConfig::new().with_target_partitions(1).with_batch_size(BATCH_ROWS).with_information_schema(false);
     let options = config.options_mut();
     options.sql_parser.collect_spans = true;
 
@@ -98,8 +94,14 @@ pub(crate) fn runtime_env(around: &Surroundings<'_>) -> Result<Arc<RuntimeEnv>, 
         .with_cache_manager(cache)
         .with_disk_manager_builder(disk(&around.config.spill_dir, around.config.task_spill_bytes_max))
         .build_arc()?;
-    env.register_object_store(ObjectStoreUrl::parse(STORE_URL)?.as_ref(), Arc::clone(&around.store));
+    read_from(&env, Arc::clone(&around.store))?;
     Ok(env)
+}
+
+/// Makes `store` the one from which tables are read.
+pub(crate) fn read_from(env: &RuntimeEnv, store: Arc<dyn ObjectStore>) -> Result<(), DataFusionError> {
+    env.register_object_store(ObjectStoreUrl::parse(STORE_URL)?.as_ref(), store);
+    Ok(())
 }
 
 fn disk(spill_dir: &Path, bytes_max: u64) -> DiskManagerBuilder {
@@ -108,8 +110,8 @@ fn disk(spill_dir: &Path, bytes_max: u64) -> DiskManagerBuilder {
         .with_max_temp_directory_size(bytes_max)
 }
 
-/// The state in which a query is planned into `target_partitions`, as of `now`.
-pub(crate) fn planning_state(env: Arc<RuntimeEnv>, target_partitions: usize, now: DateTime<Utc>) -> SessionState {
+/// The state in which a query is planned.
+pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut rules = PhysicalOptimizer::new().rules;
     let after_join_selection = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
     rules.insert(after_join_selection, Arc::new(DemoteBroadcast));
@@ -118,13 +120,12 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>, target_partitions: usize, now
     let mut logical_rules = Optimizer::new().rules;
     JoinOrder::insert(&mut logical_rules);
     let mut state = SessionStateBuilder::new()
-        .with_config(settings(target_partitions))
+        .with_config(settings())
         .with_runtime_env(env)
         .with_default_features()
         .with_analyzer_rule(Arc::new(semantics::ConstantsFit))
         .with_optimizer_rules(logical_rules)
         .with_physical_optimizer_rules(rules)
-        .with_execution_props(ExecutionProps::new().with_query_execution_start_time(now))
         .build();
     volatile::register(&mut state, volatile::UNSEEDED);
     semantics::register(&mut state);
@@ -138,7 +139,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>, target_partitions: usize, now
 /// The state in which a task runs: settings and functions, no planner.
 pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut state =
-        SessionStateBuilder::new().with_config(settings(1)).with_runtime_env(env).with_default_features().build();
+        SessionStateBuilder::new().with_config(settings()).with_runtime_env(env).with_default_features().build();
     semantics::register(&mut state);
     state
 }

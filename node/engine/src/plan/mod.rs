@@ -30,6 +30,7 @@ mod program;
 mod ranges;
 mod reduction;
 mod scalar;
+mod sessions;
 mod shorthand;
 mod spelling;
 mod split;
@@ -57,6 +58,7 @@ pub(crate) use fragment::{Fragment, JoinKeys, Part, StageFragment, WholeFragment
 pub(crate) use grammar::{Grammar, written};
 pub(crate) use join_order::JoinOrder;
 pub(crate) use nodes::has_dictionary;
+pub(crate) use sessions::Sessions;
 pub(crate) use statement::tables_of;
 pub(crate) use types::name_of;
 
@@ -65,11 +67,12 @@ use crate::error::{only_here, planning as planning_error};
 use crate::pins::{ByteSource, Pin, PinStore};
 use crate::run::{TaskMemory, rolled_up};
 use crate::semantics;
-use crate::session::{Surroundings, planning_state, runtime_env};
+use crate::session::Surroundings;
 use crate::tables::{Doubt, Lessons, MeshTable, OpenTable, PinnedTable, explained, open_table, pin_tables, references};
 
 use self::distinct::Distinct;
 use self::program::Works;
+use self::sessions::Session;
 use self::statement::{Parsed, Wanted};
 
 /// A shuffle has at most this many partitions.
@@ -105,6 +108,7 @@ pub(crate) struct Planner {
     /// What scans of queries have told of their tables.
     pub lessons: Lessons,
     pub plans: PlanCache,
+    pub sessions: Sessions,
 }
 
 /// A job, and its stages as people read them.
@@ -118,7 +122,7 @@ struct Planned {
 /// What planning one query needs all along.
 struct Scope<'a> {
     planner: &'a Planner,
-    state: SessionState,
+    state: Session,
     store: Arc<PinStore>,
     pins: Vec<Pin>,
     planning: Arc<dyn Planning>,
@@ -204,7 +208,7 @@ impl Planner {
         source: ByteSource,
         now_us: i64,
         task: Option<(&Arc<TaskMemory>, u64)>,
-    ) -> Result<(SessionState, Arc<PinStore>, LogicalPlan)> {
+    ) -> Result<(Session, Arc<PinStore>, LogicalPlan)> {
         let (mut failure, mut missing) = (None, Vec::new());
         // Columns without a value are text, and numbers where text does not do.
         for unseen in [DataType::Utf8View, DataType::Int64] {
@@ -243,7 +247,7 @@ impl Planner {
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
-    ) -> Result<(SessionState, Arc<PinStore>, Vec<Doubt>, bool)> {
+    ) -> Result<(Session, Arc<PinStore>, Vec<Doubt>, bool)> {
         let whole = memory.is_some();
         let pins = tables.iter().flat_map(|table| table.pins.iter().cloned());
         let store = Arc::new(PinStore::new(pins, source));
@@ -259,9 +263,8 @@ impl Planner {
             config: &self.config,
             memory,
         };
-        let env = runtime_env(&around).map_err(planning_error)?;
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
-        let state = planning_state(env, partitions, now);
+        let state = self.sessions.open(&around, partitions, now).map_err(planning_error)?;
         let (mut doubts, mut has_unseen) = (Vec::new(), false);
         for (reference, mut open) in opened {
             doubts.append(&mut open.guesses.doubts);
@@ -302,7 +305,7 @@ impl Planner {
         source: ByteSource,
         memory: &Arc<TaskMemory>,
         seed: u64,
-    ) -> Result<(SessionState, Arc<PinStore>, Arc<dyn ExecutionPlan>)> {
+    ) -> Result<(Session, Arc<PinStore>, Arc<dyn ExecutionPlan>)> {
         let Parsed { mut statement, .. } = statement::parse(&whole.sql)?;
         semantics::reworded(&mut statement)?;
         references(&mut statement)?;

@@ -28,7 +28,7 @@ use crate::pins::{ByteSource, Pin, PinSource, PinStore};
 use crate::programs::{Feed, Gives, Names, Role, Step, Work, WorkExec, pieces_schema, records_schema};
 use crate::scan::{Compression, Encoding, Reader, RecordScan, RecordScanExec, ScanFile, Slice};
 use crate::semantics;
-use crate::session::{Surroundings, planning_state, runtime_env};
+use crate::session::Surroundings;
 use crate::tables::{TABLE_FILES_MAX, Unit, aligned, pin_tables, references};
 
 /// A job has about this many map tasks, before they grow to the size of a scan's.
@@ -111,8 +111,7 @@ impl Planner {
             config: &self.config,
             memory: None,
         };
-        let env = runtime_env(&around).map_err(planning_error)?;
-        let state = planning_state(env, 1, Utc::now());
+        let state = self.sessions.open(&around, 1, Utc::now()).map_err(planning_error)?;
         let bytes = input.pins.iter().map(|pin| pin.bytes).sum();
         let leaf = input.leaf(&store).map_err(planning_error)?;
         let plan = self.steps(job, leaf, bytes).map_err(planning_error)?;
