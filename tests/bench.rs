@@ -78,3 +78,17 @@ fn a_sort_on_small_peers_says_how_much_memory_they_used() {
     check_ratio(number(&report, "ratio"), number(&report, "mesh_seconds"), number(&report, "sort_seconds"));
     assert!((1e6..512e6).contains(&number(&report, "peak_bytes")), "{report}");
 }
+
+#[test]
+fn small_queries_are_timed_beside_those_of_another_binary() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = ["bench", "latency", "--runs", "3", "--json", "--versus", env!("CARGO_BIN_EXE_shoal")];
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    let queries = report["queries"].as_array().unwrap();
+    assert_eq!(queries.len(), 3);
+    for query in queries {
+        let (mesh, versus) = (&query["mesh"], &query["versus"]);
+        assert!(number(mesh, "p50_ms") <= number(mesh, "p99_ms"), "{query}");
+        check_ratio(number(query, "ratio"), number(mesh, "p50_ms"), number(versus, "p50_ms"));
+    }
+}

@@ -22,6 +22,8 @@ const READY_TIME_PER_PEER: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub(crate) struct MeshOptions {
     pub(crate) peers: u16,
+    /// The binary of the peers, which may be of another release; this one when `None`.
+    pub(crate) program: Option<PathBuf>,
     /// Where the peers keep their data; a temporary directory when `None`.
     pub(crate) dir: Option<PathBuf>,
     /// Copies of each chunk; as many as the mesh in `dir` has when `None`, and in a new one as usual.
@@ -43,6 +45,7 @@ impl Default for MeshOptions {
         let writing = Writing::default();
         Self {
             peers: 3,
+            program: None,
             dir: None,
             replicas: None,
             slots: None,
@@ -80,6 +83,7 @@ impl LocalMesh {
         let share = u32::try_from(cores() / usize::from(options.peers)).unwrap_or(1).max(2);
         let share = options.memory_bytes.map_or(share, |bytes| slots(share as usize, bytes));
         let shared = child::Options {
+            program: options.program.clone(),
             secret_file: secret.secret_file(),
             replicas: options.replicas,
             slots: options.slots.unwrap_or(share),

@@ -1,3 +1,4 @@
+mod latency;
 mod placement;
 mod processes;
 mod programs;
@@ -7,6 +8,8 @@ mod text;
 mod tpcds;
 mod tpch;
 mod versus;
+
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
@@ -21,6 +24,7 @@ use crate::interrupt::interruptible;
   shoal bench tpcds --python venv/bin/python
   shoal bench text --mb 256 --peers 3
   shoal bench sort --mb 1000 --peers 2
+  shoal bench latency --versus old/shoal
   shoal bench programs --mb 256
   shoal bench placement
   shoal bench store --peers 1,3
@@ -37,6 +41,7 @@ enum What {
     Tpcds(tpcds::TpcdsArgs),
     Text(text::TextArgs),
     Sort(sort::SortArgs),
+    Latency(latency::LatencyArgs),
     Programs(programs::ProgramsArgs),
     Placement(placement::PlacementArgs),
     Store(store::StoreArgs),
@@ -50,6 +55,7 @@ impl BenchArgs {
                 What::Tpcds(args) => args.run().await,
                 What::Text(args) => args.run().await,
                 What::Sort(args) => args.run().await,
+                What::Latency(args) => args.run().await,
                 What::Programs(args) => args.run().await,
                 What::Placement(args) => args.run().await,
                 What::Store(args) => args.run().await,
@@ -57,6 +63,13 @@ impl BenchArgs {
         };
         interruptible(work, async || {}).await
     }
+}
+
+/// The smallest of the sorted times that `percent` of them do not exceed
+/// (nearest rank); `None` when there are none.
+fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
+    let rank = (sorted.len() * percent).div_ceil(100).max(1);
+    sorted.get(rank - 1).copied()
 }
 
 /// The middle of the times, in seconds. There is at least one.

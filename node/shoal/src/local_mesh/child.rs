@@ -23,6 +23,7 @@ const LOG_TAIL_BYTES: u64 = 2 << 10;
 
 /// What all children share.
 pub(crate) struct Options {
+    pub(crate) program: Option<PathBuf>,
     pub(crate) secret_file: PathBuf,
     pub(crate) replicas: Option<u32>,
     pub(crate) slots: u32,
@@ -54,12 +55,19 @@ impl Child {
                 .open(&log)
                 .map_err(|error| Failure::file("write", &log, &error))
         };
-        let program = std::env::current_exe()
+        let program = options
+            .program
+            .clone()
+            .map_or_else(std::env::current_exe, Ok)
             .map_err(|error| Failure::request(format!("cannot find this program itself: {error}"), ""))?;
-        let mut command = Command::new(program);
+        let mut command = Command::new(&program);
         command.arg("up").arg("--dir").arg(dir).args(["--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0"]);
         command.args(["--no-mdns", "--name", &name, "--zone", &name]).arg("--secret-file").arg(&options.secret_file);
-        command.args(["--slots", &options.slots.to_string(), "--memory", &options.memory_bytes.to_string()]);
+        command.args(["--slots", &options.slots.to_string()]);
+        // Not every release has this option.
+        if options.program.is_none() {
+            command.args(["--memory", &options.memory_bytes.to_string()]);
+        }
         if let Some(replicas) = options.replicas {
             command.args(["--replicas", &replicas.to_string()]);
         }
@@ -83,7 +91,9 @@ impl Child {
         // which then stops the peers in order.
         command.process_group(0).kill_on_drop(true);
         command.stdin(Stdio::null()).stdout(open()?).stderr(open()?);
-        let process = command.spawn().map_err(|error| Failure::request(format!("cannot start {name}: {error}"), ""))?;
+        let process = command.spawn().map_err(|error| {
+            Failure::request(format!("cannot start {name} as '{}': {error}", program.display()), "")
+        })?;
         Ok(Self { name, home: Home::locate(Some(dir))?, log, process, announced: None, dead: false })
     }
 

@@ -84,7 +84,7 @@ impl TpchArgs {
 }
 
 /// A table's file, made if it is not there from an earlier run.
-async fn generate(table: &'static str, sf: f64, dir: &Path) -> Result<PathBuf, Failure> {
+pub(super) async fn generate(table: &'static str, sf: f64, dir: &Path) -> Result<PathBuf, Failure> {
     let path = dir.join(format!("{table}.parquet"));
     if path.exists() {
         return Ok(path);

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
+use crate::commands::bench::percentile;
 use crate::failure::Failure;
 
 /// How long after the time of a measure an operation is still tried again.
@@ -69,13 +70,6 @@ impl Pace {
             unfinished,
         })
     }
-}
-
-/// The smallest of the sorted times that `percent` of them do not exceed
-/// (nearest rank); `None` when there are none.
-fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
-    let rank = (sorted.len() * percent).div_ceil(100).max(1);
-    sorted.get(rank - 1).copied()
 }
 
 /// Has each of the jobs repeat its operation for `time`, and once at least.
