@@ -32,13 +32,19 @@ const FRAMES_AHEAD: usize = 4;
 /// The engine of one peer.
 ///
 /// Tasks and planning run on threads of its own, so that whatever else the
-/// peer does never waits behind a query.
+/// peer does never waits behind a query. Outputs are sent by other threads, so
+/// that their readers do not wait behind tasks either.
 pub struct Engine {
     peer: PeerId,
     workshop: Arc<Workshop>,
     fragments: Mutex<VecDeque<(FragmentId, Arc<Fragment>)>>,
     /// There until the engine is dropped.
-    runtime: Option<Runtime>,
+    threads: Option<Threads>,
+}
+
+struct Threads {
+    tasks: Runtime,
+    outputs: Runtime,
 }
 
 impl Engine {
@@ -49,12 +55,12 @@ impl Engine {
         let operators = config.spill_dir.join("operators");
         let made = SpillDir::new(operators.clone(), peer);
         made.map_err(|error| disk(format!("making {}: {error}", operators.display())))?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(config.threads.max(1))
-            .thread_name("shoal-engine")
-            .enable_all()
-            .build()
-            .map_err(|error| Error::NotReady { peer, why: format!("no threads for the engine: {error}") })?;
+        let runtime = |name: &str| {
+            let mut builder = tokio::runtime::Builder::new_multi_thread();
+            let built = builder.worker_threads(config.threads.max(1)).thread_name(name).enable_all().build();
+            built.map_err(|error| Error::NotReady { peer, why: format!("no threads for the engine: {error}") })
+        };
+        let threads = Threads { tasks: runtime("shoal-engine")?, outputs: runtime("shoal-outputs")? };
 
         let footers: Arc<FileMetadataCache> =
             Arc::new(DefaultCache::new(config.footer_cache_bytes).with_name("footers"));
@@ -83,7 +89,7 @@ impl Engine {
             outputs,
             spill_dir,
         };
-        Ok(Arc::new(Self { peer, workshop: Arc::new(workshop), fragments: Mutex::default(), runtime: Some(runtime) }))
+        Ok(Arc::new(Self { peer, workshop: Arc::new(workshop), fragments: Mutex::default(), threads: Some(threads) }))
     }
 
     /// The fragment in `bytes`, decoded once for all tasks of its stage.
@@ -115,14 +121,14 @@ impl Engine {
     fn frames(&self, output: OutputId, bucket: u32, compression: Option<CompressionType>) -> Result<FrameStream> {
         let (kept, bucket) =
             self.workshop.outputs.get(output, bucket).ok_or(Error::OutputLost { output, holder: self.peer })?;
-        let Some(runtime) = &self.runtime else {
+        let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
         let mut frames = output_frames(&kept, bucket, compression)?;
         let (to_reader, mut arrived) = mpsc::channel(FRAMES_AHEAD);
         // Encoding costs time of a core, so it is done here and not where
         // the transport polls. It ends with the frames or with the reader.
-        runtime.spawn(async move {
+        threads.outputs.spawn(async move {
             for frame in &mut frames {
                 let broken = frame.is_err();
                 if to_reader.send(frame).await.is_err() || broken {
@@ -138,11 +144,11 @@ impl Engine {
         &self,
         work: impl Future<Output = Result<T>> + Send + 'static,
     ) -> BoxFuture<'static, Result<T>> {
-        let Some(runtime) = &self.runtime else {
+        let Some(threads) = &self.threads else {
             let error = Error::NotReady { peer: self.peer, why: "the engine stops".into() };
             return futures::future::ready(Err(error)).boxed();
         };
-        let mut running = AbortOnDrop(runtime.spawn(work));
+        let mut running = AbortOnDrop(threads.tasks.spawn(work));
         async move {
             match (&mut running.0).await {
                 Ok(result) => result,
@@ -158,8 +164,9 @@ impl Drop for Engine {
     fn drop(&mut self) {
         // Tasks end at their next await; nobody waits for them here, which
         // may be a thread of another runtime.
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
+        if let Some(threads) = self.threads.take() {
+            threads.tasks.shutdown_background();
+            threads.outputs.shutdown_background();
         }
     }
 }
