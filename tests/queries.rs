@@ -1,5 +1,6 @@
 //! The same answer from every peer, whoever dies.
 
+use std::io::Read;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -84,6 +85,27 @@ fn words(lines: usize) -> Vec<u8> {
 }
 
 const WORD_COUNT: &str = "SELECT word, count(*) AS n FROM words('texts/*.txt') GROUP BY word ORDER BY n DESC, word";
+
+/// Parts from another peer were compressed otherwise than those made again here, and the query failed.
+#[test]
+fn an_answer_goes_on_when_a_holder_dies_while_it_is_read() {
+    let mut mesh = Mesh::of(2);
+    let lines: String = (0..750_000_u32).map(|n| format!("{}\n", blake3::hash(&n.to_le_bytes()))).collect();
+    mesh.peers[0].ok(&["put", &mesh.file("noise.txt", lines.as_bytes()), "texts/noise.txt"]);
+    let mut reader = Command::new(SHOAL)
+        .args(["sql", "SELECT line FROM 'texts/noise.txt'", "--format", "csv"])
+        .env("SHOAL_PEER", &mesh.peers[0].gateway)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut first = vec![0; lines.len() / 4];
+    reader.stdout.as_mut().unwrap().read_exact(&mut first).unwrap();
+    mesh.peers[1].kill();
+    let rest = said(&["sql"], reader.wait_with_output().unwrap());
+    assert!(String::from_utf8(first).unwrap() + &rest == format!("line\n{lines}"), "another answer");
+}
 
 #[test]
 fn a_worker_that_is_killed_in_the_middle_of_a_query_changes_nothing_in_the_answer() {

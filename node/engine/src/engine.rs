@@ -124,6 +124,8 @@ impl Engine {
         let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
+        // An answer that is made again is compared frame by frame, wherever it is then.
+        let compression = if kept.is_answer { Some(CompressionType::LZ4_FRAME) } else { compression };
         let mut frames = output_frames(&kept, bucket, compression)?;
         let (to_reader, mut arrived) = mpsc::channel(FRAMES_AHEAD);
         // Encoding costs time of a core, so it is done here and not where

@@ -83,7 +83,9 @@ impl BucketWriter {
         if open.batch_rows >= BATCH_ROWS || open.batch_bytes >= BATCH_BYTES_TARGET {
             self.end_batch(bucket)?;
         }
-        if self.memory.bytes() >= SPILL_BYTES_MIN && self.outputs.memory().is_over() {
+        // A single bucket spills whole batches, so that an answer has the same frames either way.
+        let may_spill = count > 1 || self.buckets[bucket].pieces.is_empty();
+        if may_spill && self.memory.bytes() >= SPILL_BYTES_MIN && self.outputs.memory().is_over() {
             self.spill()?;
         }
         Ok(())
@@ -91,11 +93,11 @@ impl BucketWriter {
 
     /// The finished output, with rows and bytes per bucket.
     pub(crate) fn finish(mut self) -> Result<(Output, Vec<u64>, Vec<u64>)> {
-        if self.outputs.memory().is_over() {
-            self.spill()?;
-        }
         for bucket in 0..self.buckets.len() {
             self.end_batch(bucket)?;
+        }
+        if self.outputs.memory().is_over() {
+            self.spill()?;
         }
         let rows = self.buckets.iter().map(|open| open.rows).collect();
         let bytes = self.buckets.iter().map(|open| open.bytes).collect();

@@ -13,7 +13,8 @@ pub(crate) fn compact(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
     RecordBatch::try_new_with_options(batch.schema(), columns, &options)
 }
 
-/// The column, in buffers of its own where it is a view of larger ones.
+/// The column, in buffers of its own where it is a view of larger ones. Bitmaps
+/// are copied in any case: their last byte may have bits of other rows.
 fn own(column: &ArrayRef) -> ArrayRef {
     match column.data_type() {
         DataType::Utf8View => {
@@ -24,9 +25,10 @@ fn own(column: &ArrayRef) -> ArrayRef {
             let view = column.as_binary_view();
             if view.data_buffers().is_empty() { Arc::clone(column) } else { Arc::new(view.gc()) }
         }
-        _ => {
+        other => {
             let needed = column.to_data().get_slice_memory_size().unwrap_or(usize::MAX);
-            if column.get_buffer_memory_size() > needed.saturating_mul(2).saturating_add(4096) {
+            let has_bitmap = column.null_count() > 0 || *other == DataType::Boolean || other.is_nested();
+            if has_bitmap || column.get_buffer_memory_size() > needed.saturating_mul(2).saturating_add(4096) {
                 let data = column.to_data();
                 let mut copy = MutableArrayData::new(vec![&data], false, column.len());
                 match copy.try_extend(0, 0, column.len()) {

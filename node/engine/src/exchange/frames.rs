@@ -13,8 +13,9 @@ use shoal_types::{Error, Result, wire};
 use super::borders::announcing;
 use super::compact::compact;
 use super::outputs::Output;
+use super::size::row_bytes;
 
-/// Batches are cut into messages of about this many bytes in memory, so that
+/// Batches are cut into messages of about this many bytes of values, so that
 /// most messages are one frame.
 const MESSAGE_BYTES_TARGET: usize = wire::FRAME_BYTES_MAX / 2;
 
@@ -40,7 +41,7 @@ impl FrameEncoder {
     pub(crate) fn encode(&mut self, batch: &RecordBatch) -> Result<Vec<Bytes>> {
         let mut frames = Vec::new();
         let rows = batch.num_rows();
-        let bytes = batch.get_array_memory_size().max(1);
+        let bytes = row_bytes(batch).max(1);
         let step = if bytes <= MESSAGE_BYTES_TARGET {
             rows.max(1)
         } else {

@@ -41,6 +41,7 @@ async fn check_spilled(task_memory_bytes: u64, sql: &str) -> Answer {
     let from_disk = spilling.query(within(task_memory_bytes, sql)).await.unwrap();
     assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
     assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
+    assert!(in_parts.frames == from_disk.frames, "other frames: {sql}");
     whole
 }
 
@@ -75,6 +76,18 @@ async fn joins_of_a_query_that_runs_whole_spill_in_each_round_of_a_recursion() {
     let sql = "WITH RECURSIVE r AS (SELECT k, s, 0 AS round FROM a UNION ALL \
                SELECT b.k, b.s, round + 1 FROM r JOIN b ON b.id = r.k WHERE round < 2) SELECT * FROM r";
     assert!(check_spilled(6 << 20, sql).await.is_whole());
+}
+
+/// A reader whose answer is made again goes on only if the frames are the same.
+#[tokio::test]
+async fn an_answer_has_the_same_frames_in_memory_and_on_disk() {
+    for sql in [
+        "SELECT repeat(s, 40), k % 3 = 0 FROM a ORDER BY s",
+        "SELECT repeat(s, 40), k, [k, id] FROM (SELECT * FROM a WHERE id % 9 > 0 LIMIT 33333 OFFSET 8)",
+        "SELECT k, k % 3 = 0, max(s) FROM a GROUP BY k",
+    ] {
+        check_spilled(64 << 20, sql).await;
+    }
 }
 
 #[tokio::test]

@@ -39,6 +39,8 @@ pub(super) struct Mesh {
 pub(super) struct Answer {
     pub schema: SchemaRef,
     pub batches: Vec<RecordBatch>,
+    /// The same as they are sent.
+    pub frames: Vec<Bytes>,
     pub fingerprint: Fingerprint,
     pub plan: JobPlan,
     pub reports: Vec<TaskReport>,
@@ -198,18 +200,23 @@ impl Mesh {
             }
             let mut frames = Vec::new();
             for pin in made.last().unwrap() {
-                let output: Vec<Result<Bytes>> = this.engine_of(pin.holder).output(pin.output, 0)?.collect().await;
+                let holder = this.engine_of(pin.holder);
+                let output = match pin.holder == peer(0) {
+                    true => holder.output(pin.output, 0)?,
+                    false => holder.output_nearby(pin.output, 0)?,
+                };
+                let output: Vec<Result<Bytes>> = output.collect().await;
                 // The schema comes once.
                 let again = usize::from(!frames.is_empty());
                 frames.extend(output.into_iter().skip(again).collect::<Result<Vec<_>>>()?);
             }
-            let (schema, batches) = read_frames(frames)?;
+            let (schema, batches) = read_frames(frames.clone())?;
             this.engines.iter().for_each(|engine| engine.release(job));
             let last = reports.len() - made.last().unwrap().len();
             let sums = reports[last..].iter().map(|report: &TaskReport| report.fingerprint);
             let fingerprint = sums.reduce(Fingerprint::and).unwrap();
             assert_eq!(fingerprint, crate::fingerprint(&batches)?, "the report is about the rows that arrived");
-            Ok(Answer { schema, batches, fingerprint, plan, reports })
+            Ok(Answer { schema, batches, frames, fingerprint, plan, reports })
         }
         .boxed()
     }
