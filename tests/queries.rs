@@ -1,12 +1,12 @@
 //! The same answer from every peer, whoever dies.
 
 use std::io::Read;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, SHOAL, alone, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, alone, said, wait};
 
 const JOIN: &str = "SELECT o.o_orderdate, c.c_mktsegment, count(*) AS lines, sum(l.l_extendedprice * (1 - l.l_discount)) AS revenue \
     FROM 'tpch/customer.parquet' c JOIN 'tpch/orders.parquet' o ON c.c_custkey = o.o_custkey \
@@ -19,6 +19,13 @@ fn tpch(mesh: &Mesh, sf: &str) -> String {
     let args = ["generate", "tpch", "--sf", sf, "--row-group-rows", "8192", &dir];
     said(&args, alone(mesh.dir.path(), &args, None));
     dir
+}
+
+/// Starts a command against a peer, with pipes for what it says.
+fn begin(peer: &Peer, args: &[&str]) -> Child {
+    let mut command = Command::new(SHOAL);
+    command.args(args).env("SHOAL_PEER", &peer.gateway);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
 /// The fingerprint of an answer, as a command prints it with `--stats`.
@@ -92,14 +99,7 @@ fn an_answer_goes_on_when_a_holder_dies_while_it_is_read() {
     let mut mesh = Mesh::of(2);
     let lines: String = (0..750_000_u32).map(|n| format!("{}\n", blake3::hash(&n.to_le_bytes()))).collect();
     mesh.peers[0].ok(&["put", &mesh.file("noise.txt", lines.as_bytes()), "texts/noise.txt"]);
-    let mut reader = Command::new(SHOAL)
-        .args(["sql", "SELECT line FROM 'texts/noise.txt'", "--format", "csv"])
-        .env("SHOAL_PEER", &mesh.peers[0].gateway)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut reader = begin(&mesh.peers[0], &["sql", "SELECT line FROM 'texts/noise.txt'", "--format", "csv"]);
     let mut first = vec![0; lines.len() / 4];
     reader.stdout.as_mut().unwrap().read_exact(&mut first).unwrap();
     mesh.peers[1].kill();
@@ -118,14 +118,7 @@ fn a_worker_that_is_killed_in_the_middle_of_a_query_changes_nothing_in_the_answe
     let wanted = said(&["sql"], undisturbed.clone());
     assert!(wanted.contains("\nshoal,1800000\n"), "{}", &wanted[..400.min(wanted.len())]);
 
-    let disturbed = Command::new(SHOAL)
-        .args(["sql", WORD_COUNT, "--format", "csv", "--stats"])
-        .env("SHOAL_PEER", &mesh.peers[0].gateway)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let disturbed = begin(&mesh.peers[0], &["sql", WORD_COUNT, "--format", "csv", "--stats"]);
     let ids: Vec<String> = mesh
         .peers
         .iter()
@@ -176,14 +169,7 @@ fn a_cancelled_query_stops_and_says_so() {
     mesh.peers[0].ok(&["put", &file, "texts/0.txt"]);
     // Hours of work, if it were let.
     let endless = "SELECT count(*) FROM words('texts/*.txt') a, words('texts/*.txt') b WHERE a.word < b.word";
-    let query = Command::new(SHOAL)
-        .args(["sql", endless])
-        .env("SHOAL_PEER", &mesh.peers[0].gateway)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let query = begin(&mesh.peers[0], &["sql", endless]);
     let id = wait("the job to run", || {
         let jobs = mesh.peers[1].json(&["job", "ls", "--json"]);
         let job = jobs.as_array()?.iter().find(|job| job["state"] == "running")?;
@@ -247,14 +233,7 @@ fn when_the_peer_that_took_a_query_dies_the_command_asks_another() {
     }
     let wanted = mesh.peers[1].ok(&["sql", WORD_COUNT, "--format", "csv"]);
     let answer = mesh.path("answer.csv");
-    let query = Command::new(SHOAL)
-        .args(["sql", WORD_COUNT, "-o", &answer])
-        .env("SHOAL_PEER", &mesh.peers[0].gateway)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let query = begin(&mesh.peers[0], &["sql", WORD_COUNT, "-o", &answer]);
     wait("the query to run", || {
         let jobs = mesh.peers[1].json(&["job", "ls", "--json"]);
         jobs.as_array()?.iter().any(|job| job["state"] == "running").then_some(())

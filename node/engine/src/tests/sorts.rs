@@ -92,6 +92,21 @@ async fn sorts_that_do_not_fit_into_memory_spill() {
     assert!(column.as_string::<i32>().iter().flatten().eq(sorted));
 }
 
+#[tokio::test]
+async fn a_sort_has_more_ranges_where_tasks_have_less_memory() {
+    let mesh = Mesh::with(1, |config| EngineConfig { scan_bytes_target: 1 << 20, ..config });
+    mesh.put("t/lines.txt", (0..1_000).map(|n| format!("{n:03}\n")).collect::<String>().repeat(3_000));
+    let ranges = async |task_memory_bytes| {
+        let query = Query::new("EXPLAIN SELECT line FROM 't/lines.txt' ORDER BY line");
+        let plan = mesh.query(Query { task_memory_bytes, ..query }).await.unwrap().text();
+        let (_, buckets) = plan.split_once("dealt into ").unwrap_or_else(|| panic!("{plan}"));
+        buckets.split(' ').next().unwrap().parse::<usize>().unwrap()
+    };
+    let (roomy, tight) = (ranges(1 << 30).await, ranges(20 << 20).await);
+    // Three million rows take 156 MB while they are sorted, and a sort has half of 20 MiB.
+    assert!(roomy < 15 && (15..30).contains(&tight), "{roomy} and {tight}");
+}
+
 /// The ids of [`table`] in the order of a key, and those of one key as the file has them.
 fn stably<K: Ord>(key: impl Fn(i64) -> K) -> Vec<i64> {
     let mut ids: Vec<i64> = (0..ROWS).map(|id| id * 7_919 % ROWS).collect();
