@@ -10,8 +10,8 @@ use shoal_ports::Programs;
 /// partition order: give every peer of a mesh the same ones.
 #[derive(Debug, Clone)]
 pub struct EngineConfig {
-    /// Threads that run tasks and plan queries. The cores of the machine is a
-    /// good number; at least 1.
+    /// Threads that run tasks and plan queries; as many again send outputs.
+    /// The cores of the machine is a good number; at least 1.
     pub threads: usize,
     /// Outputs of tasks are kept in memory up to this many bytes, and on disk
     /// past it. A quarter of the machine's memory is a good number.
