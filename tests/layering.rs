@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 20] = [
+const ALLOWED: [(&str, &[&str]); 23] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -29,19 +29,33 @@ const ALLOWED: [(&str, &[&str]); 20] = [
         &["shoal-types", "shoal-ports", "shoal-net", "shoal-store", "shoal-engine", "shoal-programs", "shoal-runtime"],
     ),
     ("shoal-gateway", &["shoal-types", "shoal-runtime"]),
+    ("shoal-cli", &["shoal-types", "shoal-net", "shoal-store", "shoal-runtime", "shoal-gateway"]),
     (
-        "shoal",
+        "shoal-bench",
         &[
             "shoal-types",
             "shoal-placement",
-            "shoal-ports",
-            "shoal-net",
-            "shoal-store",
             "shoal-engine",
             "shoal-runtime",
             "shoal-host",
             "shoal-gateway",
-            "shoal-sim",
+            "shoal-cli",
+        ],
+    ),
+    ("shoal-sim-cli", &["shoal-types", "shoal-sim", "shoal-cli"]),
+    (
+        "shoal",
+        &[
+            "shoal-types",
+            "shoal-ports",
+            "shoal-net",
+            "shoal-engine",
+            "shoal-runtime",
+            "shoal-host",
+            "shoal-gateway",
+            "shoal-cli",
+            "shoal-bench",
+            "shoal-sim-cli",
         ],
     ),
     (

@@ -4,13 +4,13 @@ use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
+use shoal_cli::commands::{DevArgs, DownArgs, JobArgs, MeshCommand, ObjectCommand, SecretArgs};
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::say;
 
-use crate::commands::{
-    append, bench, bucket, cat, completions, cp, demo, dev, doctor, down, du, find, generate, get, health, invite, job,
-    leave, ls, man, mv, put, rm, run, scrub, secret, serve, sim, sql, stat, status, up, weight, zone,
-};
-use crate::failure::Failure;
-use crate::interrupt::say;
+#[cfg(feature = "bench")]
+use crate::commands::demo;
+use crate::commands::{completions, man, run, serve, sql, up};
 
 /// A leaderless data-processing mesh: SQL over the data of many machines,
 /// with no machine that must not fail.
@@ -44,36 +44,24 @@ Exit codes: 0 fine, 1 the request failed, 2 wrong usage, 3 no peer reachable or 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Up(up::UpArgs),
-    Down(down::DownArgs),
-    Dev(dev::DevArgs),
+    Down(DownArgs),
+    Dev(DevArgs),
+    #[cfg(feature = "bench")]
     Demo(demo::DemoArgs),
-    Status(status::StatusArgs),
-    Health(health::HealthArgs),
-    Scrub(scrub::ScrubArgs),
-    Doctor(doctor::DoctorArgs),
-    Invite(invite::InviteArgs),
-    Leave(leave::LeaveArgs),
-    Weight(weight::WeightArgs),
-    Zone(zone::ZoneArgs),
+    #[command(flatten)]
+    Mesh(MeshCommand),
     Sql(sql::SqlArgs),
     Run(run::RunArgs),
-    Put(put::PutArgs),
-    Append(append::AppendArgs),
-    Get(get::GetArgs),
-    Cat(cat::CatArgs),
-    Cp(cp::CpArgs),
-    Mv(mv::MvArgs),
-    Ls(ls::LsArgs),
-    Stat(stat::StatArgs),
-    Find(find::FindArgs),
-    Du(du::DuArgs),
-    Rm(rm::RmArgs),
-    Bucket(bucket::BucketArgs),
-    Job(job::JobArgs),
-    Bench(bench::BenchArgs),
-    Sim(sim::SimArgs),
-    Generate(generate::GenerateArgs),
-    Secret(secret::SecretArgs),
+    #[command(flatten)]
+    Object(ObjectCommand),
+    Job(JobArgs),
+    #[cfg(feature = "bench")]
+    Bench(shoal_bench::BenchArgs),
+    #[cfg(feature = "sim")]
+    Sim(shoal_sim_cli::SimArgs),
+    #[cfg(feature = "bench")]
+    Generate(shoal_bench::generate::GenerateArgs),
+    Secret(SecretArgs),
     #[command(hide = true)]
     Serve(serve::ServeArgs),
     Completions(completions::CompletionsArgs),
@@ -115,33 +103,19 @@ impl Command {
         match self {
             Self::Up(args) => args.run().await,
             Self::Down(args) => args.run().await,
-            Self::Dev(args) => args.run().await,
+            Self::Dev(args) => args.run(shoal_host::memory_bytes()).await,
+            #[cfg(feature = "bench")]
             Self::Demo(args) => args.run().await,
-            Self::Status(args) => args.run().await,
-            Self::Health(args) => args.run().await,
-            Self::Scrub(args) => args.run().await,
-            Self::Doctor(args) => args.run().await,
-            Self::Invite(args) => args.run().await,
-            Self::Leave(args) => args.run().await,
-            Self::Weight(args) => args.run().await,
-            Self::Zone(args) => args.run().await,
+            Self::Mesh(command) => command.run().await,
             Self::Sql(args) => args.run().await,
             Self::Run(args) => args.run().await,
-            Self::Put(args) => args.run().await,
-            Self::Append(args) => args.run().await,
-            Self::Get(args) => args.run().await,
-            Self::Cat(args) => args.run().await,
-            Self::Cp(args) => args.run().await,
-            Self::Mv(args) => args.run().await,
-            Self::Ls(args) => args.run().await,
-            Self::Stat(args) => args.run().await,
-            Self::Find(args) => args.run().await,
-            Self::Du(args) => args.run().await,
-            Self::Rm(args) => args.run().await,
-            Self::Bucket(args) => args.run().await,
+            Self::Object(command) => command.run(shoal_engine::lines_above_rows).await,
             Self::Job(args) => args.run().await,
+            #[cfg(feature = "bench")]
             Self::Bench(args) => args.run().await,
+            #[cfg(feature = "sim")]
             Self::Sim(args) => args.run().await,
+            #[cfg(feature = "bench")]
             Self::Generate(args) => args.run().await,
             Self::Secret(args) => args.run().await,
             Self::Serve(args) => args.run().await,

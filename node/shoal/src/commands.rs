@@ -1,36 +1,10 @@
-//! One file per command: its options, its examples, and what it does.
+//! One file per command: its options, its examples, and its code.
 
-pub(crate) mod append;
-pub(crate) mod bench;
-pub(crate) mod bucket;
-pub(crate) mod cat;
 pub(crate) mod completions;
-pub(crate) mod cp;
+#[cfg(feature = "bench")]
 pub(crate) mod demo;
-pub(crate) mod dev;
-pub(crate) mod doctor;
-pub(crate) mod down;
-pub(crate) mod du;
-pub(crate) mod find;
-pub(crate) mod generate;
-pub(crate) mod get;
-pub(crate) mod health;
-pub(crate) mod invite;
-pub(crate) mod job;
-pub(crate) mod leave;
-pub(crate) mod ls;
 pub(crate) mod man;
-pub(crate) mod mv;
-pub(crate) mod put;
-pub(crate) mod rm;
 pub(crate) mod run;
-pub(crate) mod scrub;
-pub(crate) mod secret;
 pub(crate) mod serve;
-pub(crate) mod sim;
 pub(crate) mod sql;
-pub(crate) mod stat;
-pub(crate) mod status;
 pub(crate) mod up;
-pub(crate) mod weight;
-pub(crate) mod zone;

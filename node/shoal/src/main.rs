@@ -1,42 +1,14 @@
-//! The `shoal` binary: command line, configuration, wiring, telemetry.
+//! The `shoal` binary: the tree of commands, and those that need the engine.
 //!
-//! [`cli`] says what there is; [`commands`] has one file per command;
-//! a peer itself, also the one inside `shoal sql`, is `shoal-host`.
+//! [`cli`] lists all commands. [`commands`] has those that start a peer or read
+//! its answers. The others are in `shoal-cli`, `shoal-bench` and `shoal-sim-cli`.
 
-mod answer;
-mod batch;
-mod browser;
 mod cli;
 mod commands;
-mod copying;
-mod destination;
-mod download;
-mod failure;
-mod folders;
-mod follow;
-mod glob;
-mod home;
-mod interrupt;
-mod invite;
-mod listing;
-mod local_mesh;
-mod moving;
-mod named;
-mod packed;
-mod selection;
-mod stdout;
-mod target;
-mod telemetry;
-mod text;
-mod threads;
-mod tpch;
-mod traces;
-mod transfer;
-mod units;
-mod versions;
-mod when;
 
 use std::process::ExitCode;
+
+use shoal_cli::{telemetry, threads};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

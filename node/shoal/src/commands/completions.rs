@@ -1,9 +1,9 @@
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
+use shoal_cli::failure::Failure;
+use shoal_cli::stdout;
 
 use crate::cli::Cli;
-use crate::failure::Failure;
-use crate::stdout;
 
 /// Print completions for a shell.
 #[derive(Debug, Args)]

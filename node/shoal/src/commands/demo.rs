@@ -4,10 +4,9 @@ mod story;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::commands::generate::parse_scale;
-use crate::failure::Failure;
-use crate::interrupt::interruptible;
+use shoal_bench::generate::parse_scale;
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::interruptible;
 
 /// Show the main thing: a mesh on this machine, a query on it, and a peer that is killed in the middle.
 #[derive(Debug, Args)]

@@ -1,10 +1,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory};
+use shoal_cli::failure::Failure;
+use shoal_cli::stdout;
 
 use crate::cli::Cli;
-use crate::failure::Failure;
-use crate::stdout;
 
 /// Print the manual page, or write one for each command.
 #[derive(Debug, Args)]

@@ -6,6 +6,11 @@ use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use clap::Args;
+use shoal_cli::answer::Progress;
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::interruptible;
+use shoal_cli::target::Target;
+use shoal_cli::units;
 use shoal_engine::AnswerReader;
 use shoal_gateway::view::{JobStateView, JobView, RunFeed, RunRequest};
 use shoal_gateway::{Client, ClientError, SqlUpdate};
@@ -17,11 +22,6 @@ use self::files::LocalFile;
 use self::output::Output;
 use super::sql::origin::Origin;
 use super::sql::source::{Others, Source, Trouble};
-use crate::answer::Progress;
-use crate::failure::Failure;
-use crate::interrupt::interruptible;
-use crate::target::Target;
-use crate::units;
 
 /// Run any program over data, where the data is. Where a peer runs, the mesh does it, over its objects; elsewhere
 /// this machine does, over local files.

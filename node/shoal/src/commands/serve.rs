@@ -4,12 +4,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::thread;
 
 use clap::Args;
+use shoal_cli::failure::Failure;
+use shoal_cli::stdout;
 use shoal_gateway::PrivateGateway;
 use shoal_host::Embedded;
 use tokio::sync::oneshot;
-
-use crate::failure::Failure;
-use crate::stdout;
 
 /// Answer queries on local files for the program that starts this command.
 ///

@@ -12,16 +12,16 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use clap::Args;
+use shoal_cli::answer::{RowFormat, Shape};
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::interruptible;
+use shoal_cli::target::Target;
+use shoal_cli::{stdout, units};
 use shoal_engine::{NamedQueries, ScriptStatement};
 
 use self::answer::Answered;
 use self::pipes::PipeFormat;
 use self::session::Session;
-use crate::answer::{RowFormat, Shape};
-use crate::failure::Failure;
-use crate::interrupt::interruptible;
-use crate::target::Target;
-use crate::{stdout, units};
 
 /// Run SQL. Where a peer runs, the mesh answers, and tables are its objects; elsewhere this process answers by
 /// itself, and tables are local files.

@@ -9,6 +9,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use shoal_cli::browser;
+use shoal_cli::failure::Failure;
+use shoal_cli::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
+use shoal_cli::interrupt::{Interrupts, say};
+use shoal_cli::invite::{self, Invite};
+use shoal_cli::traces::Collector;
+use shoal_cli::units::parse_bytes;
 use shoal_engine::EngineConfig;
 use shoal_gateway::Gateway;
 use shoal_host::{
@@ -18,14 +25,6 @@ use shoal_host::{
 use shoal_runtime::{Peer, Stopped, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
-
-use crate::browser;
-use crate::failure::Failure;
-use crate::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
-use crate::interrupt::{Interrupts, say};
-use crate::invite::{self, Invite};
-use crate::traces::Collector;
-use crate::units::parse_bytes;
 
 /// How long requests under way may take to end when the peer stops. Those of
 /// clients that wait longer are cut; clients ask another peer then.

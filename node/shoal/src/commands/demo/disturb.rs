@@ -4,12 +4,11 @@ use std::time::Instant;
 
 use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
+use shoal_cli::failure::Failure;
 use shoal_engine::AnswerReader;
 use shoal_gateway::view::{EventView, JobView};
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_types::Query;
-
-use crate::failure::Failure;
 
 /// A query's answer and how it came about.
 pub(super) struct Told {

@@ -6,6 +6,13 @@ use std::time::{Duration, Instant};
 use arrow::array::RecordBatch;
 use arrow::util::pretty::pretty_format_batches;
 use futures::{StreamExt, stream};
+use shoal_bench::sample_text;
+use shoal_bench::tpch_data;
+use shoal_cli::browser;
+use shoal_cli::failure::Failure;
+use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
+use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::{stdout, units};
 use shoal_gateway::Client;
 use shoal_gateway::view::{EventView, JobView};
 use shoal_runtime::PutCondition;
@@ -13,11 +20,6 @@ use shoal_types::ObjectName;
 
 use super::DemoArgs;
 use super::disturb::{Ambush, Told, query};
-use crate::browser;
-use crate::failure::Failure;
-use crate::local_mesh::{LocalMesh, MeshOptions};
-use crate::transfer::{Reading, Source, progress};
-use crate::{stdout, text, tpch, units};
 
 /// Customers, their orders and the lines of those, by nation: four tables.
 const JOIN: &str = "
@@ -50,7 +52,7 @@ pub(super) async fn tell(args: DemoArgs) -> Result<(), Failure> {
     let began = Instant::now();
     let options = MeshOptions { peers: args.peers, ..MeshOptions::default() };
     say(format!("\n1. A mesh of {} peers on this machine: real processes, real sockets.", args.peers))?;
-    let mut mesh = LocalMesh::start(&options).await?;
+    let mut mesh = shoal_bench::start_mesh(&options).await?;
     let outcome = acts(&args, &mut mesh).await;
     mesh.stop().await;
     outcome?;
@@ -126,13 +128,13 @@ async fn fill(args: &DemoArgs, mesh: &LocalMesh, client: &Client) -> Result<(), 
     std::fs::create_dir_all(&dir).map_err(|error| Failure::file("make the directory", &dir, &error))?;
     let (made, sf, from) = (dir.clone(), args.sf, args.text.clone());
     // Small row groups, so that a little data has many chunks.
-    let rows = ((250_000.0 * sf) as usize).clamp(5_000, tpch::ROW_GROUP_ROWS);
+    let rows = ((250_000.0 * sf) as usize).clamp(5_000, tpch_data::ROW_GROUP_ROWS);
     let work = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
         let mut files = Vec::new();
-        for table in tpch::TABLES {
-            files.push((tpch::write(table, sf, &made, rows)?, format!("tpch/{table}.parquet")));
+        for table in tpch_data::TABLES {
+            files.push((tpch_data::write(table, sf, &made, rows)?, format!("tpch/{table}.parquet")));
         }
-        let (text, source) = text::collect(from.as_deref(), TEXT_BYTES)?;
+        let (text, source) = sample_text::collect(from.as_deref(), TEXT_BYTES)?;
         let path = made.join("text.txt");
         std::fs::write(&path, &text)?;
         files.push((path, "text/text.txt".to_owned()));

@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
+use shoal_cli::failure::Failure;
 use shoal_gateway::view::RunFile;
 use shoal_types::{Error, ProgramFile};
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
-
-use crate::failure::Failure;
 
 /// Bytes that are read at a time.
 const PIECE_BYTES: usize = 256 << 10;

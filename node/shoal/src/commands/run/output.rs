@@ -3,11 +3,10 @@
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::Int64Type;
 use serde::Serialize;
+use shoal_cli::failure::Failure;
+use shoal_cli::{stdout, units};
 use shoal_gateway::view::JobView;
 use shoal_types::Error;
-
-use crate::failure::Failure;
-use crate::{stdout, units};
 
 /// The objects or files that were written.
 #[derive(Debug, Default)]

@@ -5,12 +5,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
+use shoal_cli::answer::Sink;
+use shoal_cli::failure::Failure;
 use shoal_engine::ScriptStatement;
 use shoal_gateway::view::{EventView, JobView};
 
 use super::session::{Ran, Session};
-use crate::answer::Sink;
-use crate::failure::Failure;
 
 pub(super) async fn run(session: &Session, query: &ScriptStatement, sink: &mut Sink) -> Result<JobView, Failure> {
     let Ran { job, events } = session.answer(query, None).await?;

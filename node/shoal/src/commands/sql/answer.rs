@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum;
+use shoal_cli::answer::{RowFormat, Shape, Sink};
+use shoal_cli::failure::Failure;
 use shoal_engine::{Named, NamedQueries, ScriptStatement};
 use shoal_gateway::view::JobView;
 
 use super::analyze;
 use super::origin::Origin;
 use super::session::Session;
-use crate::answer::{RowFormat, Shape, Sink};
-use crate::failure::Failure;
 
 pub(super) struct Answered {
     pub(super) job: JobView,

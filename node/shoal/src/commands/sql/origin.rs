@@ -1,12 +1,12 @@
 //! One name may be a table of the mesh and a file of the folder: which of them
 //! was read, and what to type for the other.
 
+use shoal_cli::failure::Failure;
 use shoal_gateway::Client;
 use shoal_host::SystemFiles;
 use shoal_ports::LocalFiles;
 
 use super::pipes::Pipes;
-use crate::failure::Failure;
 
 /// From where the tables of a statement are read.
 pub(crate) struct Origin {

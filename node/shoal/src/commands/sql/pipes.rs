@@ -10,12 +10,11 @@ use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use clap::ValueEnum;
+use shoal_cli::packed::{HEAD_BYTES, magic, unpacked};
 use shoal_host::SystemFiles;
 use shoal_ports::{LocalFiles, TableFile, TableSource};
 use shoal_types::{Error, Format, Result};
 use tempfile::TempDir;
-
-use crate::packed::{HEAD_BYTES, magic, unpacked};
 
 /// Names of standard input in a query.
 const STDIN: [&str; 5] = ["stdin", "-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"];

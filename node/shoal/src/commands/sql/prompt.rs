@@ -8,6 +8,9 @@ mod editor;
 use std::path::PathBuf;
 use std::time::Instant;
 
+use shoal_cli::answer::{RowFormat, Shape};
+use shoal_cli::failure::Failure;
+use shoal_cli::units;
 use shoal_engine::{NamedQueries, ScriptStatement};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -16,9 +19,6 @@ use self::editor::{Editor, Typed};
 use super::answer::{self, Answered};
 use super::session::Session;
 use super::stats;
-use crate::answer::{RowFormat, Shape};
-use crate::failure::Failure;
-use crate::units;
 
 /// How answers are shown, which commands change.
 struct Showing {

@@ -2,7 +2,7 @@ use std::fs::File;
 use std::io::{IsTerminal, Read};
 use std::path::Path;
 
-use crate::failure::Failure;
+use shoal_cli::failure::Failure;
 
 /// The longest script, in bytes. One statement of it may be as long as a gateway takes.
 const SCRIPT_BYTES_MAX: u64 = 16 << 20;

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use shoal_cli::answer::{Progress, Sink};
+use shoal_cli::failure::Failure;
 use shoal_engine::{AnswerReader, ScriptStatement};
 use shoal_gateway::view::{EventView, JobStateView, JobView};
 use shoal_gateway::{Client, ClientError, SqlUpdate};
@@ -12,8 +14,6 @@ use tokio::sync::OnceCell;
 use super::origin::Origin;
 use super::pipes::{PipeFormat, Pipes};
 use super::source::{Others, Source, Trouble};
-use crate::answer::{Progress, Sink};
-use crate::failure::Failure;
 
 /// Answers statements, one at a time.
 pub(super) struct Session {

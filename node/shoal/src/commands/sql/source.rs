@@ -2,13 +2,12 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use shoal_cli::failure::Failure;
 use shoal_gateway::view::{EventView, JobView, StatusView, TimedEvent};
 use shoal_gateway::{Client, ClientError, Rows, SqlUpdate};
 use shoal_runtime::Update;
 use shoal_types::{Error, Health, Result};
 use tokio::task::JoinHandle;
-
-use crate::failure::Failure;
 
 /// How long a lost peer's last status is waited for.
 const STATUS_TIME_MAX: Duration = Duration::from_secs(1);

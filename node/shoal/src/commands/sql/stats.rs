@@ -1,7 +1,7 @@
+use shoal_cli::units;
 use shoal_gateway::view::JobView;
 
 use super::origin::Origin;
-use crate::units;
 
 /// What a query took, in lines for people.
 pub(super) fn of(job: &JobView, origin: &Origin) -> String {

@@ -9,14 +9,14 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
+use shoal_cli::failure::Failure;
+use shoal_cli::home::{Home, PeerFile};
+use shoal_cli::interrupt::{interruptible, say};
+use shoal_cli::stdout;
 use shoal_gateway::Client;
 use shoal_gateway::view::StatusView;
 
 use super::{INVITE_VAR, UpArgs, accept, without_invite};
-use crate::failure::Failure;
-use crate::home::{Home, PeerFile};
-use crate::interrupt::{interruptible, say};
-use crate::stdout;
 
 /// Between two looks at the peer.
 const LOOK_EVERY: Duration = Duration::from_millis(50);

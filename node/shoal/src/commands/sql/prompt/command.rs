@@ -4,9 +4,8 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum;
-
-use crate::answer::RowFormat;
-use crate::failure::Failure;
+use shoal_cli::answer::RowFormat;
+use shoal_cli::failure::Failure;
 
 pub(super) const HELP: &str = "\
 .tables [PREFIX]     what there is: files here, or objects of the mesh (\\d, \\dt)

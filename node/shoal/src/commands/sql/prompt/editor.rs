@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config};
+use shoal_cli::failure::Failure;
 use shoal_gateway::Client;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::completion::Assistant;
-use crate::failure::Failure;
 
 /// Entries of the history that are kept.
 const HISTORY_MAX: usize = 10_000;

@@ -1,0 +1,155 @@
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use serde::Serialize;
+use shoal_cli::failure::Failure;
+use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
+use shoal_cli::stdout;
+use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_gateway::{Client, SqlUpdate};
+use shoal_host::cores;
+use shoal_runtime::PutCondition;
+use shoal_types::{ObjectName, Query};
+
+use super::percentile;
+use super::tpch::generate;
+
+/// Milliseconds that a small query takes on a running mesh, beside a mesh of another release.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  shoal bench latency
+  shoal bench latency --peers 3 --versus old/shoal --json")]
+pub(super) struct LatencyArgs {
+    /// How many peers, on this machine: they share its cores.
+    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
+    peers: u16,
+
+    /// Counted runs of each query.
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    runs: u32,
+
+    /// Another `shoal` binary, of which a second mesh is started.
+    #[arg(long, value_name = "PATH")]
+    versus: Option<PathBuf>,
+
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Report {
+    peers: u16,
+    cores: usize,
+    runs: u32,
+    queries: Vec<Row>,
+}
+
+#[derive(Debug, Serialize)]
+struct Row {
+    query: &'static str,
+    mesh: Latency,
+    versus: Option<Latency>,
+    /// The mesh's median over the other's: below 1 the mesh is faster.
+    ratio: Option<f64>,
+}
+
+#[derive(Debug, Clone, Copy, Serialize)]
+struct Latency {
+    p50_ms: f64,
+    p99_ms: f64,
+}
+
+/// Names and statements. `{n}` is another number in each run, so that no plan is used twice.
+const QUERIES: [(&str, &str); 3] = [
+    ("repeated", "SELECT n_regionkey, count(*) FROM nation GROUP BY 1"),
+    ("new constant", "SELECT count(*) FROM nation WHERE n_nationkey < {n}"),
+    ("no table", "SELECT {n}"),
+];
+
+/// Runs on one mesh before it is the other's turn. The first turn is not counted.
+const TURN_RUNS: u32 = 50;
+
+impl LatencyArgs {
+    pub(super) async fn run(self) -> Result<(), Failure> {
+        let options = |program| MeshOptions { peers: self.peers, program, ..MeshOptions::default() };
+        let mut meshes = vec![crate::start_mesh(&options(None)).await?];
+        if self.versus.is_some() {
+            meshes.push(crate::start_mesh(&options(self.versus.clone())).await?);
+        }
+        let outcome = self.measure(&meshes).await;
+        for mesh in meshes {
+            mesh.stop().await;
+        }
+        let report = outcome?;
+        if self.json { stdout::json(&report) } else { report.print() }
+    }
+
+    async fn measure(&self, meshes: &[LocalMesh]) -> Result<Report, Failure> {
+        let table = generate("nation", 1.0, meshes[0].dir()).await?;
+        let mut clients = Vec::new();
+        for mesh in meshes {
+            clients.push(with_table(mesh, &table).await?);
+        }
+        let mut queries = Vec::new();
+        for (query, sql) in QUERIES {
+            let mut times = vec![Vec::new(); clients.len()];
+            let end = TURN_RUNS + self.runs;
+            for first in (0..end).step_by(TURN_RUNS as usize) {
+                for (client, times) in clients.iter().zip(&mut times) {
+                    for run in first..end.min(first + TURN_RUNS) {
+                        times.push(timed(client, sql.replace("{n}", &run.to_string())).await?);
+                    }
+                }
+            }
+            let latencies: Vec<_> = times.iter_mut().map(|all| Latency::of(&mut all[TURN_RUNS as usize..])).collect();
+            let (mesh, versus) = (latencies[0], latencies.get(1).copied());
+            queries.push(Row { query, mesh, versus, ratio: versus.map(|versus| mesh.p50_ms / versus.p50_ms) });
+        }
+        Ok(Report { peers: self.peers, cores: cores(), runs: self.runs, queries })
+    }
+}
+
+impl Latency {
+    fn of(times: &mut [Duration]) -> Self {
+        times.sort_unstable();
+        let ms = |percent| percentile(times, percent).map_or(f64::NAN, |time| time.as_secs_f64() * 1e3);
+        Self { p50_ms: ms(50), p99_ms: ms(99) }
+    }
+}
+
+impl Report {
+    fn print(&self) -> Result<(), Failure> {
+        eprintln!("small queries, one at a time, {} peers, {} cores, {} runs", self.peers, self.cores, self.runs);
+        let cells = |row: &Row| -> Vec<String> {
+            let times = [Some(row.mesh), row.versus].into_iter().flatten().flat_map(|its| [its.p50_ms, its.p99_ms]);
+            let figures = times.chain(row.ratio).map(|figure| format!("{figure:.2}"));
+            std::iter::once(row.query.to_owned()).chain(figures).collect()
+        };
+        let rows: Vec<_> = self.queries.iter().map(cells).collect();
+        let header = ["QUERY", "P50_MS", "P99_MS", "VERSUS_P50_MS", "VERSUS_P99_MS", "RATIO"];
+        stdout::table(&header[..rows.first().map_or(0, Vec::len)], &rows)
+    }
+}
+
+/// A client of the mesh, once that has the table `nation`.
+async fn with_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
+    let client = mesh.client(0)?;
+    let body = Reading::of(Source::File(table.to_owned())).open(progress(None)).await?;
+    client.put(&ObjectName::new("nation/nation.parquet")?, None, &PutCondition::Always, body).await?;
+    Ok(client)
+}
+
+/// The time until the whole answer has come.
+async fn timed(client: &Client, sql: String) -> Result<Duration, Failure> {
+    let started = Instant::now();
+    let mut rows = client.sql(&Query::new(sql)).await?;
+    let mut is_whole = false;
+    while let Some(update) = rows.next().await? {
+        is_whole |= matches!(update, SqlUpdate::Summary(_));
+    }
+    if !is_whole {
+        return Err(Failure::mesh("the answer ended before it was whole", ""));
+    }
+    Ok(started.elapsed())
+}

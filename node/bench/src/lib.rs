@@ -1,0 +1,102 @@
+//! The commands `shoal bench` and `shoal generate`.
+//!
+//! [`BenchArgs`] lists the benchmarks, one module each. Most start a local mesh
+//! and measure it in turn with a baseline. [`tpch_data`] and [`sample_text`] make
+//! their input, and that of `shoal demo`.
+//!
+//! This crate exists for the binary and promises no stable interface.
+
+pub mod generate;
+mod latency;
+mod placement;
+mod processes;
+mod programs;
+pub mod sample_text;
+mod sort;
+mod store;
+mod text;
+mod tpcds;
+mod tpch;
+pub mod tpch_data;
+mod versus;
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use shoal_cli::CommandFuture;
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::interruptible;
+use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
+use shoal_host::{memory_bytes, slots};
+
+/// Measure a mesh of peers on this machine against something on the same data in the same run.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  shoal bench tpch --sf 1 --versus datafusion
+  shoal bench tpch --sf 1 --peers 3 --queries 1,6,9 --json
+  shoal bench tpcds --python venv/bin/python
+  shoal bench text --mb 256 --peers 3
+  shoal bench sort --mb 1000 --peers 2
+  shoal bench latency --versus old/shoal
+  shoal bench programs --mb 256
+  shoal bench placement
+  shoal bench store --peers 1,3
+
+Ratios are what counts: both sides are measured in turn, so that a busy machine slows both.")]
+pub struct BenchArgs {
+    #[command(subcommand)]
+    what: What,
+}
+
+#[derive(Debug, Subcommand)]
+enum What {
+    Tpch(tpch::TpchArgs),
+    Tpcds(tpcds::TpcdsArgs),
+    Text(text::TextArgs),
+    Sort(sort::SortArgs),
+    Latency(latency::LatencyArgs),
+    Programs(programs::ProgramsArgs),
+    Placement(placement::PlacementArgs),
+    Store(store::StoreArgs),
+}
+
+impl BenchArgs {
+    pub fn run(self) -> CommandFuture {
+        Box::pin(self.execute())
+    }
+
+    async fn execute(self) -> Result<(), Failure> {
+        let work = async {
+            match self.what {
+                What::Tpch(args) => args.run().await,
+                What::Tpcds(args) => args.run().await,
+                What::Text(args) => args.run().await,
+                What::Sort(args) => args.run().await,
+                What::Latency(args) => args.run().await,
+                What::Programs(args) => args.run().await,
+                What::Placement(args) => args.run().await,
+                What::Store(args) => args.run().await,
+            }
+        };
+        interruptible(work, async || {}).await
+    }
+}
+
+/// Starts a local mesh. Peers with a memory limit get no more slots than fit into it.
+pub async fn start_mesh(options: &MeshOptions) -> Result<LocalMesh, Failure> {
+    let fitting = options.memory_bytes.map(|bytes| slots(options.default_slots() as usize, bytes));
+    LocalMesh::start(&MeshOptions { slots: options.slots.or(fitting), ..options.clone() }, memory_bytes()).await
+}
+
+/// The smallest of the sorted times that `percent` of them do not exceed
+/// (nearest rank); `None` when there are none.
+fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
+    let rank = (sorted.len() * percent).div_ceil(100).max(1);
+    sorted.get(rank - 1).copied()
+}
+
+/// The middle of the times, in seconds. There is at least one.
+fn median(mut times: Vec<f64>) -> f64 {
+    times.sort_by(f64::total_cmp);
+    times.get(times.len() / 2).copied().unwrap_or(f64::NAN)
+}

@@ -1,0 +1,216 @@
+//! Queries on a mesh and by another engine, in turn, on the same files.
+
+mod python;
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use arrow::array::RecordBatch;
+use clap::ValueEnum;
+use serde::Serialize;
+use shoal_engine::{AnswerReader, PlainSession, fingerprint, plain_session};
+use shoal_gateway::{Client, SqlUpdate};
+use shoal_host::cores;
+use shoal_runtime::PutCondition;
+use shoal_types::{ObjectName, Query};
+
+pub(super) use self::python::HINT;
+use self::python::PythonEngine;
+use super::median;
+use shoal_cli::failure::Failure;
+use shoal_cli::stdout;
+use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::units::bytes;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Versus {
+    /// DataFusion in one process, with its own settings.
+    Datafusion,
+    /// DuckDB in one process, from Python.
+    Duckdb,
+    /// Polars in one process, from Python.
+    Polars,
+}
+
+/// The other engine, with the same tables.
+enum Other {
+    DataFusion(PlainSession),
+    Python(Box<PythonEngine>),
+}
+
+/// A mesh and another engine that have the same tables.
+pub(super) struct Comparison {
+    client: Client,
+    other: Other,
+    /// Counted runs of each query, after one that is not counted.
+    runs: u16,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    sf: f64,
+    peers: u16,
+    cores: usize,
+    runs: u16,
+    /// The most memory that a peer has used.
+    peak_bytes: u64,
+    queries: Vec<Row>,
+    mesh_seconds: f64,
+    versus_seconds: f64,
+    ratio: f64,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Row {
+    query: u8,
+    mesh_seconds: f64,
+    versus_seconds: f64,
+    ratio: f64,
+    stages: usize,
+    tasks: u32,
+    /// Whether both gave the same rows: to the last bit as DataFusion, as many with the same sums as others.
+    equal: bool,
+}
+
+/// The table that a Parquet file is, by its name.
+fn table_of(file: &Path) -> &str {
+    file.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
+}
+
+impl Comparison {
+    /// Puts the files into the mesh, and names them to the other engine.
+    pub(super) async fn start(
+        client: Client,
+        versus: Versus,
+        python: &Path,
+        files: &[PathBuf],
+        runs: u16,
+    ) -> Result<Self, Failure> {
+        for path in files {
+            let table = table_of(path);
+            let name = ObjectName::new(format!("{table}/{table}.parquet"))?;
+            let body = Reading::of(Source::File(path.clone())).open(progress(None)).await?;
+            client.put(&name, None, &PutCondition::Always, body).await?;
+        }
+        let other = match versus {
+            Versus::Datafusion => Other::DataFusion(datafusion(files).await?),
+            Versus::Duckdb => Other::Python(Box::new(PythonEngine::start("duckdb", python, files)?)),
+            Versus::Polars => Other::Python(Box::new(PythonEngine::start("polars", python, files)?)),
+        };
+        Ok(Self { client, other, runs })
+    }
+
+    /// Runs a query on both, in turn.
+    pub(super) async fn query(&mut self, number: u8, sql: &str) -> Result<Row, Failure> {
+        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+        let (mut shape, mut equal) = ((0, 0), true);
+        for run in 0..=self.runs {
+            let started = Instant::now();
+            let (batches, stages, tasks) = on_mesh(&self.client, sql).await?;
+            let mesh_seconds = started.elapsed().as_secs_f64();
+            let (versus_seconds, same) = self.other.run(sql, &batches).await?;
+            equal &= same;
+            shape = (stages, tasks);
+            // The first run reads files and footers for the first time.
+            if run > 0 {
+                ours.push(mesh_seconds);
+                theirs.push(versus_seconds);
+            }
+        }
+        let (mesh_seconds, versus_seconds) = (median(ours), median(theirs));
+        eprintln!("Q{number}: {mesh_seconds:.3} s against {versus_seconds:.3} s");
+        let (ratio, (stages, tasks)) = (mesh_seconds / versus_seconds, shape);
+        Ok(Row { query: number, mesh_seconds, versus_seconds, ratio, stages, tasks, equal })
+    }
+}
+
+async fn datafusion(files: &[PathBuf]) -> Result<PlainSession, Failure> {
+    let plain = plain_session(NonZeroUsize::new(cores()).unwrap_or(NonZeroUsize::MIN));
+    for path in files {
+        let ddl = format!("CREATE EXTERNAL TABLE {} STORED AS PARQUET LOCATION '{}'", table_of(path), path.display());
+        let registered = async { plain.sql(&ddl).await?.collect().await };
+        registered.await.map_err(|error| Failure::request(format!("DataFusion: {error}"), ""))?;
+    }
+    Ok(plain)
+}
+
+impl Other {
+    /// The seconds that it takes, and whether its rows are these.
+    async fn run(&mut self, sql: &str, ours: &[RecordBatch]) -> Result<(f64, bool), Failure> {
+        match self {
+            Self::DataFusion(plain) => {
+                let started = Instant::now();
+                let rows = async { plain.sql(sql).await?.collect().await };
+                let rows = rows.await.map_err(|error| Failure::request(format!("DataFusion: {error}"), ""))?;
+                let seconds = started.elapsed().as_secs_f64();
+                Ok((seconds, fingerprint(ours)? == fingerprint(&rows)?))
+            }
+            Self::Python(engine) => {
+                let said = engine.ask(sql).await?;
+                Ok((said.seconds, said.is_of(ours)))
+            }
+        }
+    }
+}
+
+/// Rows, stages and tasks.
+async fn on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
+    let mut rows = client.sql(&Query::new(sql)).await?;
+    let (mut reader, mut batches) = (AnswerReader::new(), Vec::new());
+    while let Some(update) = rows.next().await? {
+        match update {
+            SqlUpdate::Event(_) => {}
+            SqlUpdate::Frame(frame) => batches.extend(reader.push(frame)?),
+            SqlUpdate::Summary(job) => return Ok((batches, job.stages.len(), job.tasks())),
+        }
+    }
+    Err(Failure::mesh("the answer ended before it was whole", ""))
+}
+
+impl Report {
+    pub(super) fn new(sf: f64, peers: u16, runs: u16, peak_bytes: u64, queries: Vec<Row>) -> Self {
+        let mesh_seconds: f64 = queries.iter().map(|row| row.mesh_seconds).sum();
+        let versus_seconds: f64 = queries.iter().map(|row| row.versus_seconds).sum();
+        let ratio = mesh_seconds / versus_seconds;
+        Self { sf, peers, cores: cores(), runs, peak_bytes, queries, mesh_seconds, versus_seconds, ratio }
+    }
+
+    pub(super) fn print(&self, benchmark: &str, versus: Versus) -> Result<(), Failure> {
+        let seconds = |value: f64| format!("{value:.3}");
+        let yes = |equal: bool| if equal { "yes" } else { "NO" }.to_owned();
+        let mut rows: Vec<Vec<String>> = self
+            .queries
+            .iter()
+            .map(|row| {
+                vec![
+                    format!("Q{}", row.query),
+                    seconds(row.mesh_seconds),
+                    seconds(row.versus_seconds),
+                    format!("{:.2}", row.ratio),
+                    row.stages.to_string(),
+                    row.tasks.to_string(),
+                    yes(row.equal),
+                ]
+            })
+            .collect();
+        rows.push(vec![
+            "all".into(),
+            seconds(self.mesh_seconds),
+            seconds(self.versus_seconds),
+            format!("{:.2}", self.ratio),
+            String::new(),
+            String::new(),
+            yes(self.queries.iter().all(|row| row.equal)),
+        ]);
+        let Self { sf, peers, cores, runs, .. } = self;
+        eprintln!("{benchmark} SF {sf}, {peers} peers, {cores} cores, median of {runs} runs, all files read before");
+        eprintln!("no peer used more than {} of memory", bytes(self.peak_bytes));
+        let other = match versus {
+            Versus::Datafusion => "DATAFUSION_S",
+            Versus::Duckdb => "DUCKDB_S",
+            Versus::Polars => "POLARS_S",
+        };
+        stdout::table(&["QUERY", "MESH_S", other, "RATIO", "STAGES", "TASKS", "EQUAL"], &rows)
+    }
+}

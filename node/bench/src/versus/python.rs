@@ -1,0 +1,84 @@
+//! An engine from Python beside a mesh, in a process of its own.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use arrow::array::{AsArray, RecordBatch};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Float64Type};
+use serde::Deserialize;
+use shoal_cli::failure::Failure;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+
+const PROGRAM: &str = include_str!("run_queries.py");
+
+/// Sums differ by no more than this part, and this for each row: averages are
+/// floats, whose last digits depend on how they are computed.
+const DIFFERENCE_MAX: f64 = 1e-6;
+
+/// An engine that has the tables, and answers one query after the other.
+pub(super) struct PythonEngine {
+    queries: ChildStdin,
+    answers: Lines<BufReader<ChildStdout>>,
+    /// Its package.
+    name: &'static str,
+    /// Ends with this value.
+    _process: Child,
+}
+
+/// What it says of an answer.
+#[derive(Debug, Deserialize)]
+pub(super) struct Said {
+    pub(super) seconds: f64,
+    rows: usize,
+    sums: Vec<Option<f64>>,
+}
+
+impl PythonEngine {
+    /// Starts the package of that name by a Python that has it.
+    pub(super) fn start(name: &'static str, python: &Path, files: &[PathBuf]) -> Result<Self, Failure> {
+        let mut process = Command::new(python)
+            .args(["-c", PROGRAM, name])
+            .args(files)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .map_err(|error| Failure::usage(format!("cannot start '{}': {error}", python.display()), HINT))?;
+        let (Some(queries), Some(answers)) = (process.stdin.take(), process.stdout.take()) else {
+            return Err(Failure::request("a process without pipes", ""));
+        };
+        Ok(Self { queries, answers: BufReader::new(answers).lines(), name, _process: process })
+    }
+
+    pub(super) async fn ask(&mut self, sql: &str) -> Result<Said, Failure> {
+        let name = self.name;
+        let ended = || Failure::request(format!("{name} has ended: what it said is above"), HINT);
+        let line = format!("{}\n", serde_json::Value::from(sql));
+        self.queries.write_all(line.as_bytes()).await.map_err(|_| ended())?;
+        let answer = self.answers.next_line().await.ok().flatten().ok_or_else(ended)?;
+        serde_json::from_str(&answer).map_err(|error| Failure::request(format!("the answer of {name}: {error}"), ""))
+    }
+}
+
+/// Where the packages come from.
+pub(in super::super) const HINT: &str = "name a Python that has it: python3 -m venv v && v/bin/pip install duckdb pyarrow polars, then --python v/bin/python";
+
+impl Said {
+    /// Whether these are as many rows with the same sums of numbers.
+    pub(super) fn is_of(&self, batches: &[RecordBatch]) -> bool {
+        let rows: usize = batches.iter().map(RecordBatch::num_rows).sum();
+        let same = |(at, theirs): (usize, &Option<f64>)| {
+            let Some(theirs) = theirs else { return true };
+            let ours: f64 = batches.iter().map(|batch| total(batch, at)).sum();
+            (ours - theirs).abs() <= DIFFERENCE_MAX * theirs.abs().max(rows as f64)
+        };
+        rows == self.rows && self.sums.iter().enumerate().all(same)
+    }
+}
+
+fn total(batch: &RecordBatch, column: usize) -> f64 {
+    let column = batch.columns().get(column).and_then(|column| cast(column, &DataType::Float64).ok());
+    column.and_then(|column| arrow::compute::sum(column.as_primitive::<Float64Type>())).unwrap_or(0.0)
+}

@@ -1,0 +1,233 @@
+//! A query's answer on its way out: rows in the format that was asked for, to
+//! stdout or to a file that appears once it is whole.
+
+mod cells;
+mod csv;
+mod fitting;
+mod json;
+mod markdown;
+mod names;
+mod out;
+mod progress;
+mod shape;
+mod table;
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::{DataType, SchemaRef};
+use arrow::error::ArrowError;
+use parquet::arrow::ArrowWriter;
+use parquet::basic::{Compression, ZstdLevel};
+use parquet::errors::ParquetError;
+use parquet::file::properties::WriterProperties;
+
+use self::csv::Separated;
+use self::json::Objects;
+use self::out::Out;
+use self::table::Table;
+use crate::failure::Failure;
+use crate::stdout;
+
+pub use progress::Progress;
+pub use shape::{RowFormat, Shape};
+
+/// Takes the rows of an answer, batch by batch.
+pub struct Sink {
+    shape: Shape,
+    file: Option<PathBuf>,
+    writer: Option<Writer>,
+}
+
+/// What writes the rows, and to where.
+struct Writer {
+    /// The columns as they are written.
+    schema: SchemaRef,
+    to: To,
+}
+
+enum To {
+    Table(Table, Out),
+    Markdown(Out),
+    Separated(Separated, Out),
+    Json(Objects, Out),
+    ArrowStream(Box<arrow::ipc::writer::StreamWriter<Out>>),
+    ArrowFile(Box<arrow::ipc::writer::FileWriter<Out>>),
+    Parquet(Box<ArrowWriter<Out>>),
+}
+
+impl Writer {
+    /// Writes the header, which an answer without rows has too.
+    fn begin(format: RowFormat, schema: &SchemaRef, is_file: bool, mut out: Out) -> Result<Self, ArrowError> {
+        // People and CSV are fine with two columns of one name; of other files one would be lost.
+        let schema = match format {
+            RowFormat::Table | RowFormat::Markdown | RowFormat::Csv | RowFormat::Tsv => SchemaRef::clone(schema),
+            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => names::unique(schema),
+        };
+        let to = match format {
+            RowFormat::Table => {
+                let terminal = console::Term::stdout().size_checked().filter(|_| !is_file);
+                let terminal = terminal.map(|(_, columns)| usize::from(columns)).filter(|columns| *columns > 0);
+                To::Table(Table::new(SchemaRef::clone(&schema), is_file, terminal), out)
+            }
+            RowFormat::Markdown => {
+                markdown::header(&schema, &mut out)?;
+                To::Markdown(out)
+            }
+            RowFormat::Csv | RowFormat::Tsv => {
+                let mut separated = Separated::by(if format == RowFormat::Csv { ',' } else { '\t' });
+                separated.header(&schema, &mut out)?;
+                To::Separated(separated, out)
+            }
+            RowFormat::Json => To::Json(Objects::default(), out),
+            RowFormat::Arrow if is_file => {
+                To::ArrowFile(Box::new(arrow::ipc::writer::FileWriter::try_new(out, &schema)?))
+            }
+            RowFormat::Arrow => To::ArrowStream(Box::new(arrow::ipc::writer::StreamWriter::try_new(out, &schema)?)),
+            RowFormat::Parquet => {
+                let properties = WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default()));
+                let writer = ArrowWriter::try_new(out, SchemaRef::clone(&schema), Some(properties.build()));
+                To::Parquet(Box::new(writer.map_err(from_parquet)?))
+            }
+        };
+        Ok(Self { schema, to })
+    }
+
+    fn write(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {
+        let batch = names::renamed(batch, &self.schema)?;
+        match &mut self.to {
+            To::Table(table, _) => table.push(&batch),
+            To::Markdown(out) => markdown::rows(&batch, out),
+            To::Separated(separated, out) => separated.rows(&batch, out),
+            To::Json(objects, out) => objects.rows(&batch, out),
+            To::ArrowStream(writer) => writer.write(&batch),
+            To::ArrowFile(writer) => writer.write(&batch),
+            To::Parquet(writer) => writer.write(&batch).map_err(from_parquet),
+        }
+    }
+
+    /// Ends what is written, and gives what the reader must know of it.
+    fn finish(self) -> Result<(Out, Option<String>), ArrowError> {
+        Ok(match self.to {
+            To::Table(table, mut out) => {
+                let note = table.print(&mut out)?;
+                (out, note)
+            }
+            To::Markdown(out) | To::Separated(_, out) => (out, None),
+            To::Json(objects, out) => (out, objects.note()),
+            To::ArrowStream(mut writer) => {
+                writer.finish()?;
+                (writer.into_inner()?, None)
+            }
+            To::ArrowFile(mut writer) => {
+                writer.finish()?;
+                (writer.into_inner()?, None)
+            }
+            To::Parquet(writer) => (writer.into_inner().map_err(from_parquet)?, None),
+        })
+    }
+}
+
+impl Sink {
+    /// To `file`, or else to stdout. Nothing is opened yet.
+    pub fn new(shape: Shape, file: Option<PathBuf>) -> Self {
+        Self { shape, file, writer: None }
+    }
+
+    /// The columns of the rows to come; called once, before any rows.
+    pub fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
+        if self.shape.format == RowFormat::Parquet
+            && let Some(field) = schema.fields().iter().find(|field| has_interval(field.data_type()))
+        {
+            let name = field.name();
+            return Err(Failure::request(
+                format!("column '{name}' is an INTERVAL, which is not written to Parquet"),
+                format!("make it a text: CAST(\"{name}\" AS VARCHAR) AS \"{name}\"; or write CSV, JSON or Arrow"),
+            ));
+        }
+        let out = Out::open(self.file.as_deref(), self.shape.compression)?;
+        let writer = Writer::begin(self.shape.format, schema, self.file.is_some(), out);
+        self.writer = Some(writer.map_err(|error| self.failure(error))?);
+        Ok(())
+    }
+
+    /// Takes rows.
+    pub fn write(&mut self, batch: &RecordBatch) -> Result<(), Failure> {
+        let Some(writer) = &mut self.writer else {
+            return Err(Failure::request("rows came before their columns", ""));
+        };
+        writer.write(batch).map_err(|error| self.failure(error))
+    }
+
+    /// Says that these were all rows; a file has its name after this.
+    pub fn finish(mut self) -> Result<(), Failure> {
+        let Some(writer) = self.writer.take() else { return Ok(()) };
+        let closed = writer.finish().and_then(|(mut out, note)| {
+            out.flush()?;
+            out.close()?;
+            Ok(note)
+        });
+        if let Some(note) = closed.map_err(|error| self.failure(error))? {
+            eprintln!("{note}");
+        }
+        Ok(())
+    }
+
+    /// Whether what was written so far can be taken back, as rows in a file
+    /// without its name can, and rows on a pipe cannot. Then the sink begins
+    /// anew.
+    pub fn restart(&mut self) -> bool {
+        let is_undone = self.file.is_some() || matches!(&self.writer, None | Some(Writer { to: To::Table(..), .. }));
+        if is_undone {
+            self.writer = None;
+        }
+        is_undone
+    }
+
+    fn failure(&self, error: ArrowError) -> Failure {
+        match (io_error(error), &self.file) {
+            (Ok(error), Some(file)) => Failure::file("write", file, &error),
+            (Ok(error), None) => stdout::failure(error),
+            (Err(ArrowError::MemoryError(what)), _) => Failure::request(what, "write them to a .csv or .parquet file"),
+            (Err(error), _) => Failure::request(
+                format!("the answer cannot be written in this format: {error}"),
+                "choose another --format, or cast the column in the query",
+            ),
+        }
+    }
+}
+
+fn has_interval(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Interval(_) => true,
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::FixedSizeList(item, _)
+        | DataType::Map(item, _) => has_interval(item.data_type()),
+        DataType::Struct(fields) => fields.iter().any(|field| has_interval(field.data_type())),
+        _ => false,
+    }
+}
+
+/// The error of the file below, if that is what went wrong.
+fn io_error(error: ArrowError) -> Result<std::io::Error, ArrowError> {
+    match error {
+        ArrowError::IoError(_, error) => Ok(error),
+        ArrowError::ExternalError(error) => match error.downcast::<std::io::Error>() {
+            Ok(error) => Ok(*error),
+            Err(error) => Err(ArrowError::ExternalError(error)),
+        },
+        error => Err(error),
+    }
+}
+
+fn from_parquet(error: ParquetError) -> ArrowError {
+    match error {
+        ParquetError::External(error) => ArrowError::ExternalError(error),
+        error => ArrowError::ParquetError(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,169 @@
+//! In which format rows are written, and how they are compressed: as asked
+//! for, or as a file's name says.
+
+use std::path::Path;
+
+use clap::ValueEnum;
+
+use crate::failure::Failure;
+
+/// How rows are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum RowFormat {
+    /// Drawn for people: the first 10,000 rows on stdout, all in a file.
+    Table,
+    /// A table for a Markdown page.
+    #[value(alias = "md")]
+    Markdown,
+    /// With a header; NULL is empty, and an empty text is "".
+    Csv,
+    /// The same, with tabs.
+    Tsv,
+    /// One JSON object per line.
+    #[value(aliases = ["jsonl", "ndjson"])]
+    Json,
+    /// Arrow IPC: a stream on stdout, a file with -o.
+    Arrow,
+    Parquet,
+}
+
+/// The endings that say a format.
+const ENDINGS: &[(RowFormat, &[&str])] = &[
+    (RowFormat::Csv, &["csv"]),
+    (RowFormat::Tsv, &["tsv", "tab"]),
+    (RowFormat::Json, &["json", "jsonl", "ndjson"]),
+    (RowFormat::Parquet, &["parquet", "pq"]),
+    (RowFormat::Arrow, &["arrow", "arrows", "feather", "ipc"]),
+    (RowFormat::Markdown, &["md", "markdown"]),
+    (RowFormat::Table, &["txt", "text"]),
+];
+
+/// Endings of compressed files that are not written.
+const OTHER_COMPRESSIONS: &[&str] = &["bz2", "xz", "lz4", "lzma", "br", "sz", "z", "zip", "7z", "rar", "tar", "tgz"];
+
+const KNOWN: &str = "known endings: .csv, .tsv, .json, .jsonl, .ndjson, .parquet, .arrow, .md, .txt; all but .parquet \
+                     and .arrow also with .gz or .zst behind them. Or say it: --format csv";
+
+impl RowFormat {
+    /// Whether it would only garble a terminal.
+    pub const fn is_binary(self) -> bool {
+        matches!(self, Self::Arrow | Self::Parquet)
+    }
+
+    /// Whether an answer can follow another one in it.
+    pub const fn is_text(self) -> bool {
+        !self.is_binary()
+    }
+
+    fn of_ending(ending: &str) -> Option<Self> {
+        ENDINGS.iter().find(|(_, endings)| endings.contains(&ending)).map(|(format, _)| *format)
+    }
+}
+
+/// How a file is compressed as a whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Compression {
+    None,
+    Gzip,
+    Zstd,
+}
+
+impl Compression {
+    fn of_ending(ending: &str) -> Option<Self> {
+        match ending {
+            "gz" | "gzip" => Some(Self::Gzip),
+            "zst" | "zstd" => Some(Self::Zstd),
+            _ => None,
+        }
+    }
+}
+
+/// How the rows of an answer are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Shape {
+    pub format: RowFormat,
+    pub compression: Compression,
+}
+
+impl Shape {
+    /// As `asked`, or else as the ending of `file` says; a table on stdout.
+    ///
+    /// # Errors
+    /// An ending that says nothing is refused, with those that do: rows in a
+    /// format that nobody asked for are found out late.
+    pub fn of(asked: Option<RowFormat>, file: Option<&Path>) -> Result<Self, Failure> {
+        let plain = |format| Self { format, compression: Compression::None };
+        let Some(file) = file else { return Ok(plain(asked.unwrap_or(RowFormat::Table))) };
+        let name = file.file_name().map(|name| name.to_string_lossy().to_ascii_lowercase()).unwrap_or_default();
+        let (rest, last) = split(&name);
+        let (inner, compression) = match Compression::of_ending(last) {
+            Some(compression) => (split(rest).1, compression),
+            None => (last, Compression::None),
+        };
+        let refused = |why: String| Failure::usage(format!("cannot write '{}': {why}", file.display()), KNOWN);
+        if OTHER_COMPRESSIONS.contains(&last) {
+            return Err(refused(format!(".{last} files are not written, .gz and .zst are")));
+        }
+        let format = match asked.or_else(|| RowFormat::of_ending(inner)) {
+            Some(format) => format,
+            // What is there already and is no file, as /dev/stdout or a pipe, has no ending to follow.
+            None if std::fs::metadata(file).is_ok_and(|meta| !meta.is_file()) => RowFormat::Table,
+            None if inner.is_empty() => return Err(refused("its name does not say in which format".into())),
+            None => return Err(refused(format!(".{inner} is no format that is known"))),
+        };
+        if format.is_binary() && compression != Compression::None {
+            return Err(refused("Parquet and Arrow files are compressed within, not as a whole".into()));
+        }
+        Ok(Self { format, compression })
+    }
+}
+
+/// A name, and its last ending, which may be empty.
+fn split(name: &str) -> (&str, &str) {
+    match name.rsplit_once('.') {
+        // `.csv` is a hidden file without an ending; `x.csv` behind a `.gz` is not.
+        Some((rest, ending)) if !rest.is_empty() => (rest, ending),
+        _ => (name, ""),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(name: &str) -> Option<(RowFormat, Compression)> {
+        Shape::of(None, Some(Path::new(name))).ok().map(|shape| (shape.format, shape.compression))
+    }
+
+    #[test]
+    fn the_ending_says_format_and_compression() {
+        assert_eq!(of("a.b/x.CSV"), Some((RowFormat::Csv, Compression::None)));
+        assert_eq!(of("x.tsv"), Some((RowFormat::Tsv, Compression::None)));
+        assert_eq!(of("x.csv.gz"), Some((RowFormat::Csv, Compression::Gzip)));
+        assert_eq!(of("2024.06.ndjson.zst"), Some((RowFormat::Json, Compression::Zstd)));
+        assert_eq!(of("x.PARQUET"), Some((RowFormat::Parquet, Compression::None)));
+        assert_eq!(of("x.txt"), Some((RowFormat::Table, Compression::None)));
+        assert_eq!(of("x.md"), Some((RowFormat::Markdown, Compression::None)));
+        assert_eq!(of("/dev/null"), Some((RowFormat::Table, Compression::None)));
+    }
+
+    // Each was a file with the first 10,000 rows of a drawn table.
+    #[test]
+    fn an_ending_that_says_nothing_is_refused_with_those_that_do() {
+        for name in ["x", "x.xlsx", "x.gz", "x.csv.bz2", "x.zip", ".csv", "x.parquet.gz"] {
+            let Err(Failure::Told { code: 2, message, hint }) = Shape::of(None, Some(Path::new(name))) else {
+                panic!("{name} is taken")
+            };
+            assert!(message.contains(name) && hint.contains(".parquet"), "{message}");
+        }
+    }
+
+    #[test]
+    fn the_format_that_is_asked_for_wins_over_the_ending() {
+        let shape = |name: &str| Shape::of(Some(RowFormat::Json), Some(Path::new(name)));
+        assert_eq!(shape("x").unwrap(), Shape { format: RowFormat::Json, compression: Compression::None });
+        assert_eq!(shape("x.csv.gz").unwrap(), Shape { format: RowFormat::Json, compression: Compression::Gzip });
+        assert!(shape("x.bz2").is_err(), "it would not be one");
+        assert!(Shape::of(Some(RowFormat::Parquet), Some(Path::new("x.gz"))).is_err());
+    }
+}

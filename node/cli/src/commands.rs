@@ -1,0 +1,99 @@
+//! One file per command: its options, its examples, and its code.
+
+mod append;
+mod bucket;
+mod cat;
+mod cp;
+mod dev;
+mod doctor;
+mod down;
+mod du;
+mod find;
+mod get;
+mod health;
+mod invite;
+mod job;
+mod leave;
+mod ls;
+mod mv;
+mod put;
+mod rm;
+mod scrub;
+mod secret;
+mod stat;
+mod status;
+mod weight;
+mod zone;
+
+use clap::Subcommand;
+
+pub use self::append::CsvOptionsParser;
+pub use self::dev::DevArgs;
+pub use self::down::DownArgs;
+pub use self::job::JobArgs;
+pub use self::secret::SecretArgs;
+use crate::CommandFuture;
+
+/// The commands that inspect a mesh or change its members.
+#[derive(Debug, Subcommand)]
+pub enum MeshCommand {
+    Status(status::StatusArgs),
+    Health(health::HealthArgs),
+    Scrub(scrub::ScrubArgs),
+    Doctor(doctor::DoctorArgs),
+    Invite(invite::InviteArgs),
+    Leave(leave::LeaveArgs),
+    Weight(weight::WeightArgs),
+    Zone(zone::ZoneArgs),
+}
+
+impl MeshCommand {
+    pub fn run(self) -> CommandFuture {
+        match self {
+            Self::Status(args) => Box::pin(args.run()),
+            Self::Health(args) => Box::pin(args.run()),
+            Self::Scrub(args) => Box::pin(args.run()),
+            Self::Doctor(args) => Box::pin(args.run()),
+            Self::Invite(args) => Box::pin(args.run()),
+            Self::Leave(args) => Box::pin(args.run()),
+            Self::Weight(args) => Box::pin(args.run()),
+            Self::Zone(args) => Box::pin(args.run()),
+        }
+    }
+}
+
+/// The commands that read and write objects and buckets.
+#[derive(Debug, Subcommand)]
+pub enum ObjectCommand {
+    Put(put::PutArgs),
+    Append(append::AppendArgs),
+    Get(get::GetArgs),
+    Cat(cat::CatArgs),
+    Cp(cp::CpArgs),
+    Mv(mv::MvArgs),
+    Ls(ls::LsArgs),
+    Stat(stat::StatArgs),
+    Find(find::FindArgs),
+    Du(du::DuArgs),
+    Rm(rm::RmArgs),
+    Bucket(bucket::BucketArgs),
+}
+
+impl ObjectCommand {
+    pub fn run(self, parse_csv_options: CsvOptionsParser) -> CommandFuture {
+        match self {
+            Self::Put(args) => Box::pin(args.run()),
+            Self::Append(args) => Box::pin(args.run(parse_csv_options)),
+            Self::Get(args) => Box::pin(args.run()),
+            Self::Cat(args) => Box::pin(args.run()),
+            Self::Cp(args) => Box::pin(args.run()),
+            Self::Mv(args) => Box::pin(args.run()),
+            Self::Ls(args) => Box::pin(args.run()),
+            Self::Stat(args) => Box::pin(args.run()),
+            Self::Find(args) => Box::pin(args.run()),
+            Self::Du(args) => Box::pin(args.run()),
+            Self::Rm(args) => Box::pin(args.run()),
+            Self::Bucket(args) => Box::pin(args.run()),
+        }
+    }
+}

@@ -1,0 +1,355 @@
+mod body;
+mod record;
+mod rows;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use futures::stream;
+use indicatif::ProgressBar;
+use shoal_gateway::view::ObjectView;
+use shoal_gateway::{Client, ClientError};
+use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
+
+use self::body::body;
+use self::rows::Rows;
+use crate::failure::Failure;
+use crate::interrupt::{interruptible, say};
+use crate::packed::HEAD_BYTES;
+use crate::random;
+use crate::target::Target;
+use crate::transfer::{self, Reading, Source};
+use crate::{named, units};
+
+/// How often an append of files is sent again while the mesh is in trouble.
+const TRIES: u32 = 6;
+/// The pause before the second try; each later one is longer by as much.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// How often others may change the end of an object while it is looked at.
+const LOOKS: u32 = 50;
+
+/// Parses the stored options of a CSV. Returns whether the file has a header, if
+/// the options say so, and the number of lines to skip above it.
+///
+/// The options are SQL, so the binary supplies the engine's parser.
+pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
+
+/// Append rows to a table, or lines to a text: all of them, behind all that is there, or none.
+#[derive(Debug, Args)]
+#[command(
+    override_usage = "shoal append [OPTIONS] [FILE]... <NAME>",
+    after_help = "Examples:
+  shoal append monday.csv tuesday.csv trips/week.csv    their rows, in one go and in this order
+  echo \"$(date) started\" | shoal append logs/today.txt
+  shoal append - logs/today.txt < more.txt
+  shoal append new.jsonl events/all.jsonl --if-match ETAG
+
+Whoever else appends at the same time: each append is in there once, and whole. The object comes into \
+being if it is not there. A further CSV must have the same columns in the same order, and comes without its \
+header; a file begins on a line of its own. What comes through a pipe may go on in the middle of a row or line. \
+A long object that was appended to has an ETag of the form HASH-N, which is no hash of its content."
+)]
+pub struct AppendArgs {
+    /// Files, or - for stdin, which is taken where there are none; then the object, BUCKET/KEY.
+    #[arg(value_name = "FILE", required = true)]
+    files_and_name: Vec<PathBuf>,
+
+    /// How the bytes are read as rows, for an object that is not there yet; bytes makes plain bytes of one that is.
+    #[arg(long, value_parser = transfer::formats())]
+    format: Option<Format>,
+
+    /// Append the bytes as they are, headers and torn lines included.
+    #[arg(long)]
+    as_is: bool,
+
+    /// Only to the version with this ETag.
+    #[arg(long, value_name = "ETAG")]
+    if_match: Option<String>,
+
+    /// The id of an append whose outcome was not heard: under it, it is appended once.
+    #[arg(long, value_name = "ID")]
+    id: Option<RequestId>,
+
+    #[command(flatten)]
+    target: Target,
+}
+
+impl AppendArgs {
+    pub(crate) async fn run(self, parse_csv_options: CsvOptionsParser) -> Result<(), Failure> {
+        let (name, sources) = self.sources()?;
+        let client = self.target.client()?;
+        let id = match self.id {
+            Some(id) => id,
+            None => random::request_id()?,
+        };
+        let version = self.if_match.as_deref().map(|etag| Etag(etag.trim_matches('"').to_owned()));
+        let length = sources.iter().map(Source::known_len).sum::<Option<u64>>();
+        let progress = transfer::progress(length);
+        let readings = sources.into_iter().map(Reading::of).collect();
+        let as_is = self.as_is || self.format == Some(Format::Bytes);
+        let append =
+            Append { client, name, readings, format: self.format, as_is, id, version, progress, parse_csv_options };
+        let again =
+            async || say(format!("hint: nothing or all of it was appended; to go on, run it again with --id {id}"));
+        let ended = interruptible(append.carry_out(), again).await;
+        append.progress.finish_and_clear();
+        let object = ended?;
+        eprintln!("{} is {} now", object.name, units::bytes(object.bytes));
+        Ok(())
+    }
+
+    fn sources(&self) -> Result<(ObjectName, Vec<Source>), Failure> {
+        let Some((name, files)) = self.files_and_name.split_last() else {
+            return Err(Failure::usage("no object is named", "shoal append [FILE]... BUCKET/KEY"));
+        };
+        let Some(name) = name.to_str() else {
+            return Err(Failure::usage(
+                format!("the name '{}' is not UTF-8, as names must be", name.display()),
+                "shoal append [FILE]... BUCKET/KEY",
+            ));
+        };
+        let name = named::object(name)?;
+        if files.is_empty() {
+            return Ok((name, vec![Source::Stdin]));
+        }
+        if files.iter().filter(|file| file.as_os_str() == "-").count() > 1 {
+            return Err(Failure::usage("stdin can be appended once", "name - once"));
+        }
+        let source = |file: &PathBuf| match file.as_os_str() == "-" {
+            true => Ok(Source::Stdin),
+            // One that is not there is told before anything is sent.
+            false => match std::fs::metadata(file) {
+                Ok(_) => Ok(Source::File(file.clone())),
+                Err(error) => Err(Failure::file("read", file, &error)),
+            },
+        };
+        Ok((name, files.iter().map(source).collect::<Result<_, _>>()?))
+    }
+}
+
+struct Append {
+    client: Client,
+    name: ObjectName,
+    readings: Vec<Reading>,
+    format: Option<Format>,
+    as_is: bool,
+    id: RequestId,
+    version: Option<Etag>,
+    progress: ProgressBar,
+    parse_csv_options: CsvOptionsParser,
+}
+
+impl Append {
+    /// Sends it, again where the bytes can be had again.
+    async fn carry_out(&self) -> Result<ObjectView, Failure> {
+        let tries = if self.readings.iter().all(|reading| reading.source().can_be_read_again()) { TRIES } else { 1 };
+        let send = async || {
+            self.progress.set_position(0);
+            self.send().await
+        };
+        send_until_known(tries, send).await.map_err(|error| match error.is_in_doubt() {
+            true if error.is_lost_sight_of() => {
+                let hint = format!("look whether '{}' has it; run again, it may be appended twice", self.name);
+                Failure::mesh(&error, hint)
+            }
+            true if self.readings.iter().any(Reading::is_another) => {
+                let hint = format!("look whether '{}' has it: what was sent has changed since", self.name);
+                Failure::mesh(&error, hint)
+            }
+            true => {
+                let hint = format!("whether it was appended is unknown; run it again with --id {}", self.id);
+                Failure::mesh(&error, hint)
+            }
+            false => error.into(),
+        })
+    }
+
+    async fn send(&self) -> Result<ObjectView, ClientError> {
+        if self.as_is || self.is_stream_of_lines() {
+            return self.send_behind(None, self.version.as_ref()).await;
+        }
+        let can_be_read_again = self.readings.iter().all(|reading| reading.source().can_be_read_again());
+        let mut looks = 0;
+        loop {
+            looks += 1;
+            let (rows, seen) = self.look().await?;
+            // Where a header or a line break depends on what is there, nobody may change that meanwhile.
+            let must_stay = can_be_read_again && rows.as_ref().is_some_and(|rows| !rows.is_steady());
+            let version = self.version.as_ref().or(seen.as_ref().filter(|_| must_stay));
+            let sent = self.send_behind(rows, version).await;
+            let is_overtaken = matches!(&sent, Err(ClientError::Shoal(error @ Error::Conflict { .. }))
+                if !error.is_in_doubt() && !error.is_lost_sight_of());
+            if !(is_overtaken && must_stay && self.version.is_none() && looks < LOOKS) {
+                return sent;
+            }
+        }
+    }
+
+    /// Whether lines come through a pipe, as of a log: they follow whatever is there.
+    fn is_stream_of_lines(&self) -> bool {
+        let format = self.format.unwrap_or(Format::of_name(self.name.as_str()));
+        matches!(format, Format::Text | Format::Bytes)
+            && self.readings.iter().all(|reading| *reading.source() == Source::Stdin)
+    }
+
+    async fn send_behind(&self, rows: Option<Rows>, version: Option<&Etag>) -> Result<ObjectView, ClientError> {
+        let body = body(self.readings.clone(), rows, self.progress.clone());
+        self.client.append(&self.name, self.format, self.id, version, body).await
+    }
+
+    /// The rows that are there, if it is an object of rows or lines, and the version that was looked at.
+    async fn look(&self) -> Result<(Option<Rows>, Option<Etag>), ClientError> {
+        let name = self.name.as_str();
+        for _ in 0..LOOKS {
+            let there = match self.client.stat(&self.name).await {
+                Ok(there) => there.object,
+                Err(ClientError::Shoal(Error::NotFound { .. })) => {
+                    let format = self.format.unwrap_or(Format::of_name(name));
+                    if format != Format::Csv {
+                        return Ok((has_rows(format).then(|| Rows::of(name, format, vec![], vec![])), None));
+                    }
+                    // Of several that bring a header at the same time one may keep it: it is made first,
+                    // without any bytes, so that there is a version to compare with.
+                    let id = random::request_id()?;
+                    self.client.append(&self.name, self.format, id, None, stream::empty()).await?
+                }
+                Err(error) => return Err(error),
+            };
+            let etag = Etag(there.etag);
+            if !has_rows(there.format) {
+                return Ok((None, Some(etag)));
+            }
+            let length = HEAD_BYTES as u64;
+            let head = self.client.slice(&self.name, &etag, 0, length.min(there.bytes)).await;
+            let tail = self.client.slice(&self.name, &etag, there.bytes.saturating_sub(length), there.bytes).await;
+            match (head, tail) {
+                (Ok(head), Ok(tail)) => {
+                    let rows = Rows::of(name, there.format, head, tail);
+                    return Ok((Some(rows.read_as(there.read.as_deref(), self.parse_csv_options)?), Some(etag)));
+                }
+                // It is another by now.
+                (Err(ClientError::Shoal(Error::Conflict { .. } | Error::NotFound { .. })), _)
+                | (_, Err(ClientError::Shoal(Error::Conflict { .. } | Error::NotFound { .. }))) => {}
+                (Err(error), _) | (_, Err(error)) => return Err(error),
+            }
+        }
+        Err(Error::Conflict { name: name.into(), found: format!("others changed it {LOOKS} times meanwhile") }.into())
+    }
+}
+
+/// Whether what follows must begin on a line of its own, or in a file of its own.
+const fn has_rows(format: Format) -> bool {
+    match format {
+        Format::Csv | Format::Json | Format::Text | Format::Gzip | Format::Zstd | Format::Bzip2 => true,
+        // These are refused by the peer, or have no rows.
+        Format::Parquet | Format::Avro | Format::Arrow | Format::Bytes => false,
+    }
+}
+
+/// Sends an append so often while the mesh is in trouble, or nobody knows
+/// whether it was made; not where nobody can know it any more. Its last error
+/// is in doubt if the outcome is.
+async fn send_until_known<T>(
+    tries_max: u32,
+    mut send: impl AsyncFnMut() -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
+    let (mut tries, mut doubt) = (0, None);
+    loop {
+        tries += 1;
+        let error = match send().await {
+            Ok(made) => return Ok(made),
+            // That it was removed since says that it was made.
+            Err(error @ ClientError::Shoal(Error::NotFound { .. })) => return Err(error),
+            Err(error) => error,
+        };
+        let is_worth_it = error.may_pass() || error.is_in_doubt();
+        let is_last = tries >= tries_max || !is_worth_it || !error.may_be_asked_again();
+        if error.is_in_doubt() {
+            doubt = Some(error.clone());
+        }
+        if is_last {
+            // What is wrong now says nothing of the time before.
+            return Err(doubt.unwrap_or(error));
+        }
+        tokio::time::sleep(PAUSE * tries).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+    use std::os::unix::ffi::OsStrExt;
+
+    use clap::Parser;
+
+    use super::*;
+
+    /// What the answers, the first one first, come to, and how many were heard.
+    async fn check(answers: &[Result<u32, Error>]) -> (Result<u32, ClientError>, usize) {
+        let mut heard = 0;
+        let came = send_until_known(3, async || {
+            heard += 1;
+            answers[heard - 1].clone().map_err(ClientError::from)
+        });
+        (came.await, heard)
+    }
+
+    fn in_doubt() -> Error {
+        Error::Conflict { name: "b/k".into(), found: format!("{}: others", Error::IN_DOUBT) }
+    }
+
+    /// It was taken for a refusal: not sent again, and told without its id, so
+    /// that whoever ran it again appended a second time.
+    #[tokio::test]
+    async fn an_append_of_which_a_peer_says_that_it_is_in_doubt_is_sent_again() {
+        assert_eq!(check(&[Err(in_doubt()), Ok(7)]).await, (Ok(7), 2));
+        let (came, heard) = check(&[Err(in_doubt()), Err(in_doubt()), Err(in_doubt())]).await;
+        assert!(came.unwrap_err().is_in_doubt() && heard == 3);
+    }
+
+    /// It was sent again under its id, which was forgotten: it was made twice.
+    #[tokio::test]
+    async fn an_append_that_a_peer_has_lost_sight_of_is_not_sent_again() {
+        let lost = Error::Conflict { name: "b/k".into(), found: format!("{}: many others", Error::LOST_SIGHT_OF) };
+        assert_eq!(check(&[Err(lost.clone())]).await, (Err(lost.clone().into()), 1));
+        assert_eq!(check(&[Err(in_doubt()), Err(lost.clone())]).await, (Err(lost.into()), 2));
+    }
+
+    /// A refusal now was taken for one of the time before.
+    #[tokio::test]
+    async fn what_an_append_in_doubt_meets_later_says_nothing_of_the_time_before() {
+        let timeout = Error::Timeout { what: "an append".into(), ms: 1 };
+        let refused = Error::Conflict { name: "b/k".into(), found: "it has ETag 7".into() };
+        let no_quorum = Error::NoQuorum { what: "a name".into(), answered: 1, needed: 2 };
+        let removed = Error::not_found("'b/k' was appended to, and removed since", "");
+        let (came, heard) = check(&[Err(timeout.clone()), Err(refused.clone())]).await;
+        assert!(came.unwrap_err().is_in_doubt() && heard == 2);
+        let (came, _) = check(&[Err(timeout.clone()), Err(no_quorum.clone()), Err(no_quorum.clone())]).await;
+        assert!(came.unwrap_err().is_in_doubt());
+        // That it was removed says that it was made.
+        assert_eq!(check(&[Err(timeout), Err(removed.clone())]).await, (Err(removed.into()), 2));
+        assert_eq!(check(&[Err(refused.clone())]).await, (Err(refused.into()), 1));
+        let (came, heard) = check(&[Err(no_quorum.clone()), Err(no_quorum.clone()), Err(no_quorum)]).await;
+        assert!(!came.unwrap_err().is_in_doubt() && heard == 3);
+    }
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: AppendArgs,
+    }
+
+    fn sources(name: &[u8]) -> Result<(ObjectName, Vec<Source>), Failure> {
+        let line = [OsStr::new("append"), OsStr::new("-"), OsStr::from_bytes(name)];
+        Line::try_parse_from(line).unwrap().args.sources()
+    }
+
+    // The byte became U+FFFD, and what was appended went to an object of that name.
+    #[test]
+    fn a_name_that_is_not_utf_8_is_refused_and_not_changed() {
+        assert_eq!(sources(b"b/x").unwrap().0.as_str(), "b/x");
+        assert!(matches!(sources(b"b/x\xff"), Err(Failure::Told { code: 2, .. })));
+    }
+}

@@ -1,0 +1,325 @@
+//! How the rows of a file follow those of an object: without a second header,
+//! and each on a line of its own.
+
+use shoal_types::{Error, Format, Result};
+
+use super::CsvOptionsParser;
+use super::record::{Record, is_number, last_record, record, separator};
+use crate::packed::{HEAD_BYTES, magic, unpacked};
+
+const AS_IS: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
+                     whatever they are";
+
+/// What is between an object and a source that follows.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Joint {
+    /// Bytes at the source's beginning that are left out: a byte-order mark, a header.
+    pub(super) skipped: usize,
+    /// Whether a line break is missing before it.
+    pub(super) breaks_line: bool,
+}
+
+/// The rows that are there so far.
+#[derive(Debug, Clone)]
+pub(super) struct Rows {
+    name: String,
+    format: Format,
+    /// How they begin, and how they end.
+    head: Vec<u8>,
+    tail: Vec<u8>,
+}
+
+impl Rows {
+    /// Those of the object `name`, which begins and ends so.
+    pub(super) fn of(name: &str, format: Format, head: Vec<u8>, tail: Vec<u8>) -> Self {
+        Self { name: name.to_owned(), format, head, tail }
+    }
+
+    /// The same rows, read with options that the object was put with.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] where a file of the same kind brings lines that are no rows.
+    pub(super) fn read_as(mut self, reading: Option<&str>, parse_csv_options: CsvOptionsParser) -> Result<Self> {
+        let Some(reading) = reading.filter(|_| self.format == Format::Csv) else { return Ok(self) };
+        match parse_csv_options(reading)? {
+            (_, lines @ 1..) if !self.head.is_empty() => Err(Error::invalid(
+                format!("'{}' is read without its first {lines} lines, which another file would bring too", self.name),
+                "append the rows alone: tail -n +N FILE | shoal append --as-is NAME",
+            )),
+            // No line names columns: each is a row.
+            (Some(false), _) => {
+                self.format = Format::Text;
+                Ok(self)
+            }
+            _ => Ok(self),
+        }
+    }
+
+    /// Whether what follows depends on nothing that others may change by
+    /// appending rows: there is a header, and the last row is ended.
+    pub(super) fn is_steady(&self) -> bool {
+        !self.head.is_empty() && !self.is_open()
+    }
+
+    fn is_open(&self) -> bool {
+        self.tail.last().is_some_and(|last| !matches!(last, b'\n' | b'\r'))
+    }
+
+    /// Takes what follows.
+    pub(super) fn push(&mut self, bytes: &[u8]) {
+        if self.head.len() < HEAD_BYTES {
+            self.head.extend_from_slice(&bytes[..bytes.len().min(HEAD_BYTES - self.head.len())]);
+        }
+        self.tail.extend_from_slice(&bytes[bytes.len().saturating_sub(HEAD_BYTES)..]);
+        self.tail.drain(..self.tail.len().saturating_sub(HEAD_BYTES));
+    }
+
+    /// How a source that begins with `head` follows. What comes through a pipe
+    /// (`is_stream`) may go on in the middle of a row, and does so where it can
+    /// be nothing else.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] where its rows are others.
+    pub(super) fn join(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Joint> {
+        let found = magic(head);
+        if self.is_packed() {
+            return self.join_packed(source, head, found, is_stream);
+        }
+        if let Some(found) = found {
+            return Err(Error::invalid(
+                format!("{source} is {}, and '{}' is {}", found.as_str(), self.name, self.format.as_str()),
+                match found {
+                    Format::Gzip => "unpack it on the way: gunzip -c FILE | shoal append - NAME".into(),
+                    Format::Zstd => "unpack it on the way: zstd -dc FILE | shoal append - NAME".into(),
+                    _ => format!("write its rows as {} first, with shoal sql -o; {AS_IS}", self.format.as_str()),
+                },
+            ));
+        }
+        if self.head.is_empty() {
+            return Ok(Joint::default());
+        }
+        match self.format {
+            Format::Csv => self.join_csv(source, head, is_stream),
+            Format::Json => self.join_json(source, head, is_stream),
+            _ => Ok(Joint { skipped: 0, breaks_line: self.is_open() && !is_stream }),
+        }
+    }
+
+    fn is_packed(&self) -> bool {
+        matches!(self.format, Format::Gzip | Format::Zstd | Format::Bzip2)
+    }
+
+    /// A compressed file grows by compressed files, in which no header can be left out.
+    fn join_packed(&self, source: &str, head: &[u8], found: Option<Format>, is_stream: bool) -> Result<Joint> {
+        if is_stream || head.is_empty() {
+            return Ok(Joint::default());
+        }
+        if found != Some(self.format) {
+            let what = format!("'{}' is {}, and {source} is not", self.name, self.format.as_str());
+            return Err(Error::invalid(what, format!("compress it first; {AS_IS}")));
+        }
+        let inner = self.name.rsplit_once('.').map_or("", |(inner, _)| inner);
+        if self.head.is_empty() || Format::of_name(inner) != Format::Csv {
+            return Ok(Joint::default());
+        }
+        let (ours, theirs) = (unpacked(found, &self.head), unpacked(found, head));
+        let separator = separator(inner, &ours);
+        if !ours.is_empty() && record(&ours, separator).is_same_header(&record(&theirs, separator)) {
+            let what = format!("{source} has a header, which would stand among the rows of '{}'", self.name);
+            return Err(Error::invalid(what, format!("compress it without the header; {AS_IS}")));
+        }
+        Ok(Joint::default())
+    }
+
+    fn join_csv(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Joint> {
+        let separator = separator(&self.name, &self.head);
+        let mark = mark(head);
+        let (ours, theirs) =
+            (record(&self.head[self::mark(&self.head)..], separator), record(&head[mark..], separator));
+        if ours.is_same_header(&theirs) {
+            return Ok(Joint { skipped: mark + theirs.end, breaks_line: self.is_open() });
+        }
+        let is_row = theirs.cells.len() == ours.cells.len();
+        // A small object is known as a whole; of a long one the end.
+        let last = last_record(&self.tail, separator, self.head.len() == self.tail.len() && self.head == self.tail);
+        if is_stream && (self.is_open() || last.is_torn) {
+            // The two halves of a row have one cell more between them than it has; two rows have twice as many.
+            let is_ended = last.cells.len() == ours.cells.len() && !last.is_torn;
+            // Where the header itself may be torn, the next row says how many columns there are.
+            let next = record(&head[mark + theirs.end..], separator);
+            let is_alike = ours.is_ended || !next.is_ended || next.cells.len() == ours.cells.len();
+            let breaks_line = ours.cells.len() > 1 && is_ended && is_row && !theirs.is_torn && is_alike;
+            return Ok(Joint { skipped: 0, breaks_line });
+        }
+        if is_stream && (theirs.is_torn || !theirs.is_ended || head.is_empty()) {
+            return Ok(Joint::default());
+        }
+        if !head.is_empty() && (!is_row || looks_like_header(&ours, &theirs, &head[mark + theirs.end..], separator)) {
+            return Err(Error::invalid(
+                format!(
+                    "{source} has other columns than '{}': {}; there they are: {}",
+                    self.name,
+                    theirs.cells.join(", "),
+                    ours.cells.join(", ")
+                ),
+                format!(
+                    "bring them into that order: shoal sql --local \"SELECT {} FROM '…'\" -o same.csv; {AS_IS}",
+                    ours.cells.join(", ")
+                ),
+            ));
+        }
+        Ok(Joint { skipped: mark, breaks_line: self.is_open() })
+    }
+
+    fn join_json(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Joint> {
+        let first = |bytes: &[u8]| bytes[mark(bytes)..].iter().copied().find(|byte| !byte.is_ascii_whitespace());
+        let last = self.tail.iter().copied().rfind(|byte| !byte.is_ascii_whitespace());
+        if is_stream && (last != Some(b'}') || first(head) != Some(b'{')) {
+            return Ok(Joint::default());
+        }
+        for (bytes, name) in [(&self.head[..], format!("'{}'", self.name)), (head, source.to_owned())] {
+            if first(bytes) == Some(b'[') {
+                let what = format!("{name} is one JSON array, behind which nothing can follow");
+                let hint = format!("write it as lines: shoal sql --local \"FROM '…'\" -o lines.jsonl; {AS_IS}");
+                return Err(Error::invalid(what, hint));
+            }
+        }
+        Ok(Joint { skipped: mark(head), breaks_line: self.is_open() })
+    }
+}
+
+/// The length of a byte-order mark, which only the beginning of a file may have.
+fn mark(bytes: &[u8]) -> usize {
+    if bytes.starts_with("\u{feff}".as_bytes()) { "\u{feff}".len() } else { 0 }
+}
+
+/// Whether a first record names columns rather than being a row: one of its
+/// cells is the name of a column, or stands as text above numbers.
+fn looks_like_header(ours: &Record, theirs: &Record, mut rest: &[u8], separator: u8) -> bool {
+    /// Rows that are looked at.
+    const ROWS_MAX: usize = 20;
+    let is_word = |cell: &str| {
+        let missing = ["", "na", "n/a", "null", "none", "nan", "-", "inf"];
+        !is_number(cell) && !missing.contains(&cell.trim().to_ascii_lowercase().as_str())
+    };
+    let is_name =
+        |cell: &String| is_word(cell) && ours.cells.iter().any(|name| name.trim().eq_ignore_ascii_case(cell.trim()));
+    if theirs.cells.iter().any(is_name) {
+        return true;
+    }
+    let mut rows = Vec::new();
+    while rows.len() < ROWS_MAX && !rest.is_empty() {
+        let row = record(rest, separator);
+        rest = &rest[row.end..];
+        if row.is_ended && row.cells.len() == theirs.cells.len() {
+            rows.push(row.cells);
+        }
+    }
+    theirs.cells.iter().enumerate().any(|(at, cell)| {
+        let mut below = rows.iter().map(|row| row[at].trim()).filter(|cell| !cell.is_empty()).peekable();
+        is_word(cell) && below.peek().is_some() && below.all(is_number)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(name: &str, content: &str) -> Rows {
+        let mut rows = Rows::of(name, Format::of_name(name), Vec::new(), Vec::new());
+        rows.push(content.as_bytes());
+        rows
+    }
+
+    /// What an object becomes by a file, or by what comes through a pipe.
+    fn joined(name: &str, content: &str, more: &str, is_stream: bool) -> Option<String> {
+        let joint = rows(name, content).join("'more'", more.as_bytes(), is_stream).ok()?;
+        Some(format!("{content}{}{}", if joint.breaks_line { "\n" } else { "" }, &more[joint.skipped..]))
+    }
+
+    fn check(content: &str, more: &str, is_stream: bool, expected: Option<&str>) {
+        assert_eq!(joined("b/x.csv", content, more, is_stream).as_deref(), expected, "{content:?} {more:?}");
+    }
+
+    // The header stood among the rows, and two rows became one.
+    #[test]
+    fn a_csv_is_appended_without_its_header_and_on_a_line_of_its_own() {
+        for is_stream in [false, true] {
+            check("id,city\n1,Bern\n", "id,city\n2,Biel\n", is_stream, Some("id,city\n1,Bern\n2,Biel\n"));
+            check("id,city\n1,Bern", "ID,\"City\"\r\n2,Biel", is_stream, Some("id,city\n1,Bern\n2,Biel"));
+            check("id,city\n1,Bern", "2,Biel\n", is_stream, Some("id,city\n1,Bern\n2,Biel\n"));
+            check("id;km\n1;2,5\n", "\u{feff}id;km\n2;3,5\n", is_stream, Some("id;km\n1;2,5\n2;3,5\n"));
+            check("", "id,city\n2,Biel\n", is_stream, Some("id,city\n2,Biel\n"));
+            check("id,city\n", "", is_stream, Some("id,city\n"));
+        }
+        check("id\n1", "2\n", false, Some("id\n1\n2\n"));
+    }
+
+    #[test]
+    fn other_columns_are_refused() {
+        for is_stream in [false, true] {
+            check("id,city\n1,Bern\n", "city,id\nBiel,2\n", is_stream, None);
+            check("id,city\n1,Bern\n", "id,city,km\n2,Biel,3\n", is_stream, None);
+            check("id,city\n1,Bern\n", "number,place\n2,Biel\n", is_stream, None);
+            check("id,city\n1,Bern\n", "3\n", is_stream, None);
+        }
+        let told = rows("b/x.csv", "id,city\n").join("'more'", b"city,id\n", false).unwrap_err().to_string();
+        assert!(told.contains("city, id") && told.contains("id, city"), "{told}");
+    }
+
+    #[test]
+    fn a_stream_may_go_on_in_the_middle_of_a_row() {
+        let whole = "id,note\n57,\"line one\nof 57, quoted\"\n58,\"a, \"\"b\"\"\"\n";
+        for at in 1..whole.len() {
+            check(&whole[..at], &whole[at..], true, Some(whole));
+        }
+    }
+
+    // A property of any table, by a generator that gives the same ones each time.
+    #[test]
+    fn wherever_a_stream_is_torn_it_is_whole_again() {
+        let mut state = 0x2545_f491_4f6c_dd1d_u64;
+        let mut random = move |below: usize| {
+            state ^= state << 13;
+            state ^= state >> 7;
+            state ^= state << 17;
+            (state % below as u64) as usize
+        };
+        const CELLS: [&str; 8] =
+            ["word", "\"a, b\"", "\"one\ntwo\"", "\"c,d\ne,f\ng\"", "\"say \"\"no\"\"\"", "", "7", "\"\n\""];
+        for _ in 0..60 {
+            let columns = 2 + random(3);
+            let mut table = (0..columns).map(|n| format!("column{n}")).collect::<Vec<_>>().join(",") + "\n";
+            for _ in 0..1 + random(5) {
+                let cells: Vec<&str> = (0..columns).map(|_| CELLS[random(CELLS.len())]).collect();
+                table += &(cells.join(",") + "\n");
+            }
+            for at in 1..table.len() {
+                // A text above numbers might be a header, which is refused.
+                if let Some(joined) = joined("b/x.csv", &table[..at], &table[at..], true) {
+                    assert_eq!(joined, table, "torn at {at}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn json_lines_and_lines_follow_on_lines_of_their_own() {
+        let json = |content: &str, more: &str| joined("b/x.jsonl", content, more, false);
+        assert_eq!(json("{\"a\":1}", "{\"a\":2}\n").as_deref(), Some("{\"a\":1}\n{\"a\":2}\n"));
+        assert_eq!(json("{\"a\":1}\n", "[{\"a\":2}]"), None);
+        assert_eq!(json("[{\"a\":1}]", "{\"a\":2}"), None);
+        assert_eq!(joined("b/x.jsonl", "{\"a\":1", ",\"b\":2}\n", true).as_deref(), Some("{\"a\":1,\"b\":2}\n"));
+        assert_eq!(joined("b/x.txt", "one", "two", false).as_deref(), Some("one\ntwo"));
+        assert_eq!(joined("b/x.txt", "one", " and more", true).as_deref(), Some("one and more"));
+    }
+
+    #[test]
+    fn what_is_compressed_does_not_become_text() {
+        let gzip = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3];
+        assert!(rows("b/x.csv", "a\n1\n").join("'more'", &gzip, false).is_err());
+        assert!(rows("b/x.csv", "").join("'more'", b"PAR1\x15\x04\x15", false).is_err());
+        assert!(rows("b/x.txt.gz", "").join("'more'", b"plain\n", false).is_err());
+        assert_eq!(rows("b/x.txt.gz", "").join("'more'", &gzip, false), Ok(Joint::default()));
+    }
+}

@@ -1,0 +1,69 @@
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use rustix::process::{Pid, Signal, kill_process};
+use shoal_store::LocalDisk;
+
+use crate::CommandFuture;
+use crate::failure::Failure;
+use crate::home::{DIR_VAR, Home};
+use crate::interrupt::{interruptible, say};
+
+/// Between two looks whether the peer has ended.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// After so long it is told what is waited for.
+const SHORT: Duration = Duration::from_secs(3);
+
+/// Stop the peer that runs here. Its data stays, and 'shoal up' starts it again.
+#[derive(Debug, Args)]
+#[command(after_help = "To take the peer out of the mesh for good, so that others keep its data: shoal leave
+
+Examples:
+  shoal down
+  shoal down --dir /data/shoal")]
+pub struct DownArgs {
+    /// The peer's data directory [default: ~/.local/share/shoal].
+    #[arg(long, env = DIR_VAR, value_name = "DIR")]
+    dir: Option<PathBuf>,
+}
+
+impl DownArgs {
+    pub fn run(self) -> CommandFuture {
+        Box::pin(self.execute())
+    }
+
+    async fn execute(self) -> Result<(), Failure> {
+        let home = Home::locate(self.dir.as_deref())?;
+        // Its lock says for certain which process it is; a pid in a file may be another's by now.
+        let Some(pid) = LocalDisk::user(home.dir())? else {
+            eprintln!("no peer runs in {}", home.dir().display());
+            return Ok(());
+        };
+        let name = home.announced().filter(|peer| peer.pid == pid).map_or("the peer".into(), |peer| peer.name);
+        let process = i32::try_from(pid).ok().and_then(Pid::from_raw);
+        let told = process.map(|process| kill_process(process, Signal::TERM));
+        if let Some(Err(error)) = told {
+            return Err(Failure::request(
+                format!("cannot stop {name}, process {pid}: {error}"),
+                "stop it as the user who started it",
+            ));
+        }
+        let ending = async {
+            let patience = tokio::time::Instant::now() + SHORT;
+            let mut is_told = false;
+            while LocalDisk::user(home.dir())? == Some(pid) {
+                if !is_told && tokio::time::Instant::now() > patience {
+                    eprintln!("{name} ends what is under way, and hands its data over if it was started with --drain");
+                    is_told = true;
+                }
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+            Ok(())
+        };
+        interruptible(ending, async || say(format!("{name} is still stopping"))).await?;
+        eprintln!("{name} has stopped; its data stays in {}", home.dir().display());
+        Ok(())
+    }
+}

@@ -1,0 +1,46 @@
+//! The parts of the `shoal` command line that need no query engine.
+//!
+//! [`commands`] has the commands that talk to a running peer, one file each. The
+//! other modules serve all commands: [`failure`] gives errors their exit codes,
+//! [`target`] finds the peer to ask, [`transfer`] moves bytes, [`answer`] prints
+//! rows, and [`local_mesh`] starts peers as child processes.
+//!
+//! This crate depends on neither the engine nor the host, so it compiles beside
+//! them. It exists for the binary and promises no stable interface.
+
+pub mod answer;
+mod batch;
+pub mod browser;
+pub mod commands;
+mod copying;
+mod destination;
+mod download;
+pub mod failure;
+mod folders;
+mod follow;
+mod glob;
+pub mod home;
+pub mod interrupt;
+pub mod invite;
+pub mod listing;
+pub mod local_mesh;
+mod moving;
+mod named;
+pub mod packed;
+mod random;
+mod selection;
+pub mod stdout;
+pub mod target;
+pub mod telemetry;
+pub mod threads;
+pub mod traces;
+pub mod transfer;
+pub mod units;
+mod versions;
+mod when;
+
+/// A running command.
+///
+/// An `async fn` is compiled in the crate that polls it. The box keeps a
+/// command's code in its own crate and out of the binary's.
+pub type CommandFuture = futures::future::LocalBoxFuture<'static, Result<(), failure::Failure>>;

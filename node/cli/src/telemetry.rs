@@ -1,0 +1,174 @@
+//! Logs, on stderr. `RUST_LOG` says what is logged.
+
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tracing_subscriber::EnvFilter;
+
+/// What a peer logs unless told otherwise: its own doings, others' troubles.
+/// That the other end of a connection was closed first is none.
+const PEER: &str = "warn,yamux=error,shoal=info";
+/// What a client logs unless told otherwise.
+const CLIENT: &str = "warn";
+/// Crates with services of the runtime. A filter for `shoal_runtime` covers them.
+const RUNTIME_PARTS: [&str; 2] = ["shoal_cluster", "shoal_objects"];
+
+/// Lines that wait to be written. More are counted, and left out.
+const LINES_MAX: usize = 4096;
+/// How long the last lines may take when the process ends.
+const END_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// Starts logging for the process.
+pub fn start(peer: bool) {
+    let wanted = std::env::var(EnvFilter::DEFAULT_ENV).unwrap_or_default();
+    let default = if peer { PEER } else { CLIENT };
+    let filter = if wanted.trim().is_empty() { default } else { wanted.as_str() };
+    let filter = EnvFilter::try_new(with_runtime_parts(filter)).unwrap_or_else(|error| {
+        say(format!("warning: RUST_LOG is not a filter and is ignored: {error}"));
+        EnvFilter::new(default)
+    });
+    let lines = Lines::begin();
+    let started = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(move || lines.clone())
+        .with_ansi(io::stderr().is_terminal())
+        .try_init();
+    if let Err(error) = started {
+        say(format!("warning: there will be no logs: {error}"));
+    }
+}
+
+/// Waits until what was logged is written, as long as that takes a moment.
+pub fn end() {
+    if let Some(lines) = LINES.get() {
+        let (done, written) = sync_channel(1);
+        // Nobody may read any more, or not now.
+        if lines.queue.try_send(Entry::Flush(done)).is_ok() {
+            let _: Result<(), RecvTimeoutError> = written.recv_timeout(END_TIME_MAX);
+        }
+    }
+}
+
+/// Repeats what a filter says of `shoal_runtime` for each of its parts. What the
+/// filter says of a part itself comes later, and so counts.
+fn with_runtime_parts(filter: &str) -> String {
+    let levels = filter.split(',').filter_map(|directive| directive.strip_prefix("shoal_runtime="));
+    let parts = levels.flat_map(|level| RUNTIME_PARTS.map(|part| format!("{part}={level},")));
+    parts.collect::<String>() + filter
+}
+
+fn say(line: String) {
+    let _ = writeln!(io::stderr(), "{line}");
+}
+
+/// The log of the process.
+static LINES: OnceLock<Lines> = OnceLock::new();
+
+/// Hands lines to a thread that writes them. Whoever logs never waits for a
+/// terminal that is stopped, nor fails with a pipe that nobody reads any more.
+#[derive(Clone)]
+struct Lines {
+    queue: SyncSender<Entry>,
+    left_out: Arc<AtomicU64>,
+}
+
+enum Entry {
+    Line(Vec<u8>),
+    Flush(SyncSender<()>),
+}
+
+impl Lines {
+    fn begin() -> Self {
+        let begin = || {
+            let (queue, lines) = sync_channel(LINES_MAX);
+            let left_out = Arc::new(AtomicU64::new(0));
+            let count = Arc::clone(&left_out);
+            let writer = std::thread::Builder::new().name("shoal-log".into());
+            if let Err(error) = writer.spawn(move || write(&lines, &count, &mut io::stderr())) {
+                say(format!("warning: there will be no logs: {error}"));
+            }
+            Self { queue, left_out }
+        };
+        LINES.get_or_init(begin).clone()
+    }
+}
+
+/// Writes lines until the process ends; what cannot be written is lost.
+fn write(lines: &Receiver<Entry>, left_out: &AtomicU64, out: &mut impl Write) {
+    for entry in lines {
+        match entry {
+            Entry::Line(line) => {
+                let _ = out.write_all(&line);
+                let missing = left_out.swap(0, Ordering::Relaxed);
+                if missing > 0 {
+                    let _ = writeln!(out, "… {missing} lines of the log are left out: nobody took them in time");
+                }
+            }
+            Entry::Flush(done) => {
+                let _ = done.send(());
+            }
+        }
+    }
+}
+
+impl Write for Lines {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if let Err(TrySendError::Full(_)) = self.queue.try_send(Entry::Line(line.to_vec())) {
+            self.left_out.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_for_the_runtime_covers_its_parts_unless_it_names_them() {
+        assert_eq!(with_runtime_parts("warn,yamux=error,shoal=info"), "warn,yamux=error,shoal=info");
+        let filter = with_runtime_parts("warn,shoal_runtime=debug,shoal_cluster=info");
+        assert_eq!(filter, "shoal_cluster=debug,shoal_objects=debug,warn,shoal_runtime=debug,shoal_cluster=info");
+        assert_eq!(EnvFilter::new(filter).to_string().matches("shoal_cluster=info").count(), 1);
+    }
+
+    /// What nobody reads any more.
+    struct Broken;
+
+    impl Write for Broken {
+        fn write(&mut self, _: &[u8]) -> io::Result<usize> {
+            Err(io::ErrorKind::BrokenPipe.into())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn whoever_logs_neither_waits_nor_fails() {
+        let (queue, lines) = sync_channel(2);
+        let mut log = Lines { queue, left_out: Arc::default() };
+        for line in ["one\n", "two\n", "three\n", "four\n"] {
+            log.write_all(line.as_bytes()).unwrap();
+        }
+        let left_out = Arc::clone(&log.left_out);
+        drop(log);
+        let mut out = Vec::new();
+        write(&lines, &left_out, &mut out);
+        let out = String::from_utf8(out).unwrap();
+        assert!(out.starts_with("one\n… 2 lines") && out.ends_with("two\n"), "{out}");
+
+        let (queue, lines) = sync_channel(2);
+        queue.send(Entry::Line(b"lost\n".to_vec())).unwrap();
+        drop(queue);
+        write(&lines, &AtomicU64::new(0), &mut Broken);
+    }
+}

@@ -1,0 +1,85 @@
+//! The command `shoal sim`: options, progress and reports for the simulator, `shoal-sim`.
+//!
+//! [`SimArgs`] lists the subcommands, one module each.
+//!
+//! This crate exists for the binary and promises no stable interface.
+
+mod bench;
+mod bug;
+mod detection;
+mod joining;
+mod options;
+mod progress;
+mod replay;
+mod run;
+mod scenarios;
+mod shrinking;
+mod swarm;
+mod verdict;
+
+use clap::{Args, Subcommand};
+use shoal_cli::CommandFuture;
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::interruptible;
+
+/// Simulate a mesh in this process: the real runtime, in virtual time, from a seed.
+///
+/// Without a command one run. The same seed is the same run, to the last event.
+#[derive(Debug, Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    after_help = "Examples:
+  shoal sim --peers 1000 --seed 42 --scenario churn
+  shoal sim --scenario spot --peers 500 --lose 10% --job my-job.toml --plot out.svg
+  shoal sim scenarios spot > mine.toml && shoal sim --scenario mine.toml
+  shoal sim swarm --minutes 5
+  shoal sim replay 'scenario=swarm seed=42 faults=3,5'
+
+Ctrl-C ends a run early, and gives the report up to there. A job that is too large for its scenario is told, \
+and no violation.
+
+Exit codes: 0 all held, 1 something was violated, 2 wrong usage, 130 interrupted."
+)]
+pub struct SimArgs {
+    #[command(subcommand)]
+    what: Option<What>,
+
+    #[command(flatten)]
+    run: run::RunArgs,
+}
+
+#[derive(Debug, Subcommand)]
+enum What {
+    Swarm(swarm::SwarmArgs),
+    Replay(replay::ReplayArgs),
+    Scenarios(scenarios::ScenariosArgs),
+    Bench(bench::BenchArgs),
+    Detection(detection::DetectionArgs),
+    Joining(joining::JoiningArgs),
+}
+
+impl SimArgs {
+    pub fn run(self) -> CommandFuture {
+        Box::pin(self.execute())
+    }
+
+    async fn execute(self) -> Result<(), Failure> {
+        let what = match self.what {
+            // These end early with a report of what they have come to.
+            None => return self.run.run().await,
+            Some(What::Replay(args)) => return args.run().await,
+            Some(what) => what,
+        };
+        let work = async {
+            match what {
+                What::Replay(args) => args.run().await,
+                What::Swarm(args) => args.run().await,
+                What::Scenarios(args) => args.run(),
+                What::Bench(args) => args.run().await,
+                What::Detection(args) => args.run(),
+                What::Joining(args) => args.run(),
+            }
+        };
+        interruptible(work, async || {}).await
+    }
+}

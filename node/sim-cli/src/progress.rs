@@ -1,0 +1,145 @@
+//! A line on stderr that says how far a simulation is, on a terminal only.
+
+use std::io::IsTerminal;
+use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::Interrupts;
+use shoal_cli::units::{self, count};
+use shoal_sim::{Report, ShrinkStep, Simulation, SwarmProgress, Watch, on_own_stack};
+
+const TICK: Duration = Duration::from_millis(250);
+
+/// Between two lines, where stderr is no terminal.
+const LINE_EVERY: Duration = Duration::from_secs(15);
+
+pub(super) struct Progress(Option<ProgressBar>);
+
+impl Progress {
+    pub(super) fn new() -> Self {
+        Self::unless(false)
+    }
+
+    /// None, if the story is told on stderr anyway.
+    fn unless(aloud: bool) -> Self {
+        let bar = (!aloud && std::io::stderr().is_terminal()).then(|| {
+            let style =
+                ProgressStyle::with_template("{spinner} {msg}").unwrap_or_else(|_| ProgressStyle::default_spinner());
+            ProgressBar::new_spinner().with_style(style)
+        });
+        Self(bar)
+    }
+
+    fn say(&self, words: impl FnOnce() -> String) {
+        if let Some(bar) = &self.0 {
+            bar.set_message(words());
+            bar.tick();
+        }
+    }
+
+    pub(super) fn swarm(&self, progress: SwarmProgress) {
+        self.say(|| {
+            let SwarmProgress { runs, seeds, simulated, events, wall } = progress;
+            let of = if seeds == u64::MAX { String::new() } else { format!(" of {}", count(seeds)) };
+            let rate = simulated.as_secs_f64() / wall.as_secs_f64().max(1e-9);
+            format!("{}{of} seeds, {} events, {rate:.0} simulated seconds per second", count(runs), count(events))
+        });
+    }
+
+    /// A line that stays.
+    pub(super) fn line(&self, line: &str) {
+        match &self.0 {
+            Some(bar) => bar.println(line),
+            None => eprintln!("{line}"),
+        }
+    }
+
+    pub(super) fn shrinking(&self, step: ShrinkStep) {
+        self.say(|| format!("shrinking, run {}: {}", step.runs, step.size));
+    }
+}
+
+impl Drop for Progress {
+    fn drop(&mut self) {
+        if let Some(bar) = self.0.take() {
+            bar.finish_and_clear();
+        }
+    }
+}
+
+/// What came of a run.
+pub(super) struct Ran {
+    pub(super) report: Report,
+    /// The signal that ended it early.
+    pub(super) signal: Option<i32>,
+}
+
+/// Runs it, on a thread of its own. A signal ends it early, with a report up to there.
+pub(super) async fn run(simulation: &Simulation) -> Result<Ran, Failure> {
+    let (watch, started, scenario) = (Watch::default(), Instant::now(), &simulation.scenario);
+    let progress = Progress::unless(simulation.aloud);
+    let (seen, running) = (watch.clone(), simulation.clone());
+    let mut report = std::pin::pin!(on_thread(move || running.run_watched(&watch)));
+    let (mut ticks, mut told) = (tokio::time::interval(TICK), started);
+    let (mut interrupts, mut signal) = (Some(Interrupts::listen()?), None);
+    loop {
+        let interrupted = async {
+            match &mut interrupts {
+                Some(interrupts) => interrupts.next().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            report = &mut report => return Ok(Ran { report: report??, signal }),
+            number = interrupted => {
+                signal = Some(number);
+                seen.stop();
+                progress.line("interrupted: the report of the run so far follows; once more to end at once");
+                if let Some(interrupts) = interrupts.take() {
+                    interrupts.end_at_next(number);
+                }
+            }
+            _ = ticks.tick() => {
+                let words = || words(&seen, started.elapsed(), scenario.duration.0, scenario.heal.0);
+                progress.say(words);
+                if progress.0.is_none() && !simulation.aloud && told.elapsed() > LINE_EVERY {
+                    told = Instant::now();
+                    eprintln!("{}", words());
+                }
+            }
+        }
+    }
+}
+
+/// How far a run is, and what it is about.
+fn words(seen: &Watch, wall: Duration, duration: Duration, heal: Duration) -> String {
+    let time = |time: Duration| units::duration(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let (now, events) = (seen.simulated(), seen.events());
+    let doing = match seen.begun().map(|begun| now.saturating_sub(begun)) {
+        None => "the mesh forms and takes its data in".into(),
+        Some(at) if at < duration => format!("at work, {} of {}", time(at), time(duration)),
+        Some(at) => format!("healing, {} of {} at most", time(at - duration), time(heal)),
+    };
+    let rate = events as f64 / wall.as_secs_f64().max(1e-9);
+    format!("{} simulated: {doing}; {} events, {} a second", time(now), count(events), count(rate as u64))
+}
+
+/// Runs `work` where simulations can run. It goes on to its end, or to that of
+/// the process.
+pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
+    let done = tokio::task::spawn_blocking(move || on_own_stack(work)).await;
+    Ok(done.map_err(|error| Failure::request(format!("the simulation ended early: {error}"), ""))??)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_that_has_just_begun_says_what_it_does() {
+        let minute = Duration::from_secs(60);
+        let said = words(&Watch::default(), minute, minute, minute);
+        assert_eq!(said, "0 ms simulated: the mesh forms and takes its data in; 0 events, 0 a second");
+    }
+}
