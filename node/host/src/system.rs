@@ -1,5 +1,6 @@
 //! The real world, as a peer's ports: time, randomness, tasks, files.
 
+mod cgroup;
 mod clock;
 mod files;
 mod machine;

@@ -1,6 +1,9 @@
 //! The machine under the process.
 
 use std::fs;
+use std::path::Path;
+
+use super::cgroup;
 
 /// Cores that this process may use.
 pub fn cores() -> usize {
@@ -14,7 +17,7 @@ pub fn memory_bytes() -> u64 {
     let meminfo = text("/proc/meminfo");
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.trim().strip_suffix(" kB"));
     let total = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map_or(u64::MAX, |kib| kib << 10);
-    text("/sys/fs/cgroup/memory.max").trim().parse::<u64>().map_or(total, |limit| limit.min(total))
+    cgroup::memory_limit(Path::new("/")).map_or(total, |limit| limit.min(total))
 }
 
 /// What people call the machine.
