@@ -6,17 +6,16 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::SystemTime;
 
 use shoal_ports::TaskIo;
 use shoal_types::{Error, ProgramFile, Result};
 use tokio::io::AsyncWriteExt;
 
+use crate::copies::{PrivateCopy, Spares, Stamp};
+use crate::folder::Folder;
+
 /// Files that are kept take up to this many bytes; the oldest go first.
 const KEPT_BYTES_MAX: u64 = 8 << 30;
-
-/// A larger file is linked into the folder of a process, not copied.
-const COPIED_BYTES_MAX: u64 = 1 << 20;
 
 /// How often a file is fetched that is gone again before it could be used.
 const TRIES: u32 = 3;
@@ -28,46 +27,48 @@ pub(crate) struct Files {
     kept: Mutex<VecDeque<Kept>>,
     /// One file is fetched at a time, and none twice.
     fetching: tokio::sync::Mutex<()>,
+    spares: Arc<Spares>,
 }
 
 #[derive(Debug)]
 struct Kept {
     path: PathBuf,
     bytes: u64,
-    /// Later than this it was written to by a process that had a link to it.
-    modified: SystemTime,
+    stamp: Stamp,
 }
 
 impl Files {
-    /// Files kept in `dir`, which is there and empty.
+    /// Files kept in `dir`, which is there.
     pub(crate) fn new(dir: PathBuf) -> Self {
-        Self { dir, kept: Mutex::default(), fetching: tokio::sync::Mutex::default() }
+        let spares = Arc::new(Spares::new(dir.clone()));
+        Self { dir, kept: Mutex::default(), fetching: tokio::sync::Mutex::default(), spares }
     }
 
-    /// Puts a file of a program into the folder of a process.
-    pub(crate) async fn place(&self, file: &ProgramFile, io: &Arc<dyn TaskIo>, folder: &Path) -> Result<()> {
+    /// Puts a copy of a program's file into the folder of a process.
+    pub(crate) async fn place(&self, file: &ProgramFile, io: &Arc<dyn TaskIo>, folder: &mut Folder) -> Result<()> {
         if !ProgramFile::fits(&file.path) {
             return Err(Error::invalid(
                 format!("'{}' cannot go along with a program", file.path),
                 "name files by paths below the working directory",
             ));
         }
-        let target = folder.join(&file.path);
-        let failed = |error: io::Error| Error::invalid(format!("cannot make the file '{}': {error}", file.path), "");
+        let failed = |error: io::Error| {
+            let hint = match error.kind() {
+                io::ErrorKind::StorageFull => "each process that runs has its own copy: free space on the peer's disk",
+                _ => "",
+            };
+            Error::invalid(format!("cannot make the file '{}': {error}", file.path), hint)
+        };
         for _ in 0..TRIES {
             let kept = self.fetched(file, io).await?;
-            if let Some(parent) = target.parent() {
+            let (target, spares) = (folder.path().join(&file.path), Arc::clone(&self.spares));
+            if let Some(parent) = target.parent().filter(|parent| *parent != folder.path()) {
                 tokio::fs::create_dir_all(parent).await.map_err(failed)?;
             }
-            // What is there may be a link to a file that is kept.
-            let _ = tokio::fs::remove_file(&target).await;
-            let placed = match file.content.bytes > COPIED_BYTES_MAX {
-                true => tokio::fs::hard_link(&kept, &target).await,
-                false => tokio::fs::copy(&kept, &target).await.map(drop),
-            };
-            match placed {
+            let copy = tokio::task::spawn_blocking(move || PrivateCopy::make(kept, target, spares));
+            match copy.await.map_err(|_| Error::Cancelled)? {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                placed => return placed.map_err(failed),
+                copy => return copy.map(|copy| folder.add(copy)).map_err(failed),
             }
         }
         Err(failed(io::ErrorKind::NotFound.into()))
@@ -97,22 +98,18 @@ impl Files {
         }
         writer.flush().await.map_err(failed)?;
         drop(writer);
-        let modified = fs::set_permissions(&partial, Permissions::from_mode(mode))
+        let stamp = fs::set_permissions(&partial, Permissions::from_mode(mode))
             .and_then(|()| fs::rename(&partial, &path))
-            .and_then(|()| fs::metadata(&path)?.modified())
+            .and_then(|()| Stamp::of(&path))
             .map_err(failed)?;
-        self.keep(Kept { path: path.clone(), bytes: file.content.bytes, modified });
+        self.keep(Kept { path: path.clone(), bytes: file.content.bytes, stamp });
         Ok(path)
     }
 
     /// Whether a file is there as it was fetched.
     fn has(&self, path: &Path) -> bool {
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_as_kept = |kept: &Kept| {
-            fs::metadata(path).is_ok_and(|meta| {
-                meta.len() == kept.bytes && meta.modified().is_ok_and(|modified| modified == kept.modified)
-            })
-        };
+        let is_as_kept = |kept: &Kept| Stamp::of(path).is_ok_and(|stamp| stamp == kept.stamp);
         kept.iter().find(|kept| kept.path == path).is_some_and(is_as_kept)
     }
 
@@ -122,7 +119,7 @@ impl Files {
         kept.push_back(file);
         while kept.len() > 1 && kept.iter().map(|kept| kept.bytes).sum::<u64>() > KEPT_BYTES_MAX {
             if let Some(oldest) = kept.pop_front() {
-                // Processes that use it have links or copies of their own.
+                // Processes that use it have copies of their own.
                 let _ = fs::remove_file(oldest.path);
             }
         }

@@ -7,16 +7,20 @@
 //!             (kept)   (its own)   ▲ limits: time, memory, output
 //! ```
 //!
-//! A process leads a process group. When it ends, is ended, or nobody wants its
-//! output any more, the whole group is killed and its folder removed. What left
-//! the group is found by its working directory. If the peer is killed, a process
-//! that it has started for that kills the groups ([`watchdog`]).
+//! A process and all that it starts are a [`family`], recognised by a [`mark`] that they
+//! inherit. Limits hold for the family as a whole. When the process ends, is ended, or
+//! nobody wants its output any more, the family is killed and its folder removed. If the
+//! peer is killed, its [`watchdog`] kills the families.
 
 mod census;
+mod copies;
+mod family;
 mod files;
 mod folder;
 mod limits;
 mod logs;
+mod mark;
+mod memory;
 mod process;
 mod programs;
 mod run;
@@ -24,5 +28,5 @@ mod waiting;
 mod watchdog;
 mod words;
 
-pub use census::end_programs;
+pub use family::end_programs;
 pub use programs::LocalPrograms;

@@ -1,28 +1,39 @@
 //! Ends programs that want more than they may have.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::process::Pid;
 use shoal_ports::Program;
 use shoal_types::Error;
 use tokio::time::Instant;
 
-use crate::census::Census;
+use crate::family::Family;
+use crate::memory;
 use crate::words::{named, size};
 
-/// How often it is looked at what a program uses.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// How often a program's use is measured.
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// The pause after a slow measurement is this many times as long as it took, up to a bound.
+const PAUSE_FACTOR: u32 = 4;
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// More processes than this at a time are taken for a program that forks without end.
 const PROCESSES_MAX: usize = 1024;
 
-/// Waits until a process group has used more than it may; gives the error that says so.
-pub(crate) async fn exceeded(program: &Program, group: Pid, census: &Arc<Census>) -> Error {
+/// What a program has too much of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Excess {
+    Memory,
+    Processes,
+}
+
+/// Waits until a program's processes have used more than they may; gives the error that says so.
+pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
     let limits = program.limits;
     let end = Instant::now().checked_add(Duration::from_secs(limits.seconds));
+    let mut pause = LOOK_EVERY;
     loop {
-        let look = Instant::now() + LOOK_EVERY;
+        let look = Instant::now() + pause;
         tokio::time::sleep_until(end.map_or(look, |end| end.min(look))).await;
         if end.is_some_and(|end| end <= Instant::now()) {
             return Error::invalid(
@@ -30,22 +41,33 @@ pub(crate) async fn exceeded(program: &Program, group: Pid, census: &Arc<Census>
                 "if it needs longer: --timeout SECONDS",
             );
         }
-        let asked = Arc::clone(census);
-        // An error means that the process is ending, and this with it.
-        let Ok(used) = tokio::task::spawn_blocking(move || asked.of(group)).await else { continue };
-        if used.memory_bytes > limits.memory_bytes {
-            return Error::invalid(
-                format!("{} used more than {} of memory and was ended", named(program), size(limits.memory_bytes)),
-                "if it needs more: --memory SIZE",
-            );
-        }
-        if used.processes > PROCESSES_MAX {
-            return Error::invalid(
-                format!("{} started more than {PROCESSES_MAX} processes and was ended", named(program)),
-                "look for a loop that starts processes and does not wait for them",
-            );
+        let (family, began) = (family.clone(), Instant::now());
+        match tokio::task::spawn_blocking(move || excess(&family, limits.memory_bytes)).await {
+            Ok(Some(Excess::Memory)) => {
+                return Error::invalid(
+                    format!("{} used more than {} of memory and was ended", named(program), size(limits.memory_bytes)),
+                    "if it needs more: --memory SIZE",
+                );
+            }
+            Ok(Some(Excess::Processes)) => {
+                return Error::invalid(
+                    format!("{} started more than {PROCESSES_MAX} processes and was ended", named(program)),
+                    "look for a loop that starts processes and does not wait for them",
+                );
+            }
+            // An error means that the peer is ending, and this with it.
+            Ok(None) | Err(_) => pause = (began.elapsed() * PAUSE_FACTOR).clamp(LOOK_EVERY, PAUSE_MAX),
         }
     }
+}
+
+/// Measures a program's processes against its limits. Blocks.
+pub(crate) fn excess(family: &Family, memory_bytes: u64) -> Option<Excess> {
+    let members = family.members();
+    if members.len() > PROCESSES_MAX {
+        return Some(Excess::Processes);
+    }
+    memory::exceeds(&members, memory_bytes).then_some(Excess::Memory)
 }
 
 /// The error of a program that writes more than it may.

@@ -1,6 +1,5 @@
 //! One process: how it begins, and how all of it ends.
 
-use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -10,13 +9,14 @@ use shoal_types::{Error, Result};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
 
-use crate::census::end_all_in;
+use crate::family::Family;
 use crate::folder::Folder;
+use crate::limits::LOOK_EVERY;
 use crate::watchdog::Watchdog;
 use crate::words::named;
 
-/// Holds a command back until a first line of input says that the watchdog knows of it.
-/// If the peer dies before, the input ends, and the command never begins.
+/// Holds a command back until a first line of input says that it is marked, and that the
+/// watchdog knows of it. If the peer dies before, the input ends, and the command never begins.
 const GATE: &str = "read -r _ || exit; ";
 
 /// Run before each command: no core dumps are left, and the kernel ends programs
@@ -31,7 +31,8 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 const STDERR_BYTES: usize = 64 << 10;
 const LAST_WORDS_BYTES: usize = 8 << 10;
 
-/// A process that leads a group. Dropped, the whole group is killed.
+/// A process that leads a group. Dropping it kills the group at once, and the rest of its
+/// family with its folder.
 #[derive(Debug)]
 pub(crate) struct Process {
     group: Pid,
@@ -76,6 +77,7 @@ impl Process {
         let group =
             child.id().and_then(|pid| Pid::from_raw(pid.cast_signed())).ok_or_else(|| failed("it has no id"))?;
         let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        folder.family().mark.put_on(group);
         watchdog.began(group);
         let process = Self { group, is_over: false, watchdog: watchdog.clone(), child, folder };
         let (Some(stdin), Some(stdout), Some(stderr)) = pipes else { return Err(failed("it has no pipes")) };
@@ -86,12 +88,17 @@ impl Process {
     }
 
     /// Its working directory.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn folder(&self) -> &Folder {
+        &self.folder
     }
 
-    pub(crate) fn group(&self) -> Pid {
-        self.group
+    pub(crate) fn folder_mut(&mut self) -> &mut Folder {
+        &mut self.folder
+    }
+
+    /// It and all that it has started.
+    pub(crate) fn family(&self) -> Family {
+        Family { leader: (!self.is_over).then_some(self.group), ..self.folder.family().clone() }
     }
 
     /// Waits until the command has ended, and ends what it has left in its group.
@@ -105,11 +112,22 @@ impl Process {
         self.child.wait().await.map_err(|error| Error::invalid(format!("cannot wait for a program: {error}"), ""))
     }
 
-    /// Ends what has left the group, and still works in the folder.
+    /// Ends what has left the group.
     pub(crate) async fn end_strays(&self) {
-        let folder = self.folder.path().to_owned();
+        let family = self.family();
         // An error means that this process is ending itself.
-        let _ = tokio::task::spawn_blocking(move || end_all_in(&folder)).await;
+        let _ = tokio::task::spawn_blocking(move || family.kill()).await;
+    }
+
+    /// Once the command has ended, ends what it has started, which may hold its pipes open.
+    /// Unlike [`Process::ended`] it polls, so dropping it leaves no thread waiting.
+    pub(crate) async fn end_orphans(&mut self) {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
+        while matches!(waitid(WaitId::Pid(self.group), options), Ok(None)) {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        self.end();
+        self.end_strays().await;
     }
 
     fn end(&mut self) {

@@ -1,7 +1,6 @@
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use close_fds::CloseFdsBuilder;
@@ -11,10 +10,11 @@ use shoal_ports::{AnswerEnd, ByteStream, Program, Programs, TaskIo};
 use shoal_types::{Error, JobId, ProgramLog, Result};
 use tokio::sync::mpsc;
 
-use crate::census::{Census, end_programs};
+use crate::family::end_programs;
 use crate::files::Files;
-use crate::folder::Folder;
+use crate::folder::{Folder, Folders, remove_tree};
 use crate::logs::Logs;
+use crate::mark::Marks;
 use crate::run::run;
 use crate::waiting::{Waiting, Worker};
 use crate::watchdog::Watchdog;
@@ -28,17 +28,15 @@ pub struct LocalPrograms(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    folders: PathBuf,
-    started: AtomicU64,
+    folders: Folders,
     files: Files,
     waiting: Arc<Waiting>,
     machine: Machine,
 }
 
 /// What is known of this machine's processes.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Machine {
-    pub(crate) census: Arc<Census>,
     pub(crate) logs: Logs,
     pub(crate) watchdog: Arc<Watchdog>,
 }
@@ -53,7 +51,7 @@ impl LocalPrograms {
         };
         if dir.exists() {
             end_programs(dir);
-            fs::remove_dir_all(dir).map_err(failed)?;
+            remove_tree(dir);
         }
         let (folders, files) = (dir.join("tasks"), dir.join("files"));
         fs::create_dir_all(&folders).and_then(|()| fs::create_dir_all(&files)).map_err(failed)?;
@@ -61,12 +59,12 @@ impl LocalPrograms {
         CloseFdsBuilder::new().cloexecfrom(3);
         // As the kernel tells it of processes in there.
         let dir = dir.canonicalize().map_err(failed)?;
+        let marks = Marks::draw(&dir).map_err(failed)?;
         Ok(Self(Arc::new(Inner {
-            folders: dir.join("tasks"),
-            started: AtomicU64::new(0),
+            folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
             waiting: Arc::default(),
-            machine: Machine::default(),
+            machine: Machine { logs: Logs::default(), watchdog: Arc::new(Watchdog::new(marks)) },
         })))
     }
 }
@@ -74,10 +72,9 @@ impl LocalPrograms {
 impl Inner {
     /// A folder with the files of a program in it.
     async fn folder(&self, program: &Program, io: &Arc<dyn TaskIo>) -> Result<Folder> {
-        let number = self.started.fetch_add(1, Ordering::Relaxed);
-        let folder = Folder::new(self.folders.join(number.to_string()))?;
+        let mut folder = self.folders.make()?;
         for file in &program.files {
-            self.files.place(file, io, folder.path()).await?;
+            self.files.place(file, io, &mut folder).await?;
         }
         Ok(folder)
     }
@@ -102,7 +99,7 @@ impl Programs for LocalPrograms {
     ) -> ByteStream {
         let this = Arc::clone(&self.0);
         output_of(|output| async move {
-            let worker = match this.waiting.take(&program).filter(|_| !is_fresh) {
+            let worker = match this.waiting.take(&program).await.filter(|_| !is_fresh) {
                 Some(mut worker) => {
                     worker.update(&program, &this.files, &io).await?;
                     worker

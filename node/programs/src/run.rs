@@ -32,16 +32,16 @@ pub(crate) async fn run(
     machine: &Machine,
 ) -> Result<()> {
     let (mut process, Pipes { stdin, stdout, stderr }) = Process::start(program, folder, &machine.watchdog)?;
-    let (group, tail, is_read) = (process.group(), Tail::default(), Notify::new());
+    let (family, tail, is_read) = (process.family(), Tail::default(), Notify::new());
     let work = async {
         let mut reader = Reader::new(stdout, program);
         let read = async {
             while let Some(piece) = reader.next().await? {
                 output.send(Ok(piece)).await.map_err(|_| Error::Cancelled)?;
             }
-            is_read.notify_one();
             Ok(())
         };
+        let read = async { futures::try_join!(read, tail.follow(stderr).map(Ok)).map(|_| is_read.notify_one()) };
         // Once the command has ended, and all in its group, the pipes come to their ends.
         let end = async {
             let status = process.ended().await?;
@@ -50,7 +50,7 @@ pub(crate) async fn run(
             }
             Ok(status)
         };
-        let (status, (), ()) = futures::try_join!(end, read, tail.follow(stderr).map(Ok))?;
+        let (status, ()) = futures::try_join!(end, read)?;
         match is_well(program, status) {
             true => Ok(()),
             false => Err(failed(program, status, &tail.last_words())),
@@ -68,7 +68,7 @@ pub(crate) async fn run(
         biased;
         done = work => done,
         error = fed => Err(error),
-        error = exceeded(program, group, &machine.census) => Err(error),
+        error = exceeded(program, family) => Err(error),
     };
     machine.logs.add(program, tail.text());
     outcome

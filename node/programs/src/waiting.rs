@@ -1,21 +1,22 @@
 //! Programs that answer again and again, and wait in between.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 use shoal_ports::{AnswerEnd, ByteStream, Program, TaskIo};
-use shoal_types::{Error, PeerId, ProgramFile, Result};
+use shoal_types::{Error, JobId, PeerId, ProgramFile, Result};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::mpsc::Sender;
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, spawn_blocking};
+use tokio::time::Instant;
 
-use crate::census::Census;
+use crate::family::Family;
 use crate::files::Files;
 use crate::folder::Folder;
-use crate::limits::exceeded;
+use crate::limits::{exceeded, excess};
 use crate::process::{Pipes, Process, Tail};
 use crate::programs::Machine;
 use crate::run::Reader;
@@ -23,6 +24,9 @@ use crate::words::{failed, named};
 
 /// How long a program waits to be asked again before it is ended.
 const WAITING_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// How often a waiting program is checked for its memory, and for processes that it has left running.
+const CHECK_EVERY: Duration = Duration::from_millis(500);
 
 /// How long a program that has answered may take for the rest of its input.
 const REST_TIME_MAX: Duration = Duration::from_millis(500);
@@ -34,6 +38,9 @@ const WAITING_MAX: usize = 64;
 pub(crate) struct Worker {
     command: String,
     files: Vec<ProgramFile>,
+    /// The job that has asked it last, and the memory that this job allows.
+    job: JobId,
+    memory_bytes: u64,
     process: Process,
     stdin: ChildStdin,
     stdout: ChildStdout,
@@ -57,7 +64,8 @@ impl Worker {
         let followed = tail.clone();
         let follower = tokio::spawn(async move { followed.follow(stderr).await }).abort_handle();
         let (command, files) = (program.command.clone(), program.files.clone());
-        Ok(Self { command, files, process, stdin, stdout, tail, follower, is_used: false })
+        let (job, memory_bytes) = (program.job, program.limits.memory_bytes);
+        Ok(Self { command, files, job, memory_bytes, process, stdin, stdout, tail, follower, is_used: false })
     }
 
     /// Whether it runs this command with these files, whenever they were sent.
@@ -72,11 +80,30 @@ impl Worker {
             && self.files.iter().zip(&program.files).all(is_same)
     }
 
+    /// Returns it if nothing of its earlier tasks can affect this program. Otherwise it is ended.
+    async fn if_clean_for(mut self, program: &Program) -> Option<Self> {
+        let is_same_job = self.job == program.job;
+        (self.job, self.memory_bytes) = (program.job, program.limits.memory_bytes);
+        let check = move || {
+            let remains = self.remains();
+            let is_clean = self.process.folder().is_unchanged()
+                && remains.is_within_limits()
+                && (is_same_job || !remains.has_strays());
+            is_clean.then_some(self)
+        };
+        spawn_blocking(check).await.ok()?
+    }
+
+    fn remains(&self) -> Remains {
+        let input_inode = rustix::fs::fstat(&self.stdin).map_or(0, |pipe| pipe.st_ino);
+        Remains { family: self.process.family(), memory_bytes: self.memory_bytes, input_inode }
+    }
+
     /// Gives it the files of a program that it runs, as far as it has others.
     pub(crate) async fn update(&mut self, program: &Program, files: &Files, io: &Arc<dyn TaskIo>) -> Result<()> {
         for (ours, file) in self.files.iter_mut().zip(&program.files) {
             if ours.content.etag != file.content.etag {
-                files.place(file, io, self.process.folder()).await?;
+                files.place(file, io, self.process.folder_mut()).await?;
                 *ours = file.clone();
             }
         }
@@ -95,7 +122,7 @@ impl Worker {
     ) -> Result<Option<Self>> {
         self.tail.clear();
         let was_used = std::mem::replace(&mut self.is_used, true);
-        let ended = self.ask(program, input, &mut is_whole, output, &machine.census).await;
+        let ended = self.ask(program, input, &mut is_whole, output).await;
         if matches!(ended, Err(_) | Ok(Ended::Answered { .. })) {
             machine.logs.add(program, self.tail.text());
         }
@@ -104,7 +131,13 @@ impl Worker {
             // What it has not read would be taken for the beginning of the next input.
             return Ok(is_fed.then_some(self));
         }
-        let (status, last_words) = (self.process.ended().await?, self.tail.last_words());
+        // It has closed its output, but may run on.
+        let exceeded = exceeded(program, self.process.family());
+        let status = tokio::select! {
+            status = self.process.ended() => status?,
+            error = exceeded => return Err(error),
+        };
+        let last_words = self.tail.last_words();
         machine.logs.add(program, self.tail.text());
         match ended {
             _ if !status.success() => Err(failed(program, status, &last_words)),
@@ -125,7 +158,6 @@ impl Worker {
         input: ByteStream,
         is_whole: &mut AnswerEnd,
         output: Sender<Result<Bytes>>,
-        census: &Arc<Census>,
     ) -> Result<Ended> {
         let Self { process, stdin, stdout, .. } = self;
         let mut reader = Reader::new(stdout, program);
@@ -142,7 +174,8 @@ impl Worker {
             Ok(if has_answered { Ended::Within } else { Ended::Before })
         };
         let (mut read, mut feeding) = (std::pin::pin!(read), std::pin::pin!(feed(stdin, input)));
-        let mut exceeded = std::pin::pin!(exceeded(program, process.group(), census));
+        let mut exceeded = std::pin::pin!(exceeded(program, process.family()));
+        let mut orphans = std::pin::pin!(process.end_orphans().fuse());
         // Whether it has taken all of its input; `None` while it takes it.
         let mut is_fed = None;
         let ended = loop {
@@ -151,6 +184,7 @@ impl Worker {
                 ended = &mut read => break ended?,
                 fed = &mut feeding, if is_fed.is_none() => is_fed = Some(fed?),
                 error = &mut exceeded => return Err(error),
+                () = &mut orphans => {}
             }
         };
         if !matches!(ended, Ended::Answered { .. }) {
@@ -161,6 +195,25 @@ impl Worker {
             None => tokio::time::timeout(REST_TIME_MAX, feeding).await.unwrap_or(Ok(false))?,
         };
         Ok(Ended::Answered { is_fed })
+    }
+}
+
+/// The processes of a program between two tasks. Its methods block.
+#[derive(Clone)]
+struct Remains {
+    family: Family,
+    memory_bytes: u64,
+    input_inode: u64,
+}
+
+impl Remains {
+    fn is_within_limits(&self) -> bool {
+        excess(&self.family, self.memory_bytes).is_none()
+    }
+
+    /// A program that has strays is ended with them: it may rely on them, as on a pool of processes.
+    fn has_strays(&self) -> bool {
+        self.family.has_strays(self.input_inode)
     }
 }
 
@@ -195,31 +248,56 @@ struct Line {
 }
 
 impl Waiting {
-    /// One that runs this command with these files.
-    pub(crate) fn take(&self, program: &Program) -> Option<Worker> {
-        let mut line = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_it = |(_, worker): &(u64, Worker)| worker.runs(program);
-        let at = line.workers.iter().rposition(is_it)?;
-        Some(line.workers.remove(at).1)
+    /// One that runs this command with these files, and is clean. Those that are not are ended.
+    pub(crate) async fn take(&self, program: &Program) -> Option<Worker> {
+        loop {
+            let worker = self.remove(|_, worker| worker.runs(program))?;
+            if let Some(worker) = worker.if_clean_for(program).await {
+                return Some(worker);
+            }
+        }
     }
 
     /// Keeps one for a while.
     pub(crate) fn keep(self: &Arc<Self>, worker: Worker) {
-        let mut line = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut line = self.line();
         line.last += 1;
-        let number = line.last;
+        let (number, remains) = (line.last, worker.remains());
         line.workers.push((number, worker));
         if line.workers.len() > WAITING_MAX {
             line.workers.remove(0);
         }
-        let this = Arc::downgrade(self);
-        tokio::spawn(async move {
-            tokio::time::sleep(WAITING_TIME_MAX).await;
-            if let Some(this) = this.upgrade() {
-                let mut line = this.0.lock().unwrap_or_else(PoisonError::into_inner);
-                line.workers.retain(|(waiting, _)| *waiting != number);
+        tokio::spawn(Self::watch(Arc::downgrade(self), number, remains));
+    }
+
+    /// Ends a waiting program when its time is over, it exceeds its limits, or it has strays.
+    async fn watch(this: Weak<Self>, number: u64, remains: Remains) {
+        let end = Instant::now() + WAITING_TIME_MAX;
+        let is_waiting = |this: Arc<Self>| this.line().workers.iter().any(|(waiting, _)| *waiting == number);
+        while Instant::now() < end {
+            tokio::time::sleep(CHECK_EVERY).await;
+            if !this.upgrade().is_some_and(is_waiting) {
+                return;
             }
-        });
+            let remains = remains.clone();
+            if !spawn_blocking(move || remains.is_within_limits() && !remains.has_strays()).await.unwrap_or(false) {
+                break;
+            }
+        }
+        if let Some(this) = this.upgrade() {
+            this.remove(|waiting, _| waiting == number);
+        }
+    }
+
+    /// Takes the newest program that `is_it` chooses out of the line.
+    fn remove(&self, is_it: impl Fn(u64, &Worker) -> bool) -> Option<Worker> {
+        let mut line = self.line();
+        let at = line.workers.iter().rposition(|(number, worker)| is_it(*number, worker))?;
+        Some(line.workers.remove(at).1)
+    }
+
+    fn line(&self) -> MutexGuard<'_, Line> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,8 +7,11 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 
 use rustix::process::Pid;
 
+use crate::mark::Marks;
+
 /// Reads process groups from its standard input, and kills them when that ends: the
-/// peer is dead.
+/// peer is dead. Then it kills the processes whose limits match `$1`, in several rounds, since
+/// they may fork meanwhile.
 const SCRIPT: &str = r#"
 groups=
 while read -r what group; do
@@ -21,15 +24,28 @@ while read -r what group; do
   esac
 done
 for group in $groups; do kill -9 "-$group"; done
+for round in 1 2 3 4 5; do
+  for limits in $(grep -ls "$1" /proc/[0-9]*/limits); do
+    pid=${limits#/proc/}
+    kill -9 "${pid%/limits}"
+  done
+done
 "#;
 
 /// A process that outlives this one, and then kills the programs that it has left. It
 /// hears of the end by a pipe, which the kernel closes however a process ends. It is
 /// started with the first program.
-#[derive(Debug, Default)]
-pub(crate) struct Watchdog(OnceLock<Option<Mutex<ChildStdin>>>);
+#[derive(Debug)]
+pub(crate) struct Watchdog {
+    marks: Marks,
+    pipe: OnceLock<Option<Mutex<ChildStdin>>>,
+}
 
 impl Watchdog {
+    pub(crate) fn new(marks: Marks) -> Self {
+        Self { marks, pipe: OnceLock::new() }
+    }
+
     pub(crate) fn began(&self, group: Pid) {
         self.tell("began", group);
     }
@@ -40,7 +56,7 @@ impl Watchdog {
     }
 
     fn tell(&self, what: &str, group: Pid) {
-        if let Some(pipe) = self.0.get_or_init(start) {
+        if let Some(pipe) = self.pipe.get_or_init(|| start(self.marks)) {
             let mut pipe = pipe.lock().unwrap_or_else(PoisonError::into_inner);
             // If it was killed, this peer does without.
             let _ = pipe.write_all(format!("{what} {}\n", group.as_raw_pid()).as_bytes());
@@ -48,11 +64,12 @@ impl Watchdog {
     }
 }
 
-fn start() -> Option<Mutex<ChildStdin>> {
+fn start(marks: Marks) -> Option<Mutex<ChildStdin>> {
     let child = Command::new("/bin/sh")
-        .args(["-c", SCRIPT])
+        .args(["-c", SCRIPT, "watchdog", &marks.pattern()])
         .current_dir("/")
         .env_clear()
+        .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::null())

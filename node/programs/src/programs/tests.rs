@@ -7,6 +7,10 @@ use shoal_types::{ChunkId, Etag, Format, InputPin, Manifest, ProgramFile, Progra
 
 use super::*;
 
+#[cfg(target_os = "linux")]
+mod containment;
+mod isolation;
+
 /// No file of the tests has chunks.
 struct NoChunks;
 
@@ -54,6 +58,13 @@ impl Here {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
+}
+
+/// Asks a program, one that waits if there is one, for an answer of one line.
+async fn answer(machine: &Here, program: Program) -> Result<String> {
+    let input = stream::iter([Ok(Bytes::from("question\n"))]).boxed();
+    let is_whole: AnswerEnd = Box::new(|bytes| Ok(bytes.ends_with(b"\n")));
+    output_text(machine.programs.ask(program, false, Arc::new(NoChunks), input, is_whole)).await
 }
 
 async fn output_text(output: ByteStream) -> Result<String> {
@@ -188,10 +199,7 @@ async fn a_program_that_waits_takes_another_content_for_a_file_that_says_so() {
     let ask = async |text: &str, is_replaceable: bool| {
         let mut program = program("while read question; do echo $$ $(cat data); done");
         program.files = vec![ProgramFile { is_replaceable, ..file("data", text, false) }];
-        let input = stream::iter([Ok(Bytes::from("question\n"))]).boxed();
-        let is_whole: AnswerEnd = Box::new(|bytes| Ok(bytes.ends_with(b"\n")));
-        let answer =
-            output_text(machine.programs.ask(program, false, Arc::new(NoChunks), input, is_whole)).await.unwrap();
+        let answer = answer(&machine, program).await.unwrap();
         let (pid, data) = answer.trim().split_once(' ').map(|(pid, data)| (pid.to_owned(), data.to_owned())).unwrap();
         assert_eq!(data, text);
         pid
