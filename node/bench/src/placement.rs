@@ -1,9 +1,9 @@
 mod candidates;
-mod figures;
+mod metrics;
 
 use candidates::Kind;
 use clap::Args;
-use figures::{Row, Setting, measure};
+use metrics::{Row, Setting, measure};
 use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;

@@ -1,13 +1,13 @@
 mod large;
+mod list_names;
 mod machine;
 mod mesh;
-mod names;
-mod pace;
 mod repair;
 mod scratch;
 mod scrub;
 mod small;
 mod table;
+mod throughput;
 
 use std::path::PathBuf;
 use std::time::Duration;

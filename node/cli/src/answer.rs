@@ -2,15 +2,15 @@
 //! stdout or to a file that appears once it is whole.
 
 mod cells;
+mod column_widths;
 mod csv;
-mod fitting;
 mod json;
 mod markdown;
-mod names;
-mod out;
+mod output;
+mod output_format;
 mod progress;
-mod shape;
 mod table;
+mod unique_names;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -25,13 +25,13 @@ use parquet::file::properties::WriterProperties;
 
 use self::csv::Separated;
 use self::json::Objects;
-use self::out::Out;
+use self::output::Out;
 use self::table::Table;
 use crate::failure::Failure;
 use crate::stdout;
 
+pub use output_format::{RowFormat, Shape};
 pub use progress::Progress;
-pub use shape::{RowFormat, Shape};
 
 /// Takes the rows of an answer, batch by batch.
 pub struct Sink {
@@ -63,7 +63,7 @@ impl Writer {
         // People and CSV are fine with two columns of one name; of other files one would be lost.
         let schema = match format {
             RowFormat::Table | RowFormat::Markdown | RowFormat::Csv | RowFormat::Tsv => SchemaRef::clone(schema),
-            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => names::unique(schema),
+            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names::unique(schema),
         };
         let to = match format {
             RowFormat::Table => {
@@ -95,7 +95,7 @@ impl Writer {
     }
 
     fn write(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {
-        let batch = names::renamed(batch, &self.schema)?;
+        let batch = unique_names::renamed(batch, &self.schema)?;
         match &mut self.to {
             To::Table(table, _) => table.push(&batch),
             To::Markdown(out) => markdown::rows(&batch, out),

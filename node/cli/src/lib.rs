@@ -9,35 +9,35 @@
 //! them. It exists for the binary and promises no stable interface.
 
 pub mod answer;
+mod await_layout;
 mod batch;
 pub mod browser;
 pub mod commands;
-mod copying;
+pub mod compression;
+mod copy_objects;
 mod destination;
 mod download;
 pub mod failure;
-mod folders;
-mod follow;
+mod folder_sizes;
 mod glob;
 pub mod home;
 pub mod interrupt;
 pub mod invite;
 pub mod listing;
 pub mod local_mesh;
-mod moving;
-mod named;
-pub mod packed;
+mod object_name;
 mod random;
+mod rebalance_status;
 mod selection;
 pub mod stdout;
 pub mod target;
 pub mod telemetry;
 pub mod threads;
+mod timestamps;
 pub mod traces;
 pub mod transfer;
 pub mod units;
 mod versions;
-mod when;
 
 /// A running command.
 ///

@@ -1,6 +1,6 @@
 //! Bytes between files and the mesh: pieces, progress, temporary files.
 
-mod room;
+mod concurrency;
 mod source;
 
 use std::io::IsTerminal;
@@ -16,7 +16,7 @@ use tokio::fs::File;
 use tokio::io::AsyncReadExt;
 
 use crate::failure::Failure;
-pub(crate) use room::Room;
+pub(crate) use concurrency::Room;
 pub use source::{Reading, Source};
 
 /// As many objects on their way at once as may be asked for.

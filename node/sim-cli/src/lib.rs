@@ -5,10 +5,10 @@
 //! This crate exists for the binary and promises no stable interface.
 
 mod bench;
-mod bug;
 mod detection;
 mod joining;
 mod options;
+mod planted_bug;
 mod progress;
 mod replay;
 mod run;

@@ -7,7 +7,7 @@ use shoal_cli::failure::Failure;
 use shoal_sim::{Origin, Replay, Share, Simulation, Span};
 use shoal_types::Error;
 
-use super::bug::BugArgs;
+use super::planted_bug::BugArgs;
 
 /// What is run unless something else is asked for.
 const SCENARIO: &str = "swarm";

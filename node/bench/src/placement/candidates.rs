@@ -113,7 +113,7 @@ pub(super) fn word(bytes: &[u8]) -> u64 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::figures::members;
+    use super::super::metrics::members;
     use super::*;
 
     #[test]

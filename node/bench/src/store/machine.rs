@@ -1,8 +1,8 @@
 //! What the machine can do without a mesh.
 
-pub(super) mod beside;
-mod checked;
+pub(super) mod copy_baseline;
 mod disk;
+mod hashed_copy;
 mod hashes;
 mod loopback;
 
@@ -13,8 +13,8 @@ use shoal_cli::failure::Failure;
 use shoal_host::cores;
 
 use super::LARGE_AT_ONCE;
-use super::pace::Pace;
 use super::scratch::{Scratch, blocking};
+use super::throughput::Pace;
 
 /// For how long each hash, and the stream over loopback, is run.
 const MEMORY_TIME: Duration = Duration::from_millis(500);

@@ -11,12 +11,12 @@ use shoal_runtime::PutCondition;
 use shoal_types::{Etag, ObjectName};
 
 use super::machine::Machine;
-use super::machine::beside::Beside;
-use super::pace::{Pace, repeat};
+use super::machine::copy_baseline::Beside;
 use super::repair::{self, Repair};
 use super::scratch::{Scratch, blocking};
 use super::small::{self, Get, Put, Swap};
-use super::{Load, Shape, large, mb_per_second, names, scrub};
+use super::throughput::{Pace, repeat};
+use super::{Load, Shape, large, list_names, mb_per_second, scrub};
 use crate::processes;
 
 /// The figures of a mesh; `null` is what was not or could not be measured.
@@ -124,7 +124,7 @@ impl MeshRow {
         let swap = swaps(&clients, load, |job| format!("swap/{job}")).await?;
         let swap_contended = swaps(&clients, load, |_| "swap/all".into()).await?;
         progress("names");
-        let list_time = names::list(&clients, load.names).await?;
+        let list_time = list_names::list(&clients, load.names).await?;
         let resident_bytes = processes::resident_bytes(mesh);
         // With fewer peers left than copies are wanted, they are never all there.
         let repair = if replicas > 1 && peers > replicas {

@@ -18,8 +18,8 @@ use shoal_gateway::Client;
 use shoal_types::ObjectName;
 use tokio::time::Instant;
 
-use super::pace::{Counts, Pace, counted};
 use super::small::{Get, Put};
+use super::throughput::{Counts, Pace, counted};
 use super::{Load, mb_per_second};
 
 /// How often it is looked again.

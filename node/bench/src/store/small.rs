@@ -9,7 +9,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
 use shoal_types::{Error, Etag, ObjectName};
 
-use super::pace::{Attempt, Job};
+use super::throughput::{Attempt, Job};
 
 const OBJECT_BYTES: usize = 1 << 10;
 

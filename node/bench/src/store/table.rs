@@ -5,8 +5,8 @@ use shoal_cli::{stdout, units};
 
 use super::machine::Machine;
 use super::mesh::MeshRow;
-use super::pace::Pace;
 use super::repair::Repair;
+use super::throughput::Pace;
 
 /// What was not measured.
 const NONE: &str = "-";

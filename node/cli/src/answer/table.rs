@@ -8,7 +8,7 @@ use arrow::error::ArrowError;
 use unicode_width::UnicodeWidthStr;
 
 use super::cells::{Cells, Nested};
-use super::fitting::{Fitted, fitted};
+use super::column_widths::{Fitted, fitted};
 
 /// Rows shown on stdout. More are a matter for --format csv, or a LIMIT.
 const SHOWN_ROWS_MAX: usize = 10_000;

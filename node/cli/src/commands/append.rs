@@ -1,6 +1,6 @@
 mod body;
-mod record;
-mod rows;
+mod csv_record;
+mod splice;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use shoal_gateway::{Client, ClientError};
 use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
 
 use self::body::body;
-use self::rows::Rows;
+use self::splice::Rows;
+use crate::compression::HEAD_BYTES;
 use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
-use crate::packed::HEAD_BYTES;
 use crate::random;
 use crate::target::Target;
 use crate::transfer::{self, Reading, Source};
-use crate::{named, units};
+use crate::{object_name, units};
 
 /// How often an append of files is sent again while the mesh is in trouble.
 const TRIES: u32 = 6;
@@ -110,7 +110,7 @@ impl AppendArgs {
                 "shoal append [FILE]... BUCKET/KEY",
             ));
         };
-        let name = named::object(name)?;
+        let name = object_name::object(name)?;
         if files.is_empty() {
             return Ok((name, vec![Source::Stdin]));
         }

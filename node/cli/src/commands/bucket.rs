@@ -4,7 +4,7 @@ use shoal_types::{BucketChange, BucketName, ReplicationFactor};
 
 use crate::failure::Failure;
 use crate::target::Target;
-use crate::{stdout, units, when};
+use crate::{stdout, timestamps, units};
 
 /// Show and say how the objects of a bucket are kept.
 #[derive(Debug, Args)]
@@ -77,7 +77,7 @@ struct SetArgs {
 fn history(text: &str) -> Result<u64, String> {
     match text {
         "none" | "0" => Ok(0),
-        text => when::span_s(text).ok_or_else(|| format!("'{text}' is no time: 12h, 30d and none are")),
+        text => timestamps::span_s(text).ok_or_else(|| format!("'{text}' is no time: 12h, 30d and none are")),
     }
 }
 

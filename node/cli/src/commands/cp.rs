@@ -1,6 +1,6 @@
 use clap::Args;
 
-use crate::copying::{Copying, Effect};
+use crate::copy_objects::{Copying, Effect};
 use crate::failure::Failure;
 
 /// Copy objects within the mesh. No data moves: both names stand for the same chunks.

@@ -2,7 +2,7 @@ use clap::Args;
 use futures::stream::TryStreamExt;
 
 use crate::failure::Failure;
-use crate::folders::{Folder, Folders};
+use crate::folder_sizes::{Folder, Folders};
 use crate::selection::{self, Selection};
 use crate::target::Target;
 use crate::{batch, listing, stdout, units};

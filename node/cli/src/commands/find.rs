@@ -7,7 +7,7 @@ use crate::glob::Glob;
 use crate::listing::{self, Style};
 use crate::selection;
 use crate::target::Target;
-use crate::{units, when};
+use crate::{timestamps, units};
 
 /// Find objects by name, size and age: those for which all holds that is asked.
 #[derive(Debug, Args)]
@@ -35,11 +35,11 @@ pub struct FindArgs {
     smaller: Option<u64>,
 
     /// Put after this moment: 2026-03-01, '2026-03-01 14:05' (UTC), or so long ago: 12h, 2d.
-    #[arg(long, value_name = "TIME", value_parser = when::parse)]
+    #[arg(long, value_name = "TIME", value_parser = timestamps::parse)]
     newer: Option<u64>,
 
     /// Put before this moment.
-    #[arg(long, value_name = "TIME", value_parser = when::parse)]
+    #[arg(long, value_name = "TIME", value_parser = timestamps::parse)]
     older: Option<u64>,
 
     #[command(flatten)]

@@ -1,4 +1,4 @@
-mod words;
+mod report;
 
 use clap::Args;
 use shoal_gateway::view::{HealthProgressView, HealthView, MemberHealthView};
@@ -67,15 +67,15 @@ impl HealthArgs {
 }
 
 fn print(health: &HealthView) -> Result<(), Failure> {
-    stdout::line(words::verdict(health))?;
-    words::details(health).iter().try_for_each(stdout::line)?;
+    stdout::line(report::verdict(health))?;
+    report::details(health).iter().try_for_each(stdout::line)?;
     stdout::line("")?;
     let rows: Vec<Vec<String>> = health.members.iter().map(row).collect();
     stdout::table(
         &["NAME", "STATE", "DISK", "FREE", "CHUNKS", "HELD", "MISSING", "BAD COPIES", "LAST SCRUB (UTC)"],
         &rows,
     )?;
-    let notices = words::notices(health);
+    let notices = report::notices(health);
     if !notices.is_empty() {
         stdout::line("")?;
     }

@@ -1,6 +1,6 @@
 use clap::Args;
 
-use crate::copying::{Copying, Effect};
+use crate::copy_objects::{Copying, Effect};
 use crate::failure::Failure;
 
 /// Rename objects. No data moves, and nothing is lost if it is interrupted.

@@ -12,7 +12,7 @@ use crate::interrupt::interruptible;
 use crate::random;
 use crate::selection::{self, Selection};
 use crate::target::Target;
-use crate::{named, stdout, transfer, units};
+use crate::{object_name, stdout, transfer, units};
 
 /// Removals under way at once, by default.
 const JOBS: usize = 16;
@@ -113,7 +113,7 @@ impl RmArgs {
     /// Removes what cannot be read afterwards in any way. The names are taken
     /// as they are: they may stand for nothing now.
     async fn for_good(&self, client: &Client) -> Result<(), Failure> {
-        let names = self.names.iter().map(|name| named::object(name)).collect::<Result<Vec<_>, _>>()?;
+        let names = self.names.iter().map(|name| object_name::object(name)).collect::<Result<Vec<_>, _>>()?;
         let remove_one = async |name: ObjectName| {
             let removed = match &self.version {
                 Some(version) => client.purge_version(&name, version).await,

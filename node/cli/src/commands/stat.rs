@@ -2,7 +2,7 @@ use clap::Args;
 
 use crate::failure::Failure;
 use crate::target::Target;
-use crate::{named, stdout, units};
+use crate::{object_name, stdout, units};
 
 /// Show what is known of an object.
 #[derive(Debug, Args)]
@@ -31,7 +31,7 @@ pub struct StatArgs {
 
 impl StatArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let name = named::object(&self.name)?;
+        let name = object_name::object(&self.name)?;
         let manifest = self.target.client()?.stat_version(&name, self.version.as_deref()).await?;
         if self.json {
             return stdout::json(&manifest);

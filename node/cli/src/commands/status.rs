@@ -7,7 +7,7 @@ use shoal_gateway::view::{LayoutView, MemberView, StatusView};
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
 use crate::target::Target;
-use crate::{moving, stdout, units};
+use crate::{rebalance_status, stdout, units};
 
 /// Show the mesh as one of its peers sees it.
 #[derive(Debug, Args)]
@@ -75,7 +75,7 @@ fn print(status: &StatusView) -> Result<(), Failure> {
         stdout::line(format_args!("runs    programs on {programs}"))?;
     }
     if let Some(moving) = &status.moving {
-        stdout::line(format_args!("moving  {}", moving::sentence(moving, status.moving_here.as_ref())))?;
+        stdout::line(format_args!("moving  {}", rebalance_status::sentence(moving, status.moving_here.as_ref())))?;
     }
     stdout::line("")?;
     let rows: Vec<_> = status.members.iter().map(row).collect();

@@ -1,8 +1,8 @@
 use clap::Args;
 use shoal_types::RoleChange;
 
+use crate::await_layout;
 use crate::failure::Failure;
-use crate::follow;
 use crate::stdout;
 use crate::target::Target;
 
@@ -37,8 +37,8 @@ impl WeightArgs {
         if self.no_wait {
             return Ok(());
         }
-        let status = follow::until(&client, |status| {
-            follow::in_layout(status, &self.member).is_some_and(|member| member.weight == self.weight)
+        let status = await_layout::until(&client, |status| {
+            await_layout::in_layout(status, &self.member).is_some_and(|member| member.weight == self.weight)
         })
         .await?;
         let layout = status.layout.iter();
@@ -52,7 +52,7 @@ impl WeightArgs {
             1 => ": nobody else holds any",
             _ => ": each member holds a copy of everything until there are more members than copies",
         };
-        follow::member(&status, &self.member).map_or(Ok(()), |member| {
+        await_layout::member(&status, &self.member).map_or(Ok(()), |member| {
             stdout::line(format_args!("{} has {:.1} % of the data{why}", member.name, member.share * 100.0))
         })
     }

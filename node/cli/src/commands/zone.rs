@@ -1,8 +1,8 @@
 use clap::Args;
 use shoal_types::RoleChange;
 
+use crate::await_layout;
 use crate::failure::Failure;
-use crate::follow;
 use crate::stdout;
 use crate::target::Target;
 
@@ -37,11 +37,11 @@ impl ZoneArgs {
         if self.no_wait {
             return Ok(());
         }
-        let status = follow::until(&client, |status| {
-            follow::in_layout(status, &self.member).is_some_and(|member| member.zone == self.zone)
+        let status = await_layout::until(&client, |status| {
+            await_layout::in_layout(status, &self.member).is_some_and(|member| member.zone == self.zone)
         })
         .await?;
-        follow::member(&status, &self.member)
+        await_layout::member(&status, &self.member)
             .map_or(Ok(()), |member| stdout::line(format_args!("{} is in zone {}", member.name, self.zone)))
     }
 }

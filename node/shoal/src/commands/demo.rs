@@ -1,5 +1,5 @@
-mod disturb;
-mod story;
+mod kill_peer;
+mod steps;
 
 use std::path::PathBuf;
 
@@ -35,6 +35,6 @@ pub(crate) struct DemoArgs {
 
 impl DemoArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        interruptible(story::tell(self), async || {}).await
+        interruptible(steps::tell(self), async || {}).await
     }
 }

@@ -3,7 +3,7 @@ mod answer;
 pub(crate) mod origin;
 mod pipes;
 mod prompt;
-mod query;
+mod script;
 mod session;
 pub(crate) mod source;
 mod stats;
@@ -83,7 +83,7 @@ impl SqlArgs {
             let session = self.session(false)?;
             return prompt::run(&session, shape.format, self.stats).await;
         }
-        let (text, is_stdin_taken) = query::text(self.query.take(), self.file.as_deref())?;
+        let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
         let statements = shoal_engine::statements(&text);
         if statements.is_empty() {
             return Err(Failure::usage("there is no statement", "shoal sql \"SELECT 1\""));

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use shoal_cli::failure::Failure;
 
-use super::super::pace::{Counts, Pace};
-use super::checked;
+use super::super::throughput::{Counts, Pace};
+use super::hashed_copy;
 
 /// Read or written at a time.
 const PIECE_BYTES: usize = 1 << 20;
@@ -38,10 +38,10 @@ pub(super) fn copy_and_read(dir: &Path, files: &[PathBuf], at_once: usize) -> Re
         each(files, at_once, |file| read(&copies.join(file.file_name().unwrap_or_default())))?;
         let read_time = started.elapsed();
         let started = Instant::now();
-        each(files, at_once, |file| checked::read(&copies.join(file.file_name().unwrap_or_default())))?;
+        each(files, at_once, |file| hashed_copy::read(&copies.join(file.file_name().unwrap_or_default())))?;
         let checked_read_time = started.elapsed();
         fs::remove_dir_all(&copies)?;
-        let checked_copy_time = copied(&copies, files, at_once, checked::copy)?;
+        let checked_copy_time = copied(&copies, files, at_once, hashed_copy::copy)?;
         fs::remove_dir_all(&copies)?;
         Ok(Times { copy: copy_time, read: read_time, checked_copy: checked_copy_time, checked_read: checked_read_time })
     })();
@@ -55,7 +55,7 @@ pub(super) fn copy_into(dir: &Path, files: &[PathBuf], at_once: usize) -> Result
 
 /// The same, checked and over a socket.
 pub(super) fn checked_copy_into(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Duration, Failure> {
-    copied(dir, files, at_once, checked::copy).map_err(|error| Failure::file("copy files to", dir, &error))
+    copied(dir, files, at_once, hashed_copy::copy).map_err(|error| Failure::file("copy files to", dir, &error))
 }
 
 fn copied(

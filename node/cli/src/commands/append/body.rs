@@ -7,8 +7,8 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use shoal_types::Result;
 
-use super::rows::Rows;
-use crate::packed::HEAD_BYTES;
+use super::splice::Rows;
+use crate::compression::HEAD_BYTES;
 use crate::transfer::{Reading, Source};
 
 /// The bytes of all sources; as they are where `rows` says nothing of what is there.

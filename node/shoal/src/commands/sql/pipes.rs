@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use clap::ValueEnum;
-use shoal_cli::packed::{HEAD_BYTES, magic, unpacked};
+use shoal_cli::compression::{HEAD_BYTES, magic, unpacked};
 use shoal_host::SystemFiles;
 use shoal_ports::{LocalFiles, TableFile, TableSource};
 use shoal_types::{Error, Format, Result};

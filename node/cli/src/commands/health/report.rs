@@ -3,7 +3,7 @@
 use shoal_gateway::view::{DiskView, HealthView, MemberHealthView};
 use shoal_types::Health;
 
-use crate::{moving, units};
+use crate::{rebalance_status, units};
 
 /// Names of lost objects that are told one by one; all that are known are in the JSON.
 const LOST_TOLD: usize = 10;
@@ -90,7 +90,7 @@ pub(super) fn details(health: &HealthView) -> Vec<String> {
         }
     }
     if let Some(moving) = &health.moving {
-        lines.push(format!("moving   {}", moving::sentence(moving, None)));
+        lines.push(format!("moving   {}", rebalance_status::sentence(moving, None)));
     }
     lines
 }

@@ -3,7 +3,7 @@ use std::path::Path;
 
 use flate2::write::GzEncoder;
 
-use super::shape::Compression;
+use super::output_format::Compression;
 use crate::destination::Destination;
 use crate::failure::Failure;
 

@@ -4,8 +4,8 @@
 use shoal_types::{Error, Format, Result};
 
 use super::CsvOptionsParser;
-use super::record::{Record, is_number, last_record, record, separator};
-use crate::packed::{HEAD_BYTES, magic, unpacked};
+use super::csv_record::{Record, is_number, last_record, record, separator};
+use crate::compression::{HEAD_BYTES, magic, unpacked};
 
 const AS_IS: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
                      whatever they are";

@@ -17,7 +17,7 @@ use shoal_types::{Error, Etag, ObjectName};
 use crate::batch::Tally;
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
-use crate::named;
+use crate::object_name;
 use crate::random;
 use crate::selection::{Selection, folder};
 use crate::target::Target;
@@ -140,8 +140,8 @@ impl Copying {
 /// The name of an object at a target, which is its name or ends in a slash.
 fn renamed(target: &str, selection: &Selection, name: &str) -> Result<ObjectName, Failure> {
     match target.is_empty() || target.ends_with('/') {
-        true => named::object(&format!("{target}{}", selection.relative(name))),
-        false => named::target(target),
+        true => object_name::object(&format!("{target}{}", selection.relative(name))),
+        false => object_name::target(target),
     }
 }
 

@@ -19,7 +19,7 @@ use shoal_runtime::PutCondition;
 use shoal_types::ObjectName;
 
 use super::DemoArgs;
-use super::disturb::{Ambush, Told, query};
+use super::kill_peer::{Ambush, Told, query};
 
 /// Customers, their orders and the lines of those, by nation: four tables.
 const JOIN: &str = "
