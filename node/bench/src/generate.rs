@@ -13,11 +13,11 @@ use crate::tpch_data;
   shoal generate tpch --sf 0.1 data/")]
 pub struct GenerateArgs {
     #[command(subcommand)]
-    what: What,
+    what: Dataset,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum Dataset {
     Tpch(TpchArgs),
 }
 
@@ -53,7 +53,7 @@ impl GenerateArgs {
     }
 
     async fn execute(self) -> Result<(), Failure> {
-        let What::Tpch(args) = self.what;
+        let Dataset::Tpch(args) = self.what;
         std::fs::create_dir_all(&args.dir).map_err(|error| Failure::file("make the directory", &args.dir, &error))?;
         for table in tpch_data::TABLES {
             let (dir, sf, rows) = (args.dir.clone(), args.sf, args.row_group_rows);

@@ -6,7 +6,7 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_cli::stdout;
-use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
@@ -89,7 +89,7 @@ impl LatencyArgs {
         let table = generate("nation", 1.0, meshes[0].dir()).await?;
         let mut clients = Vec::new();
         for mesh in meshes {
-            clients.push(with_table(mesh, &table).await?);
+            clients.push(put_table(mesh, &table).await?);
         }
         let mut queries = Vec::new();
         for (query, sql) in QUERIES {
@@ -98,7 +98,7 @@ impl LatencyArgs {
             for first in (0..end).step_by(TURN_RUNS as usize) {
                 for (client, times) in clients.iter().zip(&mut times) {
                     for run in first..end.min(first + TURN_RUNS) {
-                        times.push(timed(client, sql.replace("{n}", &run.to_string())).await?);
+                        times.push(time_query(client, sql.replace("{n}", &run.to_string())).await?);
                     }
                 }
             }
@@ -133,15 +133,15 @@ impl Report {
 }
 
 /// A client of the mesh, once that has the table `nation`.
-async fn with_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
+async fn put_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
     let client = mesh.client(0)?;
-    let body = Reading::of(Source::File(table.to_owned())).open(progress(None)).await?;
+    let body = Upload::new(Source::File(table.to_owned())).open(progress(None)).await?;
     client.put(&ObjectName::new("nation/nation.parquet")?, None, &PutCondition::Always, body).await?;
     Ok(client)
 }
 
 /// The time until the whole answer has come.
-async fn timed(client: &Client, sql: String) -> Result<Duration, Failure> {
+async fn time_query(client: &Client, sql: String) -> Result<Duration, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query::new(sql)).await?;
     let mut is_whole = false;

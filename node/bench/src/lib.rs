@@ -45,11 +45,11 @@ use shoal_host::{memory_bytes, slots};
 Ratios are what counts: both sides are measured in turn, so that a busy machine slows both.")]
 pub struct BenchArgs {
     #[command(subcommand)]
-    what: What,
+    what: Benchmark,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum Benchmark {
     Tpch(tpch::TpchArgs),
     Tpcds(tpcds::TpcdsArgs),
     Text(text::TextArgs),
@@ -68,14 +68,14 @@ impl BenchArgs {
     async fn execute(self) -> Result<(), Failure> {
         let work = async {
             match self.what {
-                What::Tpch(args) => args.run().await,
-                What::Tpcds(args) => args.run().await,
-                What::Text(args) => args.run().await,
-                What::Sort(args) => args.run().await,
-                What::Latency(args) => args.run().await,
-                What::Programs(args) => args.run().await,
-                What::Placement(args) => args.run().await,
-                What::Store(args) => args.run().await,
+                Benchmark::Tpch(args) => args.run().await,
+                Benchmark::Tpcds(args) => args.run().await,
+                Benchmark::Text(args) => args.run().await,
+                Benchmark::Sort(args) => args.run().await,
+                Benchmark::Latency(args) => args.run().await,
+                Benchmark::Programs(args) => args.run().await,
+                Benchmark::Placement(args) => args.run().await,
+                Benchmark::Store(args) => args.run().await,
             }
         };
         interruptible(work, async || {}).await

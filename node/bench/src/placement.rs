@@ -1,9 +1,9 @@
 mod candidates;
 mod metrics;
 
-use candidates::Kind;
+use candidates::Algorithm;
 use clap::Args;
-use metrics::{Row, Setting, measure};
+use metrics::{Row, Workload, measure};
 use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
@@ -54,13 +54,13 @@ impl PlacementArgs {
     fn measure(&self) -> Report {
         let mut rows = Vec::new();
         for peers in self.peers.iter().copied().map(usize::from) {
-            let setting = Setting {
+            let setting = Workload {
                 peers,
                 zones: usize::from(self.zones),
                 replicas: usize::from(self.replicas),
                 keys: peers as u64 * u64::from(self.chunks),
             };
-            rows.extend(Kind::ALL.map(|kind| measure(kind, setting)));
+            rows.extend(Algorithm::ALL.map(|kind| measure(kind, setting)));
         }
         Report { zones: self.zones, replicas: self.replicas, rows }
     }

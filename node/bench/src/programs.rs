@@ -9,7 +9,7 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_cli::stdout;
-use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_engine::AnswerReader;
 use shoal_gateway::view::RunRequest;
 use shoal_gateway::{Client, SqlUpdate};
@@ -117,22 +117,22 @@ impl ProgramsArgs {
         let bytes =
             made.map_err(|error| Failure::request(format!("{error:#}"), "name a directory with text: --text DIR"))?;
         let client = mesh.client(0)?;
-        let body = Reading::of(Source::File(path.clone())).open(progress(None)).await?;
+        let body = Upload::new(Source::File(path.clone())).open(progress(None)).await?;
         client.put(&ObjectName::new("text/bench.txt")?, Some(Format::Text), &PutCondition::Always, body).await?;
         let (mut ours, mut theirs, mut equal) = (Vec::new(), Vec::new(), true);
         for run in 0..=self.runs {
             let started = Instant::now();
-            let counted = on_mesh(&client).await?;
+            let counted = count_on_mesh(&client).await?;
             let mesh_seconds = started.elapsed().as_secs_f64();
             let started = Instant::now();
-            equal &= counted == by_pipeline(&path).await?;
+            equal &= counted == count_by_pipeline(&path).await?;
             if run > 0 {
                 ours.push(mesh_seconds);
                 theirs.push(started.elapsed().as_secs_f64());
             }
         }
         let functions_per_second = match (&self.python, mesh.gateways().first()) {
-            (Some(python), Some(gateway)) => Some(functions(python, gateway).await?),
+            (Some(python), Some(gateway)) => Some(measure_functions(python, gateway).await?),
             _ => None,
         };
         let (mesh_seconds, pipeline_seconds) = (median(ours), median(theirs));
@@ -151,7 +151,7 @@ impl ProgramsArgs {
 }
 
 /// The lines that the job prints, sorted.
-async fn on_mesh(client: &Client) -> Result<Vec<String>, Failure> {
+async fn count_on_mesh(client: &Client) -> Result<Vec<String>, Failure> {
     let request = RunRequest {
         map: WORDS.into(),
         reduce: Some(COUNTS.into()),
@@ -170,18 +170,18 @@ async fn on_mesh(client: &Client) -> Result<Vec<String>, Failure> {
                     data.iter().flatten().for_each(|bytes| printed.extend_from_slice(bytes));
                 }
             }
-            SqlUpdate::Summary(_) => return Ok(sorted(&printed)),
+            SqlUpdate::Summary(_) => return Ok(sort_counts(&printed)),
         }
     }
     Err(Failure::mesh("the answer ended before it was whole", ""))
 }
 
-async fn by_pipeline(path: &Path) -> Result<Vec<String>, Failure> {
+async fn count_by_pipeline(path: &Path) -> Result<Vec<String>, Failure> {
     let pipeline = format!("{WORDS} < \"$0\" | LC_ALL=C sort --parallel={} -S 1G | {COUNTS}", cores());
-    Ok(sorted(&output(Command::new("sh").arg("-c").arg(pipeline).arg(path)).await?))
+    Ok(sort_counts(&output(Command::new("sh").arg("-c").arg(pipeline).arg(path)).await?))
 }
 
-async fn functions(python: &Path, gateway: &str) -> Result<f64, Failure> {
+async fn measure_functions(python: &Path, gateway: &str) -> Result<f64, Failure> {
     let printed = output(Command::new(python).args(["-c", FUNCTIONS, gateway])).await?;
     let printed = String::from_utf8_lossy(&printed);
     printed.trim().parse().map_err(|_| Failure::request(format!("no figure, but '{printed}'"), ""))
@@ -199,7 +199,7 @@ async fn output(command: &mut Command) -> Result<Vec<u8>, Failure> {
 
 /// Counts and their words. `tr` prints an empty line where its input begins
 /// with something else than a letter, and there are several inputs on a mesh.
-fn sorted(lines: &[u8]) -> Vec<String> {
+fn sort_counts(lines: &[u8]) -> Vec<String> {
     let lines = String::from_utf8_lossy(lines);
     let has_word = |line: &&str| line.split_whitespace().nth(1).is_some();
     let mut lines: Vec<String> = lines.lines().filter(has_word).map(ToOwned::to_owned).collect();

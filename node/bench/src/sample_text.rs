@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 
 /// Directories with text in them on common systems, in the order in which
 /// they are tried.
-const USUAL: [&str; 4] = ["/usr/share/common-licenses", "/usr/share/perl", "/usr/share/doc", "/usr/share"];
+const TEXT_DIRS: [&str; 4] = ["/usr/share/common-licenses", "/usr/share/perl", "/usr/share/doc", "/usr/share"];
 
 /// Files longer than this are left out: more likely data than prose.
 const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -24,7 +24,7 @@ const DEPTH_MAX: usize = 8;
 pub fn collect(dir: Option<&Path>, wanted: usize) -> anyhow::Result<(Vec<u8>, PathBuf)> {
     let candidates: Vec<PathBuf> = match dir {
         Some(dir) => vec![dir.to_owned()],
-        None => USUAL.iter().map(PathBuf::from).collect(),
+        None => TEXT_DIRS.iter().map(PathBuf::from).collect(),
     };
     let mut best: Option<(Vec<u8>, PathBuf)> = None;
     for dir in candidates {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_cli::stdout;
-use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::units::{bytes, parse_bytes};
 use shoal_engine::AnswerReader;
 use shoal_gateway::{Client, SqlUpdate};
@@ -121,7 +121,7 @@ impl SortArgs {
         let written = written.map_err(|error| Failure::request(error, ""))?;
         written.map_err(|error| Failure::request(format!("cannot write '{}': {error}", path.display()), ""))?;
         let client = mesh.client(0)?;
-        let body = Reading::of(Source::File(path.clone())).open(progress(None)).await?;
+        let body = Upload::new(Source::File(path.clone())).open(progress(None)).await?;
         client.put(&ObjectName::new("sort/lines.txt")?, Some(Format::Text), &PutCondition::Always, body).await?;
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         let memory = self.memory.unwrap_or(self.task_memory).saturating_mul(u64::from(self.peers));
@@ -130,8 +130,8 @@ impl SortArgs {
             Versus::Duckdb => ("duckdb", duckdb(&self.python, &path, &dir, memory), HINT),
         };
         for _ in 0..self.runs {
-            ours.push(on_mesh(&client, self.task_memory, lines).await?);
-            theirs.push(timed(&mut other, hint).await?);
+            ours.push(sort_on_mesh(&client, self.task_memory, lines).await?);
+            theirs.push(time_command(&mut other, hint).await?);
         }
         let (mesh_seconds, sort_seconds) = (median(ours), median(theirs));
         Ok(Report {
@@ -163,7 +163,7 @@ fn write_lines(path: &Path, lines: u64) -> std::io::Result<()> {
 }
 
 /// The seconds until all rows have come, which are checked on their way.
-async fn on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f64, Failure> {
+async fn sort_on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f64, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query { task_memory_bytes: task_memory, ..Query::new(SQL) }).await?;
     let (mut reader, mut count, mut last) = (AnswerReader::new(), 0, String::new());
@@ -173,7 +173,7 @@ async fn on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f64, F
             SqlUpdate::Frame(frame) => {
                 if let Some(batch) = reader.push(frame)? {
                     count += batch.num_rows() as u64;
-                    last = ascending(&batch, last)?;
+                    last = check_order(&batch, last)?;
                 }
             }
             SqlUpdate::Summary(_) if count == lines => return Ok(started.elapsed().as_secs_f64()),
@@ -186,7 +186,7 @@ async fn on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f64, F
 }
 
 /// The last line, if all are in order behind the one before.
-fn ascending(batch: &RecordBatch, last: String) -> Result<String, Failure> {
+fn check_order(batch: &RecordBatch, last: String) -> Result<String, Failure> {
     let lines = cast(batch.column(0), &DataType::Utf8View).map_err(|error| Failure::request(error, ""))?;
     let lines = lines.as_string_view();
     let (first, sorted) = (lines.iter().next().flatten(), lines.iter().is_sorted());
@@ -210,7 +210,7 @@ fn duckdb(python: &Path, path: &Path, dir: &Path, memory: u64) -> Command {
 }
 
 /// The seconds that a command takes; `hint` says where it comes from.
-async fn timed(command: &mut Command, hint: &str) -> Result<f64, Failure> {
+async fn time_command(command: &mut Command, hint: &str) -> Result<f64, Failure> {
     let name = command.as_std().get_program().display().to_string();
     let started = Instant::now();
     let status = command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).status().await;

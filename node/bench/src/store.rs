@@ -17,7 +17,7 @@ use machine::Machine;
 use mesh::MeshRow;
 use scratch::{OBJECT_BYTES, Scratch};
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::Writing;
+use shoal_cli::local_mesh::WriteMode;
 use shoal_cli::{stdout, units};
 
 /// Objects on their way at once, and files copied at once beside them: as many as `shoal put` sends.
@@ -85,7 +85,7 @@ pub(super) struct StoreArgs {
     /// Whether peers sync to disk before they acknowledge. Users' peers always do; without, it shows what it costs.
     /// With 'direct' they are synced, and started with 'up --direct-io'.
     #[arg(long, value_delimiter = ',', value_enum, default_value = "on,direct,off")]
-    sync: Vec<Sync>,
+    sync: Vec<SyncMode>,
 
     /// One line for the machine, then one for each mesh.
     #[arg(long)]
@@ -93,24 +93,24 @@ pub(super) struct StoreArgs {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Sync {
+enum SyncMode {
     On,
     Direct,
     Off,
 }
 
-impl Sync {
-    fn writing(self) -> Writing {
-        Writing { synced: self != Self::Off, direct: self == Self::Direct }
+impl SyncMode {
+    fn writing(self) -> WriteMode {
+        WriteMode { synced: self != Self::Off, direct: self == Self::Direct }
     }
 }
 
 /// A mesh that is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Shape {
+struct MeshConfig {
     peers: u16,
     replicas: u16,
-    writing: Writing,
+    writing: WriteMode,
 }
 
 /// What each mesh is asked to do.
@@ -147,12 +147,14 @@ impl StoreArgs {
 
 /// First those that write as peers do unless they are told otherwise; of the
 /// others, which are for comparison, no peer dies.
-fn meshes(peers: &[u16], sync: &[Sync]) -> Vec<Shape> {
-    let of = |mode: Sync| {
-        let peers = peers.iter().filter(move |peers| mode == Sync::On || **peers <= REPLICAS_MOST);
-        peers.flat_map(move |peers| REPLICAS.map(|replicas| Shape { peers: *peers, replicas, writing: mode.writing() }))
+fn meshes(peers: &[u16], sync: &[SyncMode]) -> Vec<MeshConfig> {
+    let of = |mode: SyncMode| {
+        let peers = peers.iter().filter(move |peers| mode == SyncMode::On || **peers <= REPLICAS_MOST);
+        peers.flat_map(move |peers| {
+            REPLICAS.map(|replicas| MeshConfig { peers: *peers, replicas, writing: mode.writing() })
+        })
     };
-    let modes = [Sync::On, Sync::Direct, Sync::Off].into_iter().filter(|mode| sync.contains(mode));
+    let modes = [SyncMode::On, SyncMode::Direct, SyncMode::Off].into_iter().filter(|mode| sync.contains(mode));
     let shapes = modes.flat_map(of);
     shapes.filter(|shape| shape.replicas <= shape.peers).collect()
 }
@@ -168,17 +170,18 @@ mod tests {
 
     #[test]
     fn no_mesh_keeps_more_copies_than_it_has_peers() {
-        let of = |sync: &[Sync]| -> Vec<(u16, u16, Writing)> {
+        let of = |sync: &[SyncMode]| -> Vec<(u16, u16, WriteMode)> {
             let shapes = meshes(&[1, 2, 3, 4], sync);
             shapes.iter().map(|shape| (shape.peers, shape.replicas, shape.writing)).collect()
         };
         let usual = [(1, 1), (2, 1), (3, 1), (3, 3), (4, 1), (4, 3)]
-            .map(|(peers, replicas)| (peers, replicas, Writing::default()));
-        assert_eq!(of(&[Sync::On]), usual);
-        let compared =
-            |mode: Sync| [(1, 1), (2, 1), (3, 1), (3, 3)].map(|(peers, replicas)| (peers, replicas, mode.writing()));
-        let all = [&usual[..], &compared(Sync::Direct), &compared(Sync::Off)].concat();
-        assert_eq!(of(&[Sync::Off, Sync::On, Sync::Direct]), all);
+            .map(|(peers, replicas)| (peers, replicas, WriteMode::default()));
+        assert_eq!(of(&[SyncMode::On]), usual);
+        let compared = |mode: SyncMode| {
+            [(1, 1), (2, 1), (3, 1), (3, 3)].map(|(peers, replicas)| (peers, replicas, mode.writing()))
+        };
+        let all = [&usual[..], &compared(SyncMode::Direct), &compared(SyncMode::Off)].concat();
+        assert_eq!(of(&[SyncMode::Off, SyncMode::On, SyncMode::Direct]), all);
     }
 
     #[test]

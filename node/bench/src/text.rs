@@ -97,7 +97,7 @@ impl TextArgs {
         let mut equal = true;
         for run in 0..=self.runs {
             let started = Instant::now();
-            let (distinct, total) = on_mesh(&client).await?;
+            let (distinct, total) = count_on_mesh(&client).await?;
             let mesh_seconds = started.elapsed().as_secs_f64();
             let looped = text.clone();
             let plain = tokio::task::spawn_blocking(move || {
@@ -130,7 +130,7 @@ impl TextArgs {
 }
 
 /// Distinct words, and all of them.
-async fn on_mesh(client: &Client) -> Result<(usize, i64), Failure> {
+async fn count_on_mesh(client: &Client) -> Result<(usize, i64), Failure> {
     let mut rows = client.sql(&Query::new(SQL)).await?;
     let (mut reader, mut distinct, mut total) = (AnswerReader::new(), 0, 0);
     while let Some(update) = rows.next().await? {

@@ -20,7 +20,7 @@ use self::python::PythonEngine;
 use super::median;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
-use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::units::bytes;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -34,7 +34,7 @@ pub(super) enum Versus {
 }
 
 /// The other engine, with the same tables.
-enum Other {
+enum BaselineEngine {
     DataFusion(PlainSession),
     Python(Box<PythonEngine>),
 }
@@ -42,7 +42,7 @@ enum Other {
 /// A mesh and another engine that have the same tables.
 pub(super) struct Comparison {
     client: Client,
-    other: Other,
+    other: BaselineEngine,
     /// Counted runs of each query, after one that is not counted.
     runs: u16,
 }
@@ -90,13 +90,13 @@ impl Comparison {
         for path in files {
             let table = table_of(path);
             let name = ObjectName::new(format!("{table}/{table}.parquet"))?;
-            let body = Reading::of(Source::File(path.clone())).open(progress(None)).await?;
+            let body = Upload::new(Source::File(path.clone())).open(progress(None)).await?;
             client.put(&name, None, &PutCondition::Always, body).await?;
         }
         let other = match versus {
-            Versus::Datafusion => Other::DataFusion(datafusion(files).await?),
-            Versus::Duckdb => Other::Python(Box::new(PythonEngine::start("duckdb", python, files)?)),
-            Versus::Polars => Other::Python(Box::new(PythonEngine::start("polars", python, files)?)),
+            Versus::Datafusion => BaselineEngine::DataFusion(datafusion(files).await?),
+            Versus::Duckdb => BaselineEngine::Python(Box::new(PythonEngine::start("duckdb", python, files)?)),
+            Versus::Polars => BaselineEngine::Python(Box::new(PythonEngine::start("polars", python, files)?)),
         };
         Ok(Self { client, other, runs })
     }
@@ -107,7 +107,7 @@ impl Comparison {
         let (mut shape, mut equal) = ((0, 0), true);
         for run in 0..=self.runs {
             let started = Instant::now();
-            let (batches, stages, tasks) = on_mesh(&self.client, sql).await?;
+            let (batches, stages, tasks) = query_on_mesh(&self.client, sql).await?;
             let mesh_seconds = started.elapsed().as_secs_f64();
             let (versus_seconds, same) = self.other.run(sql, &batches).await?;
             equal &= same;
@@ -135,7 +135,7 @@ async fn datafusion(files: &[PathBuf]) -> Result<PlainSession, Failure> {
     Ok(plain)
 }
 
-impl Other {
+impl BaselineEngine {
     /// The seconds that it takes, and whether its rows are these.
     async fn run(&mut self, sql: &str, ours: &[RecordBatch]) -> Result<(f64, bool), Failure> {
         match self {
@@ -148,14 +148,14 @@ impl Other {
             }
             Self::Python(engine) => {
                 let said = engine.ask(sql).await?;
-                Ok((said.seconds, said.is_of(ours)))
+                Ok((said.seconds, said.matches(ours)))
             }
         }
     }
 }
 
 /// Rows, stages and tasks.
-async fn on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
+async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
     let mut rows = client.sql(&Query::new(sql)).await?;
     let (mut reader, mut batches) = (AnswerReader::new(), Vec::new());
     while let Some(update) = rows.next().await? {

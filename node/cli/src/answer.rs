@@ -23,19 +23,19 @@ use parquet::basic::{Compression, ZstdLevel};
 use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 
-use self::csv::Separated;
-use self::json::Objects;
-use self::output::Out;
+use self::csv::CsvWriter;
+use self::json::JsonWriter;
+use self::output::Output;
 use self::table::Table;
 use crate::failure::Failure;
 use crate::stdout;
 
-pub use output_format::{RowFormat, Shape};
+pub use output_format::{OutputFormat, RowFormat};
 pub use progress::Progress;
 
 /// Takes the rows of an answer, batch by batch.
 pub struct Sink {
-    shape: Shape,
+    shape: OutputFormat,
     file: Option<PathBuf>,
     writer: Option<Writer>,
 }
@@ -44,94 +44,96 @@ pub struct Sink {
 struct Writer {
     /// The columns as they are written.
     schema: SchemaRef,
-    to: To,
+    to: FormatWriter,
 }
 
-enum To {
-    Table(Table, Out),
-    Markdown(Out),
-    Separated(Separated, Out),
-    Json(Objects, Out),
-    ArrowStream(Box<arrow::ipc::writer::StreamWriter<Out>>),
-    ArrowFile(Box<arrow::ipc::writer::FileWriter<Out>>),
-    Parquet(Box<ArrowWriter<Out>>),
+enum FormatWriter {
+    Table(Table, Output),
+    Markdown(Output),
+    Csv(CsvWriter, Output),
+    Json(JsonWriter, Output),
+    ArrowStream(Box<arrow::ipc::writer::StreamWriter<Output>>),
+    ArrowFile(Box<arrow::ipc::writer::FileWriter<Output>>),
+    Parquet(Box<ArrowWriter<Output>>),
 }
 
 impl Writer {
     /// Writes the header, which an answer without rows has too.
-    fn begin(format: RowFormat, schema: &SchemaRef, is_file: bool, mut out: Out) -> Result<Self, ArrowError> {
+    fn begin(format: RowFormat, schema: &SchemaRef, is_file: bool, mut out: Output) -> Result<Self, ArrowError> {
         // People and CSV are fine with two columns of one name; of other files one would be lost.
         let schema = match format {
             RowFormat::Table | RowFormat::Markdown | RowFormat::Csv | RowFormat::Tsv => SchemaRef::clone(schema),
-            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names::unique(schema),
+            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names::unique_names(schema),
         };
         let to = match format {
             RowFormat::Table => {
                 let terminal = console::Term::stdout().size_checked().filter(|_| !is_file);
                 let terminal = terminal.map(|(_, columns)| usize::from(columns)).filter(|columns| *columns > 0);
-                To::Table(Table::new(SchemaRef::clone(&schema), is_file, terminal), out)
+                FormatWriter::Table(Table::new(SchemaRef::clone(&schema), is_file, terminal), out)
             }
             RowFormat::Markdown => {
                 markdown::header(&schema, &mut out)?;
-                To::Markdown(out)
+                FormatWriter::Markdown(out)
             }
             RowFormat::Csv | RowFormat::Tsv => {
-                let mut separated = Separated::by(if format == RowFormat::Csv { ',' } else { '\t' });
+                let mut separated = CsvWriter::new(if format == RowFormat::Csv { ',' } else { '\t' });
                 separated.header(&schema, &mut out)?;
-                To::Separated(separated, out)
+                FormatWriter::Csv(separated, out)
             }
-            RowFormat::Json => To::Json(Objects::default(), out),
+            RowFormat::Json => FormatWriter::Json(JsonWriter::default(), out),
             RowFormat::Arrow if is_file => {
-                To::ArrowFile(Box::new(arrow::ipc::writer::FileWriter::try_new(out, &schema)?))
+                FormatWriter::ArrowFile(Box::new(arrow::ipc::writer::FileWriter::try_new(out, &schema)?))
             }
-            RowFormat::Arrow => To::ArrowStream(Box::new(arrow::ipc::writer::StreamWriter::try_new(out, &schema)?)),
+            RowFormat::Arrow => {
+                FormatWriter::ArrowStream(Box::new(arrow::ipc::writer::StreamWriter::try_new(out, &schema)?))
+            }
             RowFormat::Parquet => {
                 let properties = WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default()));
                 let writer = ArrowWriter::try_new(out, SchemaRef::clone(&schema), Some(properties.build()));
-                To::Parquet(Box::new(writer.map_err(from_parquet)?))
+                FormatWriter::Parquet(Box::new(writer.map_err(from_parquet)?))
             }
         };
         Ok(Self { schema, to })
     }
 
     fn write(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {
-        let batch = unique_names::renamed(batch, &self.schema)?;
+        let batch = unique_names::rename_columns(batch, &self.schema)?;
         match &mut self.to {
-            To::Table(table, _) => table.push(&batch),
-            To::Markdown(out) => markdown::rows(&batch, out),
-            To::Separated(separated, out) => separated.rows(&batch, out),
-            To::Json(objects, out) => objects.rows(&batch, out),
-            To::ArrowStream(writer) => writer.write(&batch),
-            To::ArrowFile(writer) => writer.write(&batch),
-            To::Parquet(writer) => writer.write(&batch).map_err(from_parquet),
+            FormatWriter::Table(table, _) => table.push(&batch),
+            FormatWriter::Markdown(out) => markdown::rows(&batch, out),
+            FormatWriter::Csv(separated, out) => separated.rows(&batch, out),
+            FormatWriter::Json(objects, out) => objects.rows(&batch, out),
+            FormatWriter::ArrowStream(writer) => writer.write(&batch),
+            FormatWriter::ArrowFile(writer) => writer.write(&batch),
+            FormatWriter::Parquet(writer) => writer.write(&batch).map_err(from_parquet),
         }
     }
 
     /// Ends what is written, and gives what the reader must know of it.
-    fn finish(self) -> Result<(Out, Option<String>), ArrowError> {
+    fn finish(self) -> Result<(Output, Option<String>), ArrowError> {
         Ok(match self.to {
-            To::Table(table, mut out) => {
+            FormatWriter::Table(table, mut out) => {
                 let note = table.print(&mut out)?;
                 (out, note)
             }
-            To::Markdown(out) | To::Separated(_, out) => (out, None),
-            To::Json(objects, out) => (out, objects.note()),
-            To::ArrowStream(mut writer) => {
+            FormatWriter::Markdown(out) | FormatWriter::Csv(_, out) => (out, None),
+            FormatWriter::Json(objects, out) => (out, objects.note()),
+            FormatWriter::ArrowStream(mut writer) => {
                 writer.finish()?;
                 (writer.into_inner()?, None)
             }
-            To::ArrowFile(mut writer) => {
+            FormatWriter::ArrowFile(mut writer) => {
                 writer.finish()?;
                 (writer.into_inner()?, None)
             }
-            To::Parquet(writer) => (writer.into_inner().map_err(from_parquet)?, None),
+            FormatWriter::Parquet(writer) => (writer.into_inner().map_err(from_parquet)?, None),
         })
     }
 }
 
 impl Sink {
     /// To `file`, or else to stdout. Nothing is opened yet.
-    pub fn new(shape: Shape, file: Option<PathBuf>) -> Self {
+    pub fn new(shape: OutputFormat, file: Option<PathBuf>) -> Self {
         Self { shape, file, writer: None }
     }
 
@@ -146,7 +148,7 @@ impl Sink {
                 format!("make it a text: CAST(\"{name}\" AS VARCHAR) AS \"{name}\"; or write CSV, JSON or Arrow"),
             ));
         }
-        let out = Out::open(self.file.as_deref(), self.shape.compression)?;
+        let out = Output::open(self.file.as_deref(), self.shape.compression)?;
         let writer = Writer::begin(self.shape.format, schema, self.file.is_some(), out);
         self.writer = Some(writer.map_err(|error| self.failure(error))?);
         Ok(())
@@ -178,7 +180,8 @@ impl Sink {
     /// without its name can, and rows on a pipe cannot. Then the sink begins
     /// anew.
     pub fn restart(&mut self) -> bool {
-        let is_undone = self.file.is_some() || matches!(&self.writer, None | Some(Writer { to: To::Table(..), .. }));
+        let is_undone =
+            self.file.is_some() || matches!(&self.writer, None | Some(Writer { to: FormatWriter::Table(..), .. }));
         if is_undone {
             self.writer = None;
         }

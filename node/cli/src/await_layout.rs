@@ -10,21 +10,21 @@ use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
 
 /// What takes longer is explained.
-const SHORT: Duration = Duration::from_secs(3);
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 
 /// Between two looks.
-const LOOK: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Waits until what is wished is so on the peer that is asked, and data has
 /// moved to where it belongs. An interrupt ends the waiting only.
-pub(crate) async fn until(client: &Client, is_so: impl Fn(&StatusView) -> bool) -> Result<StatusView, Failure> {
+pub(crate) async fn until(client: &Client, is_applied: impl Fn(&StatusView) -> bool) -> Result<StatusView, Failure> {
     let waiting = async {
         let (mut moving, mut told) = (None, BTreeSet::new());
-        let patience = tokio::time::Instant::now() + SHORT;
+        let patience = tokio::time::Instant::now() + EXPLAIN_AFTER;
         loop {
             let status = client.status().await?;
             let layout = status.layout.as_ref();
-            if is_so(&status) && layout.is_some_and(|layout| !layout.joint) {
+            if is_applied(&status) && layout.is_some_and(|layout| !layout.joint) {
                 return Ok(status);
             }
             if let Some(layout) = layout.filter(|layout| layout.joint && moving != Some(layout.version)) {
@@ -37,14 +37,14 @@ pub(crate) async fn until(client: &Client, is_so: impl Fn(&StatusView) -> bool) 
                     eprintln!("waiting: {notice}");
                 }
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     interruptible(waiting, async || say("it goes on without this command; see: shoal status")).await
 }
 
 /// The member that is meant by `who`: itself, a name, or the beginning of an id.
-pub(crate) fn member<'a>(status: &'a StatusView, who: &str) -> Option<&'a MemberView> {
+pub(crate) fn find_member<'a>(status: &'a StatusView, who: &str) -> Option<&'a MemberView> {
     status.members.iter().find(|member| match who {
         "self" => member.is_self,
         who => member.name == who || member.id.starts_with(who),
@@ -52,8 +52,8 @@ pub(crate) fn member<'a>(status: &'a StatusView, who: &str) -> Option<&'a Member
 }
 
 /// The same as the layout in force has it.
-pub(crate) fn in_layout<'a>(status: &'a StatusView, who: &str) -> Option<&'a LayoutMemberView> {
-    let id = &member(status, who)?.id;
+pub(crate) fn find_layout_member<'a>(status: &'a StatusView, who: &str) -> Option<&'a LayoutMemberView> {
+    let id = &find_member(status, who)?.id;
     status.layout.as_ref()?.members.iter().find(|member| member.id == *id)
 }
 

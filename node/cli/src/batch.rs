@@ -15,13 +15,13 @@ const MESH_FAILURES_MAX: u32 = 8;
 
 /// What became of a batch so far.
 #[derive(Debug)]
-pub(crate) struct Tally {
+pub(crate) struct BatchTotals {
     /// How many went well, and the bytes of those.
     pub(crate) done: u64,
     pub(crate) bytes: u64,
     pub(crate) failed: u64,
     /// How many of the former were as they should be, and nothing was done to them.
-    left: u64,
+    skipped: u64,
     /// Bytes of the others that were where they should be already.
     there_bytes: u64,
     /// How many there are, once that is known.
@@ -31,23 +31,23 @@ pub(crate) struct Tally {
 
 /// One of a batch that went well.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Done {
+pub(crate) enum ItemOutcome {
     /// It was dealt with, so many bytes; of these some were there before.
-    Dealt { bytes: u64, there_bytes: u64 },
+    Processed { bytes: u64, there_bytes: u64 },
     /// It was as it should be.
-    Left { bytes: u64 },
+    Skipped { bytes: u64 },
 }
 
-impl From<u64> for Done {
+impl From<u64> for ItemOutcome {
     fn from(bytes: u64) -> Self {
-        Self::Dealt { bytes, there_bytes: 0 }
+        Self::Processed { bytes, there_bytes: 0 }
     }
 }
 
-impl Tally {
+impl BatchTotals {
     pub(crate) fn new() -> Self {
         let expected = Arc::new(OnceLock::new());
-        Self { done: 0, bytes: 0, failed: 0, left: 0, there_bytes: 0, expected, started: Instant::now() }
+        Self { done: 0, bytes: 0, failed: 0, skipped: 0, there_bytes: 0, expected, started: Instant::now() }
     }
 
     /// Where to say how many there are, as soon as that is known.
@@ -61,7 +61,7 @@ impl Tally {
     /// # Errors
     /// That of the items themselves, of a reader of stdout that left, and of a
     /// mesh that does not answer any more. What was under way is dropped.
-    pub(crate) async fn run<T, D: Into<Done>>(
+    pub(crate) async fn run<T, D: Into<ItemOutcome>>(
         &mut self,
         items: impl Stream<Item = Result<T, Failure>>,
         jobs: usize,
@@ -71,29 +71,29 @@ impl Tally {
         let each = &each;
         let done = items.map(|item| async move { Ok::<_, Failure>(each(item?).await) }).buffer_unordered(jobs);
         let mut done = std::pin::pin!(done);
-        let mut of_the_mesh = 0;
+        let mut mesh_failures = 0;
         while let Some(outcome) = done.next().await {
             match outcome? {
                 Ok(done) => {
                     self.add(done);
-                    of_the_mesh = 0;
+                    mesh_failures = 0;
                 }
                 Err(failure @ Failure::Silent(_)) => return Err(failure),
                 Err(failure) => {
-                    of_the_mesh = if failure.is_of_the_mesh() { of_the_mesh + 1 } else { 0 };
-                    if of_the_mesh >= MESH_FAILURES_MAX {
+                    mesh_failures = if failure.is_mesh_error() { mesh_failures + 1 } else { 0 };
+                    if mesh_failures >= MESH_FAILURES_MAX {
                         return Err(failure);
                     }
-                    self.tell(&failure, progress);
+                    self.report_failure(&failure, progress);
                 }
             }
-            progress.set_message(self.so_far());
+            progress.set_message(self.progress_message());
         }
         Ok(())
     }
 
     /// `12 of 300 objects`, those that failed among the 12.
-    fn so_far(&self) -> String {
+    fn progress_message(&self) -> String {
         let done = self.done + self.failed;
         match self.expected.get() {
             Some(expected) => format!("{} of {}", units::count(done), count(*expected)),
@@ -102,25 +102,25 @@ impl Tally {
     }
 
     /// One went well.
-    pub(crate) fn add(&mut self, done: impl Into<Done>) {
+    pub(crate) fn add(&mut self, done: impl Into<ItemOutcome>) {
         self.done += 1;
         match done.into() {
-            Done::Dealt { bytes, there_bytes } => {
+            ItemOutcome::Processed { bytes, there_bytes } => {
                 self.bytes += bytes;
                 self.there_bytes += there_bytes;
             }
-            Done::Left { bytes } => {
-                self.left += 1;
+            ItemOutcome::Skipped { bytes } => {
+                self.skipped += 1;
                 self.bytes += bytes;
             }
         }
     }
 
     /// What of it did not have to be sent; empty when there is nothing to say.
-    pub(crate) fn spared(&self) -> String {
+    pub(crate) fn savings_note(&self) -> String {
         let mut spared = String::new();
-        if self.left > 0 {
-            spared += &format!("; {} there already", count(self.left));
+        if self.skipped > 0 {
+            spared += &format!("; {} there already", count(self.skipped));
         }
         if self.there_bytes > 0 {
             spared += &format!("; {} of it in the mesh already", units::bytes(self.there_bytes));
@@ -129,7 +129,7 @@ impl Tally {
     }
 
     /// Tells of one that failed.
-    pub(crate) fn tell(&mut self, failure: &Failure, progress: &ProgressBar) {
+    pub(crate) fn report_failure(&mut self, failure: &Failure, progress: &ProgressBar) {
         self.failed += 1;
         // The exit code is that of the whole.
         let _ = progress.suspend(|| failure.report());
@@ -170,8 +170,8 @@ mod tests {
     use super::*;
     use futures::stream;
 
-    async fn tally(items: Vec<Result<u64, Failure>>, jobs: usize) -> (Tally, Result<(), Failure>) {
-        let mut tally = Tally::new();
+    async fn tally(items: Vec<Result<u64, Failure>>, jobs: usize) -> (BatchTotals, Result<(), Failure>) {
+        let mut tally = BatchTotals::new();
         let items = stream::iter(items).map(Ok);
         let ended = tally.run(items, jobs, &ProgressBar::hidden(), async |item| item).await;
         (tally, ended)
@@ -187,14 +187,14 @@ mod tests {
 
     #[test]
     fn it_is_told_how_far_it_is_and_what_was_spared() {
-        let mut tally = Tally::new();
+        let mut tally = BatchTotals::new();
         tally.add(5);
-        assert_eq!((tally.so_far().as_str(), tally.spared().as_str()), ("1 object", ""));
+        assert_eq!((tally.progress_message().as_str(), tally.savings_note().as_str()), ("1 object", ""));
         tally.expected().set(1_200).unwrap();
-        tally.add(Done::Left { bytes: 7 });
-        tally.add(Done::Dealt { bytes: 2_048, there_bytes: 1_024 });
-        assert_eq!(tally.so_far(), "3 of 1200 objects");
-        assert_eq!(tally.spared(), "; 1 object there already; 1.0 KiB of it in the mesh already");
+        tally.add(ItemOutcome::Skipped { bytes: 7 });
+        tally.add(ItemOutcome::Processed { bytes: 2_048, there_bytes: 1_024 });
+        assert_eq!(tally.progress_message(), "3 of 1200 objects");
+        assert_eq!(tally.savings_note(), "; 1 object there already; 1.0 KiB of it in the mesh already");
         assert_eq!((tally.done, tally.bytes), (3, 2_060));
     }
 
@@ -210,7 +210,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_listing_that_breaks_off_is_no_end() {
-        let mut tally = Tally::new();
+        let mut tally = BatchTotals::new();
         let items = stream::iter([Ok(1), Err(Failure::mesh("broken", ""))]);
         let ended = tally.run(items, 1, &ProgressBar::hidden(), async |bytes| Ok(bytes)).await;
         assert_eq!((ended, tally.done), (Err(Failure::mesh("broken", "")), 1));

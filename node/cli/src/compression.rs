@@ -8,13 +8,13 @@ use shoal_types::Format;
 pub const HEAD_BYTES: usize = 64 << 10;
 
 /// The format that bytes give away by how they begin; `None` for text.
-pub fn magic(head: &[u8]) -> Option<Format> {
+pub fn detect_format(head: &[u8]) -> Option<Format> {
     Some(Format::of("file", head)).filter(|format| *format != Format::Bytes)
 }
 
 /// As much as the beginning of a file holds of what was compressed; all of it
 /// where it is not, and nothing where that cannot be told here.
-pub fn unpacked(format: Option<Format>, head: &[u8]) -> Vec<u8> {
+pub fn decompress_head(format: Option<Format>, head: &[u8]) -> Vec<u8> {
     let mut text = Vec::new();
     let most = HEAD_BYTES as u64;
     // The end is missing, which is the error that it ends with.

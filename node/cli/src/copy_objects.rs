@@ -14,7 +14,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{CopyVersion, PutCondition};
 use shoal_types::{Error, Etag, ObjectName};
 
-use crate::batch::Tally;
+use crate::batch::BatchTotals;
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
 use crate::object_name;
@@ -30,13 +30,13 @@ const OBJECTS_MAX: usize = 1_000_000;
 
 /// What becomes of the original.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum CopyMode {
     Copy,
     Move,
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Copying {
+pub(crate) struct CopyOptions {
     /// Objects, or patterns.
     #[arg(value_name = "SRC", required = true)]
     sources: Vec<String>,
@@ -62,7 +62,7 @@ pub(crate) struct Copying {
     source_etag: Option<String>,
 
     /// Objects under way at once.
-    #[arg(short, long, value_name = "N", default_value_t = JOBS, value_parser = transfer::jobs)]
+    #[arg(short, long, value_name = "N", default_value_t = JOBS, value_parser = transfer::parse_jobs)]
     jobs: usize,
 
     #[command(flatten)]
@@ -71,14 +71,14 @@ pub(crate) struct Copying {
 
 /// An object, and the name that it is to have.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Pair {
+struct CopyPair {
     to: ObjectName,
     from: ObjectName,
 }
 
-impl Copying {
+impl CopyOptions {
     /// Of a single object it may be a `former` version, which its ETag begins with.
-    pub(crate) async fn run(self, effect: Effect, former: Option<String>) -> Result<(), Failure> {
+    pub(crate) async fn run(self, effect: CopyMode, former: Option<String>) -> Result<(), Failure> {
         let client = self.target.client()?;
         let version = match (&self.source_etag, former) {
             (None, None) => CopyVersion::Now,
@@ -91,27 +91,30 @@ impl Copying {
         interruptible(self.work(&client, effect, version), async || {}).await
     }
 
-    async fn work(&self, client: &Client, effect: Effect, version: CopyVersion) -> Result<(), Failure> {
+    async fn work(&self, client: &Client, effect: CopyMode, version: CopyVersion) -> Result<(), Failure> {
         let condition = if self.if_absent { PutCondition::IfAbsent } else { PutCondition::Always };
         // A former version may be of a name that stands for nothing now.
         let is_exact = self.exact || matches!(version, CopyVersion::Of(_));
         let mut selections = Vec::new();
         for source in &self.sources {
-            let selection = Selection::of(client, source, self.recursive, is_exact).await;
-            selections.push(selection.map_err(|failure| perhaps_a_file(failure, source))?);
+            let selection = Selection::resolve(client, source, self.recursive, is_exact).await;
+            selections.push(selection.map_err(|failure| hint_if_local_file(failure, source))?);
         }
-        let mut tally = Tally::new();
+        let mut tally = BatchTotals::new();
         if let [Selection::One(from)] = &selections[..] {
-            let pair = Pair { from: from.clone(), to: renamed(&self.target_name, &selections[0], from.as_str())? };
-            tally.add(carry_out(client, effect, &pair, &version, &condition).await?);
+            let pair = CopyPair {
+                from: from.clone(),
+                to: destination_name(&self.target_name, &selections[0], from.as_str())?,
+            };
+            tally.add(execute(client, effect, &pair, &version, &condition).await?);
         } else {
             if version != CopyVersion::Now {
                 return Err(Failure::usage("a version is that of a single object", "copy the objects one by one"));
             }
             let pairs = plan(client, &selections, &self.target_prefix()?).await?;
-            let progress = transfer::counting(pairs.len() as u64);
-            let change = async |pair: Pair| {
-                let outcome = carry_out(client, effect, &pair, &version, &condition).await;
+            let progress = transfer::object_progress(pairs.len() as u64);
+            let change = async |pair: CopyPair| {
+                let outcome = execute(client, effect, &pair, &version, &condition).await;
                 progress.inc(1);
                 outcome.map_err(|failure| failure.about(&pair.from))
             };
@@ -119,7 +122,7 @@ impl Copying {
             progress.finish_and_clear();
             ended?;
         }
-        let done = if effect == Effect::Copy { "copied" } else { "moved" };
+        let done = if effect == CopyMode::Copy { "copied" } else { "moved" };
         eprintln!("{done}: {}", tally.summary());
         tally.outcome()
     }
@@ -138,16 +141,16 @@ impl Copying {
 }
 
 /// The name of an object at a target, which is its name or ends in a slash.
-fn renamed(target: &str, selection: &Selection, name: &str) -> Result<ObjectName, Failure> {
+fn destination_name(target: &str, selection: &Selection, name: &str) -> Result<ObjectName, Failure> {
     match target.is_empty() || target.ends_with('/') {
-        true => object_name::object(&format!("{target}{}", selection.relative(name))),
-        false => object_name::target(target),
+        true => object_name::parse(&format!("{target}{}", selection.relative(name))),
+        false => object_name::parse_target(target),
     }
 }
 
 /// Which object gets which name. All is known before anything is changed, so
 /// that no copy is taken for an original.
-async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result<Vec<Pair>, Failure> {
+async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result<Vec<CopyPair>, Failure> {
     let mut pairs = Vec::new();
     for selection in selections {
         let before = pairs.len();
@@ -156,22 +159,22 @@ async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result
             several => several.objects(client).map_ok(|object| object.name).boxed(),
         };
         while let Some(name) = names.try_next().await? {
-            let to = renamed(target, selection, &name)?;
-            pairs.push(Pair { to, from: ObjectName::new(name)? });
+            let to = destination_name(target, selection, &name)?;
+            pairs.push(CopyPair { to, from: ObjectName::new(name)? });
             if pairs.len() > OBJECTS_MAX {
                 return Err(Failure::request(format!("there are more than {OBJECTS_MAX} objects"), "name fewer"));
             }
         }
         if pairs.len() == before {
-            return Err(selection.nothing());
+            return Err(selection.not_found());
         }
     }
-    checked(pairs)
+    check_collisions(pairs)
 }
 
 /// No two objects get one name, and none that of another which is copied too:
 /// what became of that would depend on who was faster.
-fn checked(mut pairs: Vec<Pair>) -> Result<Vec<Pair>, Failure> {
+fn check_collisions(mut pairs: Vec<CopyPair>) -> Result<Vec<CopyPair>, Failure> {
     pairs.sort();
     if let Some([one, other]) = pairs.array_windows().find(|[one, other]| one.to == other.to) {
         return Err(Failure::usage(
@@ -190,31 +193,31 @@ fn checked(mut pairs: Vec<Pair>) -> Result<Vec<Pair>, Failure> {
 }
 
 /// Copies or moves one; gives its length.
-async fn carry_out(
+async fn execute(
     client: &Client,
-    effect: Effect,
-    Pair { from, to }: &Pair,
+    effect: CopyMode,
+    CopyPair { from, to }: &CopyPair,
     version: &CopyVersion,
     condition: &PutCondition,
 ) -> Result<u64, Failure> {
     let terms = condition.clone().asked_as(random::request_id()?);
     // Asked for again, a copy may meet a newer source: what is moved is one version.
-    let is_any = effect == Effect::Move && *version == CopyVersion::Now;
+    let is_any = effect == CopyMode::Move && *version == CopyVersion::Now;
     let this = match is_any {
         true => match client.stat(from).await {
             Ok(manifest) => Some(CopyVersion::NowIf(Etag(manifest.object.etag))),
             Err(error @ ClientError::Shoal(Error::NotFound { .. })) => {
-                return Err(perhaps_a_file(error.into(), from.as_str()));
+                return Err(hint_if_local_file(error.into(), from.as_str()));
             }
             Err(error) => return Err(error.into()),
         },
         false => None,
     };
     let version = this.as_ref().unwrap_or(version);
-    let copied = match transfer::until_known(async || client.copy(from, to, version, terms.clone()).await).await {
+    let copied = match transfer::retry_until_known(async || client.copy(from, to, version, terms.clone()).await).await {
         Ok(copied) => copied,
         Err(error @ ClientError::Shoal(Error::NotFound { .. })) => {
-            return Err(perhaps_a_file(error.into(), from.as_str()));
+            return Err(hint_if_local_file(error.into(), from.as_str()));
         }
         Err(ClientError::Shoal(Error::Conflict { name, .. })) if is_any && name == from.as_str() => {
             return Err(Failure::request(
@@ -224,7 +227,7 @@ async fn carry_out(
         }
         Err(error) => return Err(error.into()),
     };
-    if effect == Effect::Copy {
+    if effect == CopyMode::Copy {
         return Ok(copied.bytes);
     }
     let moved = match version {
@@ -248,9 +251,9 @@ async fn carry_out(
 }
 
 /// A hint for whoever names a file of this machine.
-fn perhaps_a_file(failure: Failure, source: &str) -> Failure {
+fn hint_if_local_file(failure: Failure, source: &str) -> Failure {
     match failure {
-        told @ Failure::Told { .. } if Path::new(source).exists() => {
+        told @ Failure::Message { .. } if Path::new(source).exists() => {
             told.hinting(format!("'{source}' is a file here: bring it in with shoal put"))
         }
         other => other,
@@ -262,18 +265,18 @@ mod tests {
     use super::*;
 
     fn pairs(pairs: &[(&str, &str)]) -> Result<usize, Failure> {
-        let pair = |(from, to): &(&str, &str)| Pair { from: from.parse().unwrap(), to: to.parse().unwrap() };
-        checked(pairs.iter().map(pair).collect()).map(|pairs| pairs.len())
+        let pair = |(from, to): &(&str, &str)| CopyPair { from: from.parse().unwrap(), to: to.parse().unwrap() };
+        check_collisions(pairs.iter().map(pair).collect()).map(|pairs| pairs.len())
     }
 
     #[test]
     fn a_target_is_a_name_or_a_prefix() {
         let one = Selection::One("b/x/y.csv".parse().unwrap());
-        assert_eq!(renamed("c/z", &one, "b/x/y.csv").unwrap().as_str(), "c/z");
-        assert_eq!(renamed("c/", &one, "b/x/y.csv").unwrap().as_str(), "c/y.csv");
-        assert!(renamed("c", &one, "b/x/y.csv").is_err());
+        assert_eq!(destination_name("c/z", &one, "b/x/y.csv").unwrap().as_str(), "c/z");
+        assert_eq!(destination_name("c/", &one, "b/x/y.csv").unwrap().as_str(), "c/y.csv");
+        assert!(destination_name("c", &one, "b/x/y.csv").is_err());
         let below = Selection::Below("b/".into());
-        assert_eq!(renamed("c/d/", &below, "b/x/y.csv").unwrap().as_str(), "c/d/x/y.csv");
+        assert_eq!(destination_name("c/d/", &below, "b/x/y.csv").unwrap().as_str(), "c/d/x/y.csv");
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(crate) enum Destination {
     /// when dropped before.
     File { file: NamedTempFile, path: PathBuf },
     /// What is there and is no file, as a device or a pipe: nothing takes its place.
-    AsItIs(File),
+    Special(File),
 }
 
 impl Destination {
@@ -35,7 +35,7 @@ impl Destination {
             Ok(meta) if meta.is_dir() => Err(fail(&io::ErrorKind::IsADirectory.into())),
             Ok(meta) if !meta.is_file() => {
                 let file = OpenOptions::new().write(true).open(path).map_err(|error| fail(&error))?;
-                Ok(Self::AsItIs(file))
+                Ok(Self::Special(file))
             }
             // Through a link, which stays one.
             Ok(_) => Self::beside(&path.canonicalize().map_err(|error| fail(&error))?),
@@ -54,7 +54,7 @@ impl Destination {
             .prefix(".shoal-")
             .permissions(Permissions::from_mode(0o666))
             .tempfile_in(dir)
-            .map_err(|error| not_begun(path, dir, error.kind()))?;
+            .map_err(|error| create_failure(path, dir, error.kind()))?;
         Ok(Self::File { file, path: path.to_owned() })
     }
 
@@ -67,7 +67,7 @@ impl Destination {
                 }
                 file.persist(path).map(drop).map_err(|error| error.error)
             }
-            Self::AsItIs(mut file) => file.flush(),
+            Self::Special(mut file) => file.flush(),
         }
     }
 }
@@ -76,20 +76,20 @@ impl Write for Destination {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Self::File { file, .. } => file.write(bytes),
-            Self::AsItIs(file) => file.write(bytes),
+            Self::Special(file) => file.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
             Self::File { file, .. } => file.flush(),
-            Self::AsItIs(file) => file.flush(),
+            Self::Special(file) => file.flush(),
         }
     }
 }
 
 /// Why there can be no file at a path. What it is called before it is whole is no matter of the user's.
-fn not_begun(path: &Path, dir: &Path, kind: io::ErrorKind) -> Failure {
+fn create_failure(path: &Path, dir: &Path, kind: io::ErrorKind) -> Failure {
     let (file, dir) = (path.display(), dir.display());
     match kind {
         io::ErrorKind::NotFound => Failure::request(
@@ -132,12 +132,12 @@ mod tests {
     #[test]
     fn a_directory_that_is_missing_is_told_with_the_path_that_was_asked_for() {
         let path = tempfile::tempdir().unwrap().path().join("gone/f");
-        let Err(Failure::Told { code: 1, message, hint }) = Destination::at(&path) else { panic!("not told") };
+        let Err(Failure::Message { code: 1, message, hint }) = Destination::at(&path) else { panic!("not told") };
         let dir = path.parent().unwrap().display();
         assert_eq!(message, format!("cannot write '{dir}/f': there is no directory '{dir}'"));
         assert_eq!(hint, format!("make it first: mkdir -p '{dir}'"));
         let below_a_file = Path::new("/dev/null/f");
-        let Err(Failure::Told { message, .. }) = Destination::at(below_a_file) else { panic!("not told") };
+        let Err(Failure::Message { message, .. }) = Destination::at(below_a_file) else { panic!("not told") };
         assert_eq!(message, "cannot write '/dev/null/f': not a directory");
     }
 

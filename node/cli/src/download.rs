@@ -13,7 +13,7 @@ use crate::failure::Failure;
 use crate::{stdout, transfer};
 
 /// That a version was asked for, and several objects.
-pub(crate) fn one_version() -> Failure {
+pub(crate) fn single_version_error() -> Failure {
     Failure::usage("--version goes with a single object", "fetch the versions one by one")
 }
 
@@ -29,7 +29,7 @@ pub(crate) async fn to_file(
 ) -> Result<u64, Failure> {
     let fail = |error: io::Error| match error.kind() {
         // It has become one meanwhile.
-        io::ErrorKind::IsADirectory => in_the_way(file, file),
+        io::ErrorKind::IsADirectory => path_conflict(file, file),
         _ => Failure::file("write", file, &error),
     };
     let bytes = fetch(client, name, version, shared, |piece| destination.write_all(piece).map_err(fail)).await?;
@@ -76,11 +76,11 @@ async fn fetch(
 /// A directory that files are written below, and never beside: whatever a
 /// name is, and wherever links in the directory lead.
 #[derive(Debug)]
-pub(crate) struct Below {
+pub(crate) struct DownloadDir {
     root: PathBuf,
 }
 
-impl Below {
+impl DownloadDir {
     /// Makes the directory where there is none.
     pub(crate) fn new(dir: &Path) -> Result<Self, Failure> {
         let root = fs::create_dir_all(dir).and_then(|()| dir.canonicalize());
@@ -100,14 +100,14 @@ impl Below {
             match self.enter(&dir) {
                 Ok(true) => {}
                 Ok(false) => return Err(self.outside(&dir)),
-                Err(error) if error.kind() == io::ErrorKind::NotADirectory => return Err(in_the_way(path, &dir)),
+                Err(error) if error.kind() == io::ErrorKind::NotADirectory => return Err(path_conflict(path, &dir)),
                 Err(error) => return Err(Failure::file("make the directory", &dir, &error)),
             }
         }
         let place = dir.join(file);
         // A link is replaced, wherever it leads.
         match fs::symlink_metadata(&place) {
-            Ok(meta) if meta.is_dir() => Err(in_the_way(path, &place)),
+            Ok(meta) if meta.is_dir() => Err(path_conflict(path, &place)),
             _ => Ok(place),
         }
     }
@@ -136,7 +136,7 @@ impl Below {
 }
 
 /// A name may be that of an object and of the folder of others, and a path only one of both.
-fn in_the_way(path: &Path, other: &Path) -> Failure {
+fn path_conflict(path: &Path, other: &Path) -> Failure {
     let is = if other.is_dir() { "a directory" } else { "a file" };
     Failure::request(
         format!("cannot write '{}': '{}' is {is}", path.display(), other.display()),
@@ -152,9 +152,9 @@ mod tests {
     #[test]
     fn an_object_that_is_called_like_the_folder_of_others_is_told_as_that() {
         let dir = tempfile::tempdir().unwrap();
-        let below = Below::new(dir.path()).unwrap();
+        let below = DownloadDir::new(dir.path()).unwrap();
         let told = |path: &str| match below.file(path) {
-            Err(Failure::Told { code: 1, message, hint }) if hint.contains("folder") => message,
+            Err(Failure::Message { code: 1, message, hint }) if hint.contains("folder") => message,
             other => panic!("{other:?}"),
         };
         let root = dir.path().canonicalize().unwrap();
@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn nothing_is_written_outside_of_the_directory() {
         let dir = tempfile::tempdir().unwrap();
-        let below = Below::new(&dir.path().join("new/dir")).unwrap();
+        let below = DownloadDir::new(&dir.path().join("new/dir")).unwrap();
         let root = dir.path().canonicalize().unwrap().join("new/dir");
         assert_eq!(below.file("a/b/c.csv").unwrap(), root.join("a/b/c.csv"));
         assert!(root.join("a/b").is_dir());

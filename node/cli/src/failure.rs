@@ -22,7 +22,7 @@ const SIGNALLED: u8 = 128;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {
     /// To be told, with a hint that may be empty.
-    Told { code: u8, message: String, hint: String },
+    Message { code: u8, message: String, hint: String },
     /// Everything has been said, or nobody listens.
     Silent(u8),
 }
@@ -30,17 +30,17 @@ pub enum Failure {
 impl Failure {
     /// What was asked for cannot be done.
     pub fn request(message: impl Display, hint: impl Display) -> Self {
-        Self::Told { code: REQUEST, message: message.to_string(), hint: hint.to_string() }
+        Self::Message { code: REQUEST, message: message.to_string(), hint: hint.to_string() }
     }
 
     /// The command line makes no sense.
     pub fn usage(message: impl Display, hint: impl Display) -> Self {
-        Self::Told { code: USAGE, message: message.to_string(), hint: hint.to_string() }
+        Self::Message { code: USAGE, message: message.to_string(), hint: hint.to_string() }
     }
 
     /// There is no mesh to ask, or it cannot answer.
     pub fn mesh(message: impl Display, hint: impl Display) -> Self {
-        Self::Told { code: MESH, message: message.to_string(), hint: hint.to_string() }
+        Self::Message { code: MESH, message: message.to_string(), hint: hint.to_string() }
     }
 
     /// Copies are missing or bad, which has been said.
@@ -62,10 +62,10 @@ impl Failure {
     /// is not mentioned.
     pub fn about(self, thing: impl Display) -> Self {
         match self {
-            Self::Told { code, message, hint } => {
+            Self::Message { code, message, hint } => {
                 let thing = thing.to_string();
                 let message = if message.contains(&thing) { message } else { format!("{thing}: {message}") };
-                Self::Told { code, message, hint }
+                Self::Message { code, message, hint }
             }
             silent @ Self::Silent(_) => silent,
         }
@@ -74,25 +74,25 @@ impl Failure {
     /// The same, with another hint.
     pub fn hinting(self, hint: impl Display) -> Self {
         match self {
-            Self::Told { code, message, .. } => Self::Told { code, message, hint: hint.to_string() },
+            Self::Message { code, message, .. } => Self::Message { code, message, hint: hint.to_string() },
             silent @ Self::Silent(_) => silent,
         }
     }
 
     /// Whether the mesh is at fault rather than what was asked of it.
-    pub fn is_of_the_mesh(&self) -> bool {
-        matches!(self, Self::Told { code: MESH, .. })
+    pub fn is_mesh_error(&self) -> bool {
+        matches!(self, Self::Message { code: MESH, .. })
     }
 
     /// Whether the command was called wrongly.
-    pub fn is_of_usage(&self) -> bool {
-        matches!(self, Self::Told { code: USAGE, .. })
+    pub fn is_usage_error(&self) -> bool {
+        matches!(self, Self::Message { code: USAGE, .. })
     }
 
     /// Says it on stderr, and gives the exit code.
     pub fn report(&self) -> ExitCode {
         match self {
-            Self::Told { code, message, hint } => {
+            Self::Message { code, message, hint } => {
                 // Whoever read it may be gone, which changes nothing in the code.
                 let _ = writeln!(std::io::stderr(), "error: {message}");
                 if !hint.is_empty() {
@@ -111,7 +111,7 @@ impl From<Error> for Failure {
             ErrorClass::User | ErrorClass::Bug => REQUEST,
             ErrorClass::Retry => MESH,
         };
-        Self::Told { code, message: error.to_string(), hint: error.hint() }
+        Self::Message { code, message: error.to_string(), hint: error.hint() }
     }
 }
 
@@ -131,7 +131,7 @@ mod tests {
 
     fn code(failure: Failure) -> u8 {
         match failure {
-            Failure::Told { code, .. } | Failure::Silent(code) => code,
+            Failure::Message { code, .. } | Failure::Silent(code) => code,
         }
     }
 
@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn one_among_many_is_named_once() {
         let about = |message: &str| match Failure::mesh(message, "").about("b/x") {
-            Failure::Told { message, .. } => message,
+            Failure::Message { message, .. } => message,
             Failure::Silent(_) => panic!("silent"),
         };
         assert_eq!(about("it took too long"), "b/x: it took too long");

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 /// What is in a folder and in all below it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct Folder {
+pub(crate) struct FolderSize {
     /// With its slash; empty for the whole mesh.
     pub(crate) folder: String,
     pub(crate) objects: u64,
@@ -15,21 +15,21 @@ pub(crate) struct Folder {
 /// Sums up names as they come in byte order: then those of a folder follow
 /// each other, and only the folders around the present one are in memory.
 #[derive(Debug)]
-pub(crate) struct Folders {
+pub(crate) struct FolderSizes {
     depth: usize,
     /// The folder that is summed up, and in it those that are open, each in the one before.
-    open: Vec<Folder>,
+    open: Vec<FolderSize>,
 }
 
-impl Folders {
+impl FolderSizes {
     /// Below `top`, which ends in a slash or is empty; folders of at most
     /// `depth` levels below it have a sum of their own.
     pub(crate) fn new(top: &str, depth: usize) -> Self {
-        Self { depth, open: vec![Folder { folder: top.to_owned(), objects: 0, bytes: 0 }] }
+        Self { depth, open: vec![FolderSize { folder: top.to_owned(), objects: 0, bytes: 0 }] }
     }
 
     /// Takes the next object; gives the folders that are complete, the innermost first.
-    pub(crate) fn add(&mut self, name: &str, bytes: u64) -> Vec<Folder> {
+    pub(crate) fn add(&mut self, name: &str, bytes: u64) -> Vec<FolderSize> {
         let mut complete = Vec::new();
         // The first is never complete: it has all there is.
         while self.open.len() > 1
@@ -42,7 +42,7 @@ impl Folders {
             && let Some(slash) = name.get(last.folder.len()..).and_then(|rest| rest.find('/'))
         {
             let folder = name[..=last.folder.len() + slash].to_owned();
-            self.open.push(Folder { folder, objects: 0, bytes: 0 });
+            self.open.push(FolderSize { folder, objects: 0, bytes: 0 });
         }
         for folder in &mut self.open {
             folder.objects += 1;
@@ -52,7 +52,7 @@ impl Folders {
     }
 
     /// The folders that are left, the whole one last.
-    pub(crate) fn finish(mut self) -> Vec<Folder> {
+    pub(crate) fn finish(mut self) -> Vec<FolderSize> {
         self.open.reverse();
         self.open
     }
@@ -66,8 +66,8 @@ mod tests {
         let names = [("b/a/x", 1), ("b/a/y", 2), ("b/a-z/x", 4), ("b/c", 8), ("b/d/e/f/x", 16), ("b/d/g", 32)];
         let mut sorted = names;
         sorted.sort();
-        let mut folders = Folders::new(top, depth);
-        let mut all: Vec<Folder> = sorted.iter().flat_map(|(name, bytes)| folders.add(name, *bytes)).collect();
+        let mut folders = FolderSizes::new(top, depth);
+        let mut all: Vec<FolderSize> = sorted.iter().flat_map(|(name, bytes)| folders.add(name, *bytes)).collect();
         all.extend(folders.finish());
         all.into_iter().map(|folder| (folder.folder, folder.objects, folder.bytes)).collect()
     }
@@ -89,6 +89,6 @@ mod tests {
                 ("", 6, 63)
             ])
         );
-        assert_eq!(Folders::new("", 1).finish(), [Folder { folder: String::new(), objects: 0, bytes: 0 }]);
+        assert_eq!(FolderSizes::new("", 1).finish(), [FolderSize { folder: String::new(), objects: 0, bytes: 0 }]);
     }
 }

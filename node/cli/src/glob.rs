@@ -17,7 +17,7 @@ pub(crate) struct Glob {
 
 impl Glob {
     /// Whether a word has anything in it that makes it a pattern.
-    pub(crate) fn is_one(text: &str) -> bool {
+    pub(crate) fn is_pattern(text: &str) -> bool {
         text.contains(SPECIAL)
     }
 
@@ -81,7 +81,7 @@ mod tests {
         }
         let may_be_a_name = |pattern| Glob::new(pattern).unwrap().may_be_a_name();
         assert!(may_be_a_name("b/{x}") && may_be_a_name("b/a[1].txt") && !may_be_a_name("b/{x,y}*"));
-        assert!(matches!(Glob::new("b/["), Err(Failure::Told { code: 2, .. })));
+        assert!(matches!(Glob::new("b/["), Err(Failure::Message { code: 2, .. })));
     }
 
     #[test]
@@ -96,6 +96,6 @@ mod tests {
             let glob = Glob::new(pattern).unwrap();
             assert_eq!((glob.prefix(), glob.folder()), (prefix, folder), "{pattern}");
         }
-        assert!(Glob::is_one("b/x[1]") && !Glob::is_one("b/x-1"));
+        assert!(Glob::is_pattern("b/x[1]") && !Glob::is_pattern("b/x-1"));
     }
 }

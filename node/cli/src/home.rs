@@ -83,7 +83,7 @@ impl Home {
     }
 
     /// What a command has to be told to look here: ` --dir DIR`, or nothing.
-    pub fn option(&self) -> String {
+    pub fn dir_option(&self) -> String {
         match Self::locate(None).is_ok_and(|home| home.dir == self.dir) {
             true => String::new(),
             false => format!(" --dir {}", self.dir.display()),
@@ -110,7 +110,7 @@ impl Home {
     /// The line by which another machine joins at the peer that runs here;
     /// `None` when it listens nowhere, or there is no secret.
     pub fn invite(&self, peer: &PeerFile) -> Result<Option<String>, Failure> {
-        let Some(secret) = self.kept_secret()?.filter(|_| !peer.listen.is_empty()) else { return Ok(None) };
+        let Some(secret) = self.stored_secret()?.filter(|_| !peer.listen.is_empty()) else { return Ok(None) };
         let invite = Invite { addresses: peer.listen.clone(), secret };
         invite.to_text().map(Some).map_err(|error| Failure::request(error, ""))
     }
@@ -132,7 +132,7 @@ impl Home {
     }
 
     /// The secret kept here, if one is.
-    pub fn kept_secret(&self) -> Result<Option<String>, Failure> {
+    pub fn stored_secret(&self) -> Result<Option<String>, Failure> {
         read_secret(&self.secret_file())
     }
 
@@ -141,7 +141,7 @@ impl Home {
     /// nothing. Where there is none a new one is drawn, unless the peer is to
     /// `join` a mesh: that has one already.
     pub fn secret(&self, file: Option<&Path>, invite: Option<&Invite>, joins: bool) -> Result<String, Failure> {
-        let kept = self.kept_secret()?;
+        let kept = self.stored_secret()?;
         let given = match (std::env::var(SECRET_VAR).ok().filter(|secret| !secret.trim().is_empty()), file) {
             (Some(secret), _) => Some(secret.trim().to_owned()),
             (None, None) if invite.is_some() => invite.map(|invite| invite.secret.clone()),
@@ -182,8 +182,8 @@ impl Home {
     }
 
     /// Keeps the secret that the mesh has now.
-    pub fn keep_secret(&self, secret: &SecretText) -> Result<(), Failure> {
-        if self.kept_secret()?.as_deref() == Some(secret.reveal()) {
+    pub fn store_secret(&self, secret: &SecretText) -> Result<(), Failure> {
+        if self.stored_secret()?.as_deref() == Some(secret.reveal()) {
             return Ok(());
         }
         write_private(&self.secret_file(), format!("{}\n", secret.reveal()).as_bytes())
@@ -191,7 +191,7 @@ impl Home {
 
     /// Copies of each chunk in its mesh, where a build before has kept them
     /// here: up to version 6 of the wire protocol, the layout did not say.
-    pub fn former_replicas(&self) -> Result<Option<u32>, Failure> {
+    pub fn legacy_replicas(&self) -> Result<Option<u32>, Failure> {
         let path = self.replicas_file();
         let Some(bytes) = read_bounded(&path)? else { return Ok(None) };
         let kept = String::from_utf8(bytes).ok().and_then(|text| text.trim().parse().ok());
@@ -205,7 +205,7 @@ impl Home {
     }
 
     /// The layout says it from now on.
-    pub fn forget_former_replicas(&self) -> Result<(), Failure> {
+    pub fn remove_legacy_replicas(&self) -> Result<(), Failure> {
         let path = self.replicas_file();
         match fs::remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(Failure::file("remove", &path, &error)),
@@ -218,29 +218,29 @@ impl Home {
     }
 
     /// Says where the running peer is.
-    pub fn announce(&self, peer: &PeerFile) -> Result<(), Failure> {
+    pub fn write_peer_file(&self, peer: &PeerFile) -> Result<(), Failure> {
         let text = serde_json::to_vec_pretty(peer)
             .map_err(|error| Failure::request(format!("cannot write peer.json: {error}"), ""))?;
         write_private(&self.peer_file(), &text)
     }
 
     /// Takes back what this process announced.
-    pub fn retract(&self) {
-        if self.announced().is_some_and(|peer| peer.pid == std::process::id()) {
+    pub fn remove_peer_file(&self) {
+        if self.read_peer_file().is_some_and(|peer| peer.pid == std::process::id()) {
             // Left behind, the file only names a process that is gone.
             let _ = fs::remove_file(self.peer_file());
         }
     }
 
     /// What the peer here announced; it may be gone by now.
-    pub fn announced(&self) -> Option<PeerFile> {
+    pub fn read_peer_file(&self) -> Option<PeerFile> {
         let bytes = read_bounded(&self.peer_file()).ok()??;
         serde_json::from_slice(&bytes).ok()
     }
 
     /// The peer here, if its gateway takes connections.
-    pub fn live(&self) -> Option<PeerFile> {
-        let peer = self.announced()?;
+    pub fn running_peer(&self) -> Option<PeerFile> {
+        let peer = self.read_peer_file()?;
         let address: SocketAddr = peer.gateway.parse().ok()?;
         TcpStream::connect_timeout(&address, CONNECT_TIME_MAX).ok().map(|_| peer)
     }
@@ -322,24 +322,24 @@ mod tests {
     #[test]
     fn the_number_of_copies_that_a_build_before_kept_is_read_and_a_torn_one_is_told() {
         let (_dir, home) = home();
-        assert_eq!(home.former_replicas().unwrap(), None);
+        assert_eq!(home.legacy_replicas().unwrap(), None);
         fs::write(home.replicas_file(), "1\n").unwrap();
-        assert_eq!(home.former_replicas().unwrap(), Some(1));
+        assert_eq!(home.legacy_replicas().unwrap(), Some(1));
         for torn in ["", "x", "0", "8"] {
             fs::write(home.replicas_file(), torn).unwrap();
-            let Err(Failure::Told { message, .. }) = home.former_replicas() else { panic!("it is taken") };
+            let Err(Failure::Message { message, .. }) = home.legacy_replicas() else { panic!("it is taken") };
             assert!(message.contains("does not hold a number"), "{message}");
         }
-        home.forget_former_replicas().unwrap();
-        home.forget_former_replicas().unwrap();
-        assert_eq!(home.former_replicas().unwrap(), None);
+        home.remove_legacy_replicas().unwrap();
+        home.remove_legacy_replicas().unwrap();
+        assert_eq!(home.legacy_replicas().unwrap(), None);
     }
 
     #[test]
     fn joining_without_a_secret_is_refused_rather_than_given_a_new_one() {
         let (_guard, home) = home();
-        assert!(matches!(home.secret(None, None, true), Err(Failure::Told { code: 2, .. })));
-        assert_eq!(home.kept_secret().unwrap(), None);
+        assert!(matches!(home.secret(None, None, true), Err(Failure::Message { code: 2, .. })));
+        assert_eq!(home.stored_secret().unwrap(), None);
     }
 
     #[test]
@@ -348,7 +348,7 @@ mod tests {
         let file = guard.path().join("given");
         fs::write(&file, "  a secret of a mesh \n").unwrap();
         assert_eq!(home.secret(Some(&file), None, true).unwrap(), "a secret of a mesh");
-        assert_eq!(home.kept_secret().unwrap().as_deref(), Some("a secret of a mesh"));
+        assert_eq!(home.stored_secret().unwrap().as_deref(), Some("a secret of a mesh"));
     }
 
     #[test]
@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn a_peer_that_is_gone_is_not_taken_for_a_live_one() {
         let (_guard, home) = home();
-        assert!(home.live().is_none());
+        assert!(home.running_peer().is_none());
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let peer = PeerFile {
             pid: std::process::id(),
@@ -371,11 +371,11 @@ mod tests {
             gateway: listener.local_addr().unwrap().to_string(),
             listen: vec![],
         };
-        home.announce(&peer).unwrap();
-        assert_eq!(home.live(), Some(peer));
+        home.write_peer_file(&peer).unwrap();
+        assert_eq!(home.running_peer(), Some(peer));
         drop(listener);
-        assert!(home.live().is_none());
-        home.retract();
-        assert!(home.announced().is_none());
+        assert!(home.running_peer().is_none());
+        home.remove_peer_file();
+        assert!(home.read_peer_file().is_none());
     }
 }

@@ -17,7 +17,7 @@ use shoal_net::Secret;
 use crate::failure::Failure;
 
 /// How an invite begins.
-pub const MARK: &str = "shoal-invite-1-";
+pub const PREFIX: &str = "shoal-invite-1-";
 
 /// No longer line is read, in bytes: 16 addresses of 260 bytes, and a secret.
 pub const TEXT_BYTES_MAX: usize = 8 << 10;
@@ -64,7 +64,7 @@ impl Invite {
             .map_err(|error| format!("an invite does not encode: {error}"))?;
         let check = blake3::hash(&bytes);
         bytes.extend_from_slice(&check.as_bytes()[..CHECK_BYTES]);
-        Ok(format!("{MARK}{}", BASE64URL_NOPAD.encode(&bytes)))
+        Ok(format!("{PREFIX}{}", BASE64URL_NOPAD.encode(&bytes)))
     }
 }
 
@@ -73,7 +73,7 @@ impl FromStr for Invite {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        let body = text.strip_prefix(MARK).ok_or("it does not begin as an invite does; 'shoal invite' prints one")?;
+        let body = text.strip_prefix(PREFIX).ok_or("it does not begin as an invite does; 'shoal invite' prints one")?;
         let torn = || "it is not whole; copy all of the line that 'shoal invite' printed".to_owned();
         if text.len() > TEXT_BYTES_MAX {
             return Err("it is too long for an invite".into());
@@ -117,7 +117,7 @@ mod tests {
         for end in 0..text.len() {
             assert!(text[..end].parse::<Invite>().is_err());
         }
-        for at in MARK.len()..text.len() {
+        for at in PREFIX.len()..text.len() {
             let mut other = text.clone().into_bytes();
             other[at] = if other[at] == b'A' { b'B' } else { b'A' };
             assert!(String::from_utf8(other).unwrap().parse::<Invite>().is_err(), "at {at}");

@@ -25,7 +25,7 @@ pub fn objects(client: &Client, prefix: &str) -> impl Stream<Item = Result<Objec
 
 /// How objects are printed.
 #[derive(Debug, Args)]
-pub struct Style {
+pub struct ListingStyle {
     /// With size, time and format.
     #[arg(short, long)]
     long: bool,
@@ -35,7 +35,7 @@ pub struct Style {
     json: bool,
 }
 
-impl Style {
+impl ListingStyle {
     /// Prints objects as they come: names, one a line, unless something else is asked for.
     pub async fn print(&self, objects: impl Stream<Item = Result<ObjectView, Failure>>) -> Result<(), Failure> {
         let line = |object: &ObjectView| if self.long { long(object) } else { object.name.clone() };

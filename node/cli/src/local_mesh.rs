@@ -32,7 +32,7 @@ pub struct MeshOptions {
     pub slots: Option<u32>,
     /// The memory of each peer; when `None` the machine's is shared out.
     pub memory_bytes: Option<u64>,
-    pub writing: Writing,
+    pub writing: WriteMode,
     /// Whether the peers run programs.
     pub allow_exec: bool,
     /// How long to wait for the peers to be one mesh; when `None` it grows
@@ -42,7 +42,7 @@ pub struct MeshOptions {
 
 impl Default for MeshOptions {
     fn default() -> Self {
-        let writing = Writing::default();
+        let writing = WriteMode::default();
         Self {
             peers: 3,
             program: None,
@@ -67,14 +67,14 @@ impl MeshOptions {
 
 /// How the peers write to their disks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Writing {
+pub struct WriteMode {
     /// Whether a peer syncs a write before it acknowledges it; `--unsynced` if not.
     pub synced: bool,
     /// Whether large chunks bypass the page cache: `--direct-io`.
     pub direct: bool,
 }
 
-impl Default for Writing {
+impl Default for WriteMode {
     fn default() -> Self {
         Self { synced: true, direct: false }
     }
@@ -83,13 +83,13 @@ impl Default for Writing {
 /// Peers that this process started. Dropped, they are killed.
 pub struct LocalMesh {
     pub children: Vec<Child>,
-    place: Place,
+    place: MeshDir,
 }
 
 impl LocalMesh {
     /// Starts the peers and waits until they are one mesh.
     pub async fn start(options: &MeshOptions, machine_memory_bytes: u64) -> Result<Self, Failure> {
-        let place = Place::new(options.dir.clone())?;
+        let place = MeshDir::new(options.dir.clone())?;
         // Dropped on any way out, the children are killed.
         let mut mesh = Self { children: Vec::new(), place };
         mesh.spawn(options, machine_memory_bytes).await?;
@@ -117,11 +117,11 @@ impl LocalMesh {
             let join = self.children.first().and_then(Child::address);
             self.children.push(Child::spawn(number, &dir, join, &shared)?);
             if number == 1 {
-                ready::announced(&mut self.children, deadline).await?;
+                ready::await_addresses(&mut self.children, deadline).await?;
             }
         }
-        ready::announced(&mut self.children, deadline).await?;
-        ready::one_mesh(&mut self.children, deadline).await
+        ready::await_addresses(&mut self.children, deadline).await?;
+        ready::await_one_mesh(&mut self.children, deadline).await
     }
 
     /// Where the peers' directories are.
@@ -145,7 +145,7 @@ impl LocalMesh {
     /// For the last of the peers that live.
     pub fn living_client(&mut self) -> Result<Client, Failure> {
         for child in self.children.iter_mut().rev() {
-            if child.just_died()?.is_none()
+            if child.poll_exit()?.is_none()
                 && !child.is_dead()
                 && let Some(gateway) = child.gateway()
             {
@@ -167,13 +167,13 @@ impl LocalMesh {
 }
 
 /// Where the peers' directories are.
-struct Place {
+struct MeshDir {
     dir: PathBuf,
     /// Removed at the end, when nobody asked to keep it.
     _temporary: Option<TempDir>,
 }
 
-impl Place {
+impl MeshDir {
     fn new(dir: Option<PathBuf>) -> Result<Self, Failure> {
         if let Some(dir) = dir {
             return Ok(Self { dir, _temporary: None });

@@ -5,11 +5,11 @@ use shoal_gateway::view::{MeshMovingView, MovingView};
 use crate::units;
 
 /// What moves, in numbers: how much of how much, since when, and by whom.
-pub(crate) fn sentence(mesh: &MeshMovingView, here: Option<&MovingView>) -> String {
+pub(crate) fn describe(mesh: &MeshMovingView, here: Option<&MovingView>) -> String {
     let (all, mut parts) = (&mesh.all, Vec::new());
     if all.copies() > 0 {
         let (brought, found) = (units::bytes(all.bytes_brought), units::bytes(all.bytes()));
-        parts.push(format!("{} copies of chunks ({brought} of {found})", part(all)));
+        parts.push(format!("{} copies of chunks ({brought} of {found})", copies_progress(all)));
     }
     if all.names_seen > 0 {
         parts.push(format!("{} names", units::count(all.names_settled)));
@@ -29,7 +29,7 @@ pub(crate) fn sentence(mesh: &MeshMovingView, here: Option<&MovingView>) -> Stri
     if mesh.peers > 1 {
         sentence += &format!(", by {} peers", mesh.peers);
         if let Some(here) = here.filter(|here| here.copies() > 0) {
-            sentence += &format!(": {} copies by this one", part(here));
+            sentence += &format!(": {} copies by this one", copies_progress(here));
         }
     }
     match mesh.silent {
@@ -40,7 +40,7 @@ pub(crate) fn sentence(mesh: &MeshMovingView, here: Option<&MovingView>) -> Stri
 }
 
 /// Copies brought, of those known to have been missing.
-fn part(moving: &MovingView) -> String {
+fn copies_progress(moving: &MovingView) -> String {
     let least = if moving.may_grow() { "at least " } else { "" };
     format!("{} of {least}{}", units::count(moving.copies_brought), units::count(moving.copies()))
 }
@@ -53,7 +53,7 @@ mod tests {
     fn check(said: &[RecoveryStats], silent: u32, here: Option<RecoveryStats>, expected: &str) {
         let mesh = said.iter().copied().map(Some).fold(ClusterRecoveryStats::default(), ClusterRecoveryStats::with);
         let mesh = MeshMovingView::from(&ClusterRecoveryStats { silent, ..mesh });
-        assert_eq!(sentence(&mesh, here.as_ref().map(MovingView::from).as_ref()), expected);
+        assert_eq!(describe(&mesh, here.as_ref().map(MovingView::from).as_ref()), expected);
     }
 
     #[test]

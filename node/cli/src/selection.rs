@@ -27,19 +27,23 @@ impl Selection {
     /// it has: for that, the mesh is asked when it could be a pattern. When
     /// that object has gone, the same word is a pattern: `exact` says that it
     /// never is.
-    pub(crate) async fn of(client: &Client, text: &str, recursive: bool, exact: bool) -> Result<Self, Failure> {
+    pub(crate) async fn resolve(client: &Client, text: &str, recursive: bool, exact: bool) -> Result<Self, Failure> {
         if exact {
-            return if recursive { Ok(Self::Below(folder(text))) } else { Ok(Self::One(object_name::source(text)?)) };
+            return if recursive {
+                Ok(Self::Below(folder(text)))
+            } else {
+                Ok(Self::One(object_name::parse_source(text)?))
+            };
         }
-        match (recursive, Glob::is_one(text)) {
+        match (recursive, Glob::is_pattern(text)) {
             (true, false) => Ok(Self::Below(folder(text))),
             (true, true) => Err(Failure::usage(
                 format!("'{text}' is a pattern, and everything below a path was asked for"),
                 "give the pattern without -r (** crosses folders); --exact means the path that is called so",
             )),
-            (false, false) => Ok(Self::One(object_name::source(text)?)),
+            (false, false) => Ok(Self::One(object_name::parse_source(text)?)),
             (false, true) => match ObjectName::new(text) {
-                Ok(name) if is_there(client, &name).await? => Ok(Self::One(name)),
+                Ok(name) if exists(client, &name).await? => Ok(Self::One(name)),
                 _ => {
                     let glob = Glob::new(text)?;
                     if glob.may_be_a_name() {
@@ -71,14 +75,14 @@ impl Selection {
     /// one that is named, the path below the folder of the others.
     pub(crate) fn relative<'a>(&self, name: &'a str) -> &'a str {
         match self {
-            Self::One(_) => last(name),
+            Self::One(_) => last_segment(name),
             Self::Below(folder) => name.strip_prefix(folder.as_str()).unwrap_or(name),
             Self::Matching(glob) => name.strip_prefix(glob.folder()).unwrap_or(name),
         }
     }
 
     /// That there is nothing of the kind.
-    pub(crate) fn nothing(&self) -> Failure {
+    pub(crate) fn not_found(&self) -> Failure {
         let what = match self {
             Self::One(name) => format!("there is no object '{name}'"),
             Self::Below(folder) => format!("there is nothing below '{folder}'"),
@@ -97,11 +101,11 @@ pub(crate) fn folder(text: &str) -> String {
 }
 
 /// The last segment of a name.
-pub(crate) fn last(name: &str) -> &str {
+pub(crate) fn last_segment(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or(name)
 }
 
-async fn is_there(client: &Client, name: &ObjectName) -> Result<bool, Failure> {
+async fn exists(client: &Client, name: &ObjectName) -> Result<bool, Failure> {
     match client.stat(name).await {
         Ok(_) => Ok(true),
         Err(ClientError::Shoal(Error::NotFound { .. })) => Ok(false),

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 
 /// Prints `text` and a newline.
 pub fn line(text: impl std::fmt::Display) -> Result<(), Failure> {
-    told(writeln!(io::stdout().lock(), "{text}"))
+    check_write(writeln!(io::stdout().lock(), "{text}"))
 }
 
 /// Prints a value as indented JSON.
@@ -34,11 +34,11 @@ pub fn text(text: &str) -> Result<(), Failure> {
 /// Writes `bytes`, whatever they are.
 pub fn bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
-    told(out.write_all(bytes).and_then(|()| out.flush()))
+    check_write(out.write_all(bytes).and_then(|()| out.flush()))
 }
 
 /// What became of writing to stdout.
-pub fn told(outcome: io::Result<()>) -> Result<(), Failure> {
+pub fn check_write(outcome: io::Result<()>) -> Result<(), Failure> {
     outcome.map_err(failure)
 }
 
@@ -81,6 +81,6 @@ mod tests {
 
     #[test]
     fn a_reader_that_left_is_no_error() {
-        assert_eq!(told(Err(io::ErrorKind::BrokenPipe.into())), Err(Failure::Silent(0)));
+        assert_eq!(check_write(Err(io::ErrorKind::BrokenPipe.into())), Err(Failure::Silent(0)));
     }
 }

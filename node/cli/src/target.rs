@@ -27,11 +27,11 @@ pub struct Target {
 impl Target {
     /// The peer to ask; an error when none is named and none runs here.
     pub fn client(&self) -> Result<Client, Failure> {
-        if let Some(client) = self.named()? {
+        if let Some(client) = self.explicit_client()? {
             return Ok(client);
         }
         let home = Home::locate(self.dir.as_deref())?;
-        match home.announced() {
+        match home.read_peer_file() {
             Some(peer) => Ok(Client::new(&peer.gateway)?),
             None => Err(Failure::mesh(
                 format!("no peer runs here: there is no '{}'", home.peer_file().display()),
@@ -43,16 +43,16 @@ impl Target {
     /// The peer to ask, if one is named or runs here. One that is named is
     /// meant, even when it does not answer.
     pub fn client_if_any(&self) -> Result<Option<Client>, Failure> {
-        if let Some(client) = self.named()? {
+        if let Some(client) = self.explicit_client()? {
             return Ok(Some(client));
         }
-        match Home::locate(self.dir.as_deref()).ok().and_then(|home| home.live()) {
+        match Home::locate(self.dir.as_deref()).ok().and_then(|home| home.running_peer()) {
             Some(peer) => Ok(Some(Client::new(&peer.gateway)?)),
             None => Ok(None),
         }
     }
 
-    fn named(&self) -> Result<Option<Client>, Failure> {
+    fn explicit_client(&self) -> Result<Option<Client>, Failure> {
         let peer = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok());
         match peer.as_deref().map(str::trim).filter(|peer| !peer.is_empty()) {
             Some(peer) => {
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn no_peer_anywhere_is_a_trouble_of_the_mesh_with_a_way_out() {
         let target = Target { peer: None, dir: Some("/no/such/dir".into()) };
-        let Err(Failure::Told { code: 3, hint, .. }) = target.client() else { panic!("not told") };
+        let Err(Failure::Message { code: 3, hint, .. }) = target.client() else { panic!("not told") };
         assert!(hint.contains("shoal up"), "{hint}");
         assert!(target.client_if_any().unwrap().is_none());
     }

@@ -10,9 +10,9 @@ use tracing_subscriber::EnvFilter;
 
 /// What a peer logs unless told otherwise: its own doings, others' troubles.
 /// That the other end of a connection was closed first is none.
-const PEER: &str = "warn,yamux=error,shoal=info";
+const PEER_FILTER: &str = "warn,yamux=error,shoal=info";
 /// What a client logs unless told otherwise.
-const CLIENT: &str = "warn";
+const CLIENT_FILTER: &str = "warn";
 /// Crates with services of the runtime. A filter for `shoal_runtime` covers them.
 const RUNTIME_PARTS: [&str; 2] = ["shoal_cluster", "shoal_objects"];
 
@@ -24,13 +24,13 @@ const END_TIME_MAX: Duration = Duration::from_secs(1);
 /// Starts logging for the process.
 pub fn start(peer: bool) {
     let wanted = std::env::var(EnvFilter::DEFAULT_ENV).unwrap_or_default();
-    let default = if peer { PEER } else { CLIENT };
+    let default = if peer { PEER_FILTER } else { CLIENT_FILTER };
     let filter = if wanted.trim().is_empty() { default } else { wanted.as_str() };
     let filter = EnvFilter::try_new(with_runtime_parts(filter)).unwrap_or_else(|error| {
         say(format!("warning: RUST_LOG is not a filter and is ignored: {error}"));
         EnvFilter::new(default)
     });
-    let lines = Lines::begin();
+    let lines = LogQueue::begin();
     let started = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(move || lines.clone())
@@ -43,7 +43,7 @@ pub fn start(peer: bool) {
 
 /// Waits until what was logged is written, as long as that takes a moment.
 pub fn end() {
-    if let Some(lines) = LINES.get() {
+    if let Some(lines) = LOG_QUEUE.get() {
         let (done, written) = sync_channel(1);
         // Nobody may read any more, or not now.
         if lines.queue.try_send(Entry::Flush(done)).is_ok() {
@@ -65,12 +65,12 @@ fn say(line: String) {
 }
 
 /// The log of the process.
-static LINES: OnceLock<Lines> = OnceLock::new();
+static LOG_QUEUE: OnceLock<LogQueue> = OnceLock::new();
 
 /// Hands lines to a thread that writes them. Whoever logs never waits for a
 /// terminal that is stopped, nor fails with a pipe that nobody reads any more.
 #[derive(Clone)]
-struct Lines {
+struct LogQueue {
     queue: SyncSender<Entry>,
     left_out: Arc<AtomicU64>,
 }
@@ -80,7 +80,7 @@ enum Entry {
     Flush(SyncSender<()>),
 }
 
-impl Lines {
+impl LogQueue {
     fn begin() -> Self {
         let begin = || {
             let (queue, lines) = sync_channel(LINES_MAX);
@@ -92,7 +92,7 @@ impl Lines {
             }
             Self { queue, left_out }
         };
-        LINES.get_or_init(begin).clone()
+        LOG_QUEUE.get_or_init(begin).clone()
     }
 }
 
@@ -114,7 +114,7 @@ fn write(lines: &Receiver<Entry>, left_out: &AtomicU64, out: &mut impl Write) {
     }
 }
 
-impl Write for Lines {
+impl Write for LogQueue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if let Err(TrySendError::Full(_)) = self.queue.try_send(Entry::Line(line.to_vec())) {
             self.left_out.fetch_add(1, Ordering::Relaxed);
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn whoever_logs_neither_waits_nor_fails() {
         let (queue, lines) = sync_channel(2);
-        let mut log = Lines { queue, left_out: Arc::default() };
+        let mut log = LogQueue { queue, left_out: Arc::default() };
         for line in ["one\n", "two\n", "three\n", "four\n"] {
             log.write_all(line.as_bytes()).unwrap();
         }

@@ -11,13 +11,13 @@ pub(crate) fn parse(text: &str) -> Result<u64, String> {
 
 fn parse_at(text: &str, now_ms: u64) -> Result<u64, String> {
     let text = text.trim();
-    age_ms(text).map(|age| now_ms.saturating_sub(age)).or_else(|| moment_ms(text)).ok_or_else(|| {
+    age_ms(text).map(|age| now_ms.saturating_sub(age)).or_else(|| timestamp_ms(text)).ok_or_else(|| {
         format!("'{text}' is no time: 2026-03-01, '2026-03-01 14:05' (UTC) and, for so long ago, 12h and 2d are")
     })
 }
 
 /// `12h` in seconds.
-pub(crate) fn span_s(text: &str) -> Option<u64> {
+pub(crate) fn parse_seconds(text: &str) -> Option<u64> {
     age_ms(text.trim()).map(|ms| ms / 1_000)
 }
 
@@ -37,7 +37,7 @@ fn age_ms(text: &str) -> Option<u64> {
 }
 
 /// A date, with or without a time of the day, in ms since the epoch.
-fn moment_ms(text: &str) -> Option<u64> {
+fn timestamp_ms(text: &str) -> Option<u64> {
     let text = text.trim_end_matches('Z');
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
     let [year, month, day] = numbers(date, '-')?[..] else { return None };
@@ -58,7 +58,7 @@ fn moment_ms(text: &str) -> Option<u64> {
         && hour < 24
         && minute < 60
         && second < 60;
-    is_one.then(|| (((days(year, month, day) * 24 + hour) * 60 + minute) * 60 + second) * 1000)
+    is_one.then(|| (((days_from_civil(year, month, day) * 24 + hour) * 60 + minute) * 60 + second) * 1000)
 }
 
 /// Numbers of at most four digits between separators.
@@ -69,7 +69,7 @@ fn numbers(text: &str, separator: char) -> Option<Vec<u64>> {
 
 /// Days since the epoch of a date from 1970 on (Hinnant, "chrono-compatible
 /// low-level date algorithms", `days_from_civil`).
-fn days(year: u64, month: u64, day: u64) -> u64 {
+fn days_from_civil(year: u64, month: u64, day: u64) -> u64 {
     let year = year - u64::from(month <= 2);
     let (era, year_of_era) = (year / 400, year % 400);
     let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;

@@ -69,7 +69,7 @@ impl Collector {
     }
 
     /// Sends each job of this peer once it has ended.
-    pub fn follow(self, peer: &Peer) {
+    pub fn export_jobs(self, peer: &Peer) {
         let (ended, jobs) = mpsc::channel(JOBS_MAX);
         peer.on_job_end(move |job| {
             if ended.try_send(job).is_err() {

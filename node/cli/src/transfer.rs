@@ -16,14 +16,14 @@ use tokio::fs::File;
 use tokio::io::AsyncReadExt;
 
 use crate::failure::Failure;
-pub(crate) use concurrency::Room;
-pub use source::{Reading, Source};
+pub(crate) use concurrency::TransferLimit;
+pub use source::{Source, Upload};
 
 /// As many objects on their way at once as may be asked for.
 const JOBS_MAX: usize = 64;
 
 /// How many at once, as said on the command line.
-pub fn jobs(text: &str) -> Result<usize, String> {
+pub fn parse_jobs(text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(jobs @ 1..=JOBS_MAX) => Ok(jobs),
         _ => Err(format!("a number from 1 to {JOBS_MAX} is wanted")),
@@ -31,12 +31,12 @@ pub fn jobs(text: &str) -> Result<usize, String> {
 }
 
 /// The formats of objects, as said on the command line.
-pub fn formats() -> impl TypedValueParser<Value = Format> {
+pub fn format_parser() -> impl TypedValueParser<Value = Format> {
     PossibleValuesParser::new(Format::ALL.iter().map(|format| format.as_str())).try_map(|text| text.parse::<Format>())
 }
 
 /// The BLAKE3 hash of a file, in hex.
-pub async fn hash(path: &Path) -> Result<String, Failure> {
+pub async fn hash_file(path: &Path) -> Result<String, Failure> {
     let read = path.to_owned();
     let hashed = tokio::task::spawn_blocking(move || {
         let mut hash = blake3::Hasher::new();
@@ -47,7 +47,7 @@ pub async fn hash(path: &Path) -> Result<String, Failure> {
 }
 
 /// The first bytes of a file, so many unless it is shorter.
-pub async fn head(path: &Path, bytes: usize) -> Result<Vec<u8>, Failure> {
+pub async fn read_head(path: &Path, bytes: usize) -> Result<Vec<u8>, Failure> {
     let broken = |error: &std::io::Error| Failure::file("read", path, error);
     let mut head = Vec::with_capacity(bytes);
     let file = File::open(path).await.map_err(|error| broken(&error))?;
@@ -61,7 +61,7 @@ const TRIES: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Sends a write that has an id until its outcome is known: by the id it is known again.
-pub async fn until_known<T>(mut send: impl AsyncFnMut() -> Result<T, ClientError>) -> Result<T, ClientError> {
+pub async fn retry_until_known<T>(mut send: impl AsyncFnMut() -> Result<T, ClientError>) -> Result<T, ClientError> {
     let may_be_told = |error: &ClientError| error.is_in_doubt() && error.may_be_asked_again();
     let mut doubt = match send().await {
         Err(error) if may_be_told(&error) => error,
@@ -87,7 +87,7 @@ pub async fn remove(
     id: RequestId,
 ) -> Result<(), ClientError> {
     let terms = condition.asked_as(id);
-    until_known(async || client.remove(name, terms.clone()).await).await
+    retry_until_known(async || client.remove(name, terms.clone()).await).await
 }
 
 /// A bar on stderr, on a terminal only. Without a total, a count.
@@ -99,7 +99,7 @@ pub fn progress(total: Option<u64>) -> ProgressBar {
         Some(total) => (ProgressBar::new(total), OF_TOTAL),
         None => (ProgressBar::no_length(), "{spinner} {msg} {bytes} {bytes_per_sec}"),
     };
-    styled(bar, template)
+    apply_style(bar, template)
 }
 
 /// Bytes of bytes, how fast they go, and how long the rest will take; before
@@ -113,22 +113,22 @@ pub fn set_total(bar: &ProgressBar, total: u64) {
 }
 
 /// A count of so many objects on stderr, on a terminal only.
-pub fn counting(total: u64) -> ProgressBar {
+pub fn object_progress(total: u64) -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
-    styled(ProgressBar::new(total), "{human_pos}/{human_len} objects {wide_bar} {per_sec} {eta} left")
+    apply_style(ProgressBar::new(total), "{human_pos}/{human_len} objects {wide_bar} {per_sec} {eta} left")
 }
 
 /// A line on stderr that is said again and again, on a terminal only.
-pub fn saying() -> ProgressBar {
+pub fn status_line() -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
-    styled(ProgressBar::no_length(), "{spinner} {msg}")
+    apply_style(ProgressBar::no_length(), "{spinner} {msg}")
 }
 
-fn styled(bar: ProgressBar, template: &str) -> ProgressBar {
+fn apply_style(bar: ProgressBar, template: &str) -> ProgressBar {
     bar.enable_steady_tick(Duration::from_millis(200));
     bar.with_style(style(template))
 }
@@ -150,9 +150,9 @@ mod tests {
         let timeout = Error::Timeout { what: "a put".into(), ms: 1 };
         let no_quorum = Error::NoQuorum { what: "a name".into(), answered: 1, needed: 2 };
         let mut answers = vec![Ok(7), Err(no_quorum.clone().into()), Err(timeout.into())];
-        assert_eq!(until_known(async || answers.pop().unwrap()).await, Ok(7));
+        assert_eq!(retry_until_known(async || answers.pop().unwrap()).await, Ok(7));
         // The first answer is one about all that was ever asked.
         let refused = ClientError::from(no_quorum);
-        assert_eq!(until_known(async || Err::<(), _>(refused.clone())).await, Err(refused));
+        assert_eq!(retry_until_known(async || Err::<(), _>(refused.clone())).await, Err(refused));
     }
 }

@@ -75,14 +75,14 @@ pub fn duration(ms: u64) -> String {
 /// A time in ms since the epoch, in UTC: `2026-03-01 14:05:09`.
 pub fn time(ms: u64) -> String {
     let seconds = ms / 1000;
-    let (year, month, day) = civil(seconds / 86_400);
+    let (year, month, day) = civil_from_days(seconds / 86_400);
     let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}")
 }
 
 /// Days since the epoch as year, month and day (Hinnant, "chrono-compatible
 /// low-level date algorithms", `civil_from_days`).
-fn civil(days: u64) -> (u64, u64, u64) {
+fn civil_from_days(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
     let era = days / 146_097;
     let day_of_era = days % 146_097;

@@ -9,34 +9,34 @@ use shoal_gateway::view::{ObjectView, VersionView};
 use crate::failure::Failure;
 use crate::listing;
 
-type Views<T> = Pin<Box<Peekable<BoxStream<'static, Result<T, Failure>>>>>;
+type PeekableStream<T> = Pin<Box<Peekable<BoxStream<'static, Result<T, Failure>>>>>;
 
 /// The versions of each name that begins with `prefix`, names in byte order:
 /// what it stands for first, then the latest that it stood for.
 pub(crate) fn by_name(client: &Client, prefix: &str) -> impl Stream<Item = Result<Vec<VersionView>, Failure>> + use<> {
-    let now: Views<ObjectView> = Box::pin(listing::objects(client, prefix).boxed().peekable());
-    let former: Views<VersionView> = Box::pin(former(client, prefix).boxed().peekable());
+    let now: PeekableStream<ObjectView> = Box::pin(listing::objects(client, prefix).boxed().peekable());
+    let former: PeekableStream<VersionView> = Box::pin(former(client, prefix).boxed().peekable());
     stream::try_unfold((now, former), |(mut now, mut former)| async move {
         let name_now = peek(&mut now, |object| object.name.clone()).await?;
         let name_then = peek(&mut former, |version| version.object.name.clone()).await?;
         let Some(name) = name_now.into_iter().chain(name_then).min() else {
             return Ok::<_, Failure>(None);
         };
-        let stands_for = match now.as_mut().next_if(|next| is_of(next, &name, |object| &object.name)).await {
+        let stands_for = match now.as_mut().next_if(|next| has_name(next, &name, |object| &object.name)).await {
             Some(object) => Some(object?),
             None => None,
         };
         let mut stood_for = Vec::new();
         while let Some(version) =
-            former.as_mut().next_if(|next| is_of(next, &name, |version| &version.object.name)).await
+            former.as_mut().next_if(|next| has_name(next, &name, |version| &version.object.name)).await
         {
             stood_for.push(version?);
         }
-        Ok(Some((in_order(stands_for, stood_for), (now, former))))
+        Ok(Some((newest_first(stands_for, stood_for), (now, former))))
     })
 }
 
-fn in_order(now: Option<ObjectView>, mut former: Vec<VersionView>) -> Vec<VersionView> {
+fn newest_first(now: Option<ObjectView>, mut former: Vec<VersionView>) -> Vec<VersionView> {
     // One that was about to be replaced, and was not.
     former.retain(|version| now.as_ref() != Some(&version.object));
     former.sort_by_key(|version| std::cmp::Reverse((version.replaced_ms, version.object.modified_ms)));
@@ -45,7 +45,7 @@ fn in_order(now: Option<ObjectView>, mut former: Vec<VersionView>) -> Vec<Versio
 }
 
 /// The name of the next one.
-async fn peek<T>(views: &mut Views<T>, name: impl Fn(&T) -> String) -> Result<Option<String>, Failure> {
+async fn peek<T>(views: &mut PeekableStream<T>, name: impl Fn(&T) -> String) -> Result<Option<String>, Failure> {
     match views.as_mut().peek().await {
         Some(Ok(view)) => return Ok(Some(name(view))),
         None => return Ok(None),
@@ -54,7 +54,7 @@ async fn peek<T>(views: &mut Views<T>, name: impl Fn(&T) -> String) -> Result<Op
     views.as_mut().next().await.transpose().map(|_| None)
 }
 
-fn is_of<T>(next: &Result<T, Failure>, name: &str, name_of: impl Fn(&T) -> &String) -> bool {
+fn has_name<T>(next: &Result<T, Failure>, name: &str, name_of: impl Fn(&T) -> &String) -> bool {
     next.as_ref().is_ok_and(|next| name_of(next) == name)
 }
 
@@ -89,10 +89,10 @@ mod tests {
     #[test]
     fn the_latest_comes_first_and_what_the_name_stands_for_is_not_told_twice() {
         let history = vec![former("a", 1, 5), former("c", 9, 9), former("b", 5, 9)];
-        let told = in_order(Some(object("c", 9)), history.clone());
+        let told = newest_first(Some(object("c", 9)), history.clone());
         let etags = |versions: &[VersionView]| versions.iter().map(|it| it.object.etag.clone()).collect::<Vec<_>>();
         assert_eq!(etags(&told), ["c", "b", "a"]);
         assert_eq!(told[0].replaced_ms, None);
-        assert_eq!(etags(&in_order(None, history)), ["c", "b", "a"], "it was removed");
+        assert_eq!(etags(&newest_first(None, history)), ["c", "b", "a"], "it was removed");
     }
 }

@@ -70,8 +70,8 @@ pub(crate) enum Command {
 
 impl Cli {
     /// The command that was typed. One that makes no sense ends the process.
-    pub(crate) fn typed() -> Self {
-        Self::try_parse_from(std::env::args_os().map(argument)).unwrap_or_else(|error| {
+    pub(crate) fn parse_or_exit() -> Self {
+        Self::try_parse_from(std::env::args_os().map(escape_sql_comment)).unwrap_or_else(|error| {
             // Nobody may be there to read it, which changes nothing in the code.
             let _ = error.print();
             if let Some(hint) = hint(error.kind(), std::env::args().nth(1).as_deref()) {
@@ -133,7 +133,7 @@ impl Command {
 
 /// An argument as the parser is to see it: a query may begin with a comment,
 /// which it would take for an option.
-fn argument(given: OsString) -> OsString {
+fn escape_sql_comment(given: OsString) -> OsString {
     match given.to_str() {
         Some(text) if text.starts_with("-- ") || text.starts_with("--\n") => format!(" {text}").into(),
         _ => given,
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn a_query_may_begin_with_a_comment() {
         let line = ["shoal", "sql", "-- all\nSELECT 1", "--stats"];
-        assert!(Cli::try_parse_from(line.map(|part| argument(part.into()))).is_ok());
+        assert!(Cli::try_parse_from(line.map(|part| escape_sql_comment(part.into()))).is_ok());
     }
 
     #[test]

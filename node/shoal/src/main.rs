@@ -14,7 +14,7 @@ use shoal_cli::{telemetry, threads};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let cli = cli::Cli::typed();
+    let cli = cli::Cli::parse_or_exit();
     telemetry::start(cli.command.runs_a_peer());
     let outcome = threads::async_runtime().and_then(|runtime| {
         let outcome = runtime.block_on(cli.command.run());

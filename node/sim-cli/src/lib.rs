@@ -42,14 +42,14 @@ Exit codes: 0 all held, 1 something was violated, 2 wrong usage, 130 interrupted
 )]
 pub struct SimArgs {
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<SimCommand>,
 
     #[command(flatten)]
     run: run::RunArgs,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum SimCommand {
     Swarm(swarm::SwarmArgs),
     Replay(replay::ReplayArgs),
     Scenarios(scenarios::ScenariosArgs),
@@ -67,17 +67,17 @@ impl SimArgs {
         let what = match self.what {
             // These end early with a report of what they have come to.
             None => return self.run.run().await,
-            Some(What::Replay(args)) => return args.run().await,
+            Some(SimCommand::Replay(args)) => return args.run().await,
             Some(what) => what,
         };
         let work = async {
             match what {
-                What::Replay(args) => args.run().await,
-                What::Swarm(args) => args.run().await,
-                What::Scenarios(args) => args.run(),
-                What::Bench(args) => args.run().await,
-                What::Detection(args) => args.run(),
-                What::Joining(args) => args.run(),
+                SimCommand::Replay(args) => args.run().await,
+                SimCommand::Swarm(args) => args.run().await,
+                SimCommand::Scenarios(args) => args.run(),
+                SimCommand::Bench(args) => args.run().await,
+                SimCommand::Detection(args) => args.run(),
+                SimCommand::Joining(args) => args.run(),
             }
         };
         interruptible(work, async || {}).await

@@ -7,13 +7,13 @@ use shoal_cli::failure::Failure;
 use shoal_sim::{Origin, Replay, Share, Simulation, Span};
 use shoal_types::Error;
 
-use super::planted_bug::BugArgs;
+use super::planted_bug::PlantedBugArgs;
 
 /// What is run unless something else is asked for.
 const SCENARIO: &str = "swarm";
 
 #[derive(Debug, Args)]
-pub(super) struct WorldArgs {
+pub(super) struct ScenarioArgs {
     /// A scenario that is shipped ('shoal sim scenarios' lists them), or a TOML file.
     #[arg(long, default_value = SCENARIO, value_name = "NAME|FILE")]
     scenario: String,
@@ -39,10 +39,10 @@ pub(super) struct WorldArgs {
     seed: Option<u64>,
 
     #[command(flatten)]
-    bug: BugArgs,
+    bug: PlantedBugArgs,
 }
 
-impl WorldArgs {
+impl ScenarioArgs {
     /// The run that is asked for, whose seed is told.
     pub(super) fn simulation(&self) -> Result<Simulation, Failure> {
         let seed = self.seed.unwrap_or_else(fresh_seed);

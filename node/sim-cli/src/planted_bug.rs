@@ -4,7 +4,7 @@ use clap::Args;
 use shoal_sim::Replay;
 
 #[derive(Debug, Args)]
-pub(super) struct BugArgs {
+pub(super) struct PlantedBugArgs {
     /// A bug of the runtime; only builds for tests have any.
     #[arg(long, hide = true, value_name = "NAME")]
     planted: Option<String>,
@@ -14,7 +14,7 @@ pub(super) struct BugArgs {
     mixes_attempts: bool,
 }
 
-impl BugArgs {
+impl PlantedBugArgs {
     pub(super) fn plant(&self, replay: &mut Replay) -> Result<(), shoal_cli::failure::Failure> {
         replay.mixes_attempts = self.mixes_attempts;
         if let Some(name) = &self.planted {

@@ -69,14 +69,14 @@ impl Drop for Progress {
 }
 
 /// What came of a run.
-pub(super) struct Ran {
+pub(super) struct RunOutcome {
     pub(super) report: Report,
     /// The signal that ended it early.
     pub(super) signal: Option<i32>,
 }
 
 /// Runs it, on a thread of its own. A signal ends it early, with a report up to there.
-pub(super) async fn run(simulation: &Simulation) -> Result<Ran, Failure> {
+pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> {
     let (watch, started, scenario) = (Watch::default(), Instant::now(), &simulation.scenario);
     let progress = Progress::unless(simulation.aloud);
     let (seen, running) = (watch.clone(), simulation.clone());
@@ -91,7 +91,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<Ran, Failure> {
             }
         };
         tokio::select! {
-            report = &mut report => return Ok(Ran { report: report??, signal }),
+            report = &mut report => return Ok(RunOutcome { report: report??, signal }),
             number = interrupted => {
                 signal = Some(number);
                 seen.stop();
@@ -101,7 +101,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<Ran, Failure> {
                 }
             }
             _ = ticks.tick() => {
-                let words = || words(&seen, started.elapsed(), scenario.duration.0, scenario.heal.0);
+                let words = || describe_progress(&seen, started.elapsed(), scenario.duration.0, scenario.heal.0);
                 progress.say(words);
                 if progress.0.is_none() && !simulation.aloud && told.elapsed() > LINE_EVERY {
                     told = Instant::now();
@@ -113,7 +113,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<Ran, Failure> {
 }
 
 /// How far a run is, and what it is about.
-fn words(seen: &Watch, wall: Duration, duration: Duration, heal: Duration) -> String {
+fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal: Duration) -> String {
     let time = |time: Duration| units::duration(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
     let (now, events) = (seen.simulated(), seen.events());
     let doing = match seen.begun().map(|begun| now.saturating_sub(begun)) {
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn a_run_that_has_just_begun_says_what_it_does() {
         let minute = Duration::from_secs(60);
-        let said = words(&Watch::default(), minute, minute, minute);
+        let said = describe_progress(&Watch::default(), minute, minute, minute);
         assert_eq!(said, "0 ms simulated: the mesh forms and takes its data in; 0 events, 0 a second");
     }
 }

@@ -7,7 +7,7 @@ use shoal_cli::stdout;
 use shoal_sim::Replay;
 
 use super::options::{load, usage};
-use super::progress::{self, Ran};
+use super::progress::{self, RunOutcome};
 use super::verdict;
 
 /// Run the world of a line again, to the same event: what a violation prints.
@@ -40,7 +40,7 @@ impl ReplayArgs {
         let replay: Replay = self.line.join(" ").parse().map_err(usage)?;
         let mut simulation = load(&replay)?;
         simulation.aloud = self.verbose;
-        let Ran { report, signal } = progress::run(&simulation).await?;
+        let RunOutcome { report, signal } = progress::run(&simulation).await?;
         if let Some(path) = &self.plot {
             verdict::plot(&report, path)?;
         }

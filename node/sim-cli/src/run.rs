@@ -6,15 +6,15 @@ use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
 use shoal_cli::stdout;
 
-use super::options::WorldArgs;
-use super::progress::{self, Ran};
+use super::options::ScenarioArgs;
+use super::progress::{self, RunOutcome};
 use super::shrinking::ShrinkArgs;
 use super::verdict;
 
 #[derive(Debug, Args)]
 pub(super) struct RunArgs {
     #[command(flatten)]
-    world: WorldArgs,
+    world: ScenarioArgs,
 
     #[command(flatten)]
     shrink: ShrinkArgs,
@@ -36,7 +36,7 @@ impl RunArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let mut simulation = self.world.simulation()?;
         simulation.aloud = self.verbose;
-        let Ran { report, signal } = progress::run(&simulation).await?;
+        let RunOutcome { report, signal } = progress::run(&simulation).await?;
         if let Some(path) = &self.plot {
             verdict::plot(&report, path)?;
         }

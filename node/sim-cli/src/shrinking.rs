@@ -22,23 +22,27 @@ pub(super) struct ShrinkArgs {
 }
 
 /// What came of it, for people and programs.
-pub(super) struct Smaller(Shrunk);
+pub(super) struct ShrinkReport(Shrunk);
 
 impl ShrinkArgs {
     /// Makes a run small that violates something; nothing to do else.
-    pub(super) async fn shrink(&self, simulation: &Simulation, report: &Report) -> Result<Option<Smaller>, Failure> {
+    pub(super) async fn shrink(
+        &self,
+        simulation: &Simulation,
+        report: &Report,
+    ) -> Result<Option<ShrinkReport>, Failure> {
         if report.holds() || self.no_shrink {
             return Ok(None);
         }
         let Span(budget) = self.shrink;
         eprintln!("shrinking for up to {} s; --no-shrink leaves it as it is", budget.as_secs());
         let (simulation, report) = (simulation.clone(), report.clone());
-        let shrunk = on_thread(move || shrunk(&simulation, &report, budget)).await??;
-        Ok(Some(Smaller(shrunk)))
+        let shrunk = on_thread(move || shrink_with_progress(&simulation, &report, budget)).await??;
+        Ok(Some(ShrinkReport(shrunk)))
     }
 }
 
-fn shrunk(simulation: &Simulation, report: &Report, budget: Duration) -> shoal_types::Result<Shrunk> {
+fn shrink_with_progress(simulation: &Simulation, report: &Report, budget: Duration) -> shoal_types::Result<Shrunk> {
     let progress = Progress::new();
     let mut told = None;
     shrink(simulation, report, budget, |step| {
@@ -49,7 +53,7 @@ fn shrunk(simulation: &Simulation, report: &Report, budget: Duration) -> shoal_t
     })
 }
 
-impl Smaller {
+impl ShrinkReport {
     pub(super) fn print(&self) -> Result<(), Failure> {
         let Shrunk { report, before, after, runs, out_of_time, nondeterministic, .. } = &self.0;
         if let Some(violation) = nondeterministic {

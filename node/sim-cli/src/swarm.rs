@@ -7,7 +7,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::threads::cores;
 use shoal_sim::{Found, Swarm};
 
-use super::options::WorldArgs;
+use super::options::ScenarioArgs;
 use super::progress::{Progress, on_thread};
 use super::shrinking::ShrinkArgs;
 use super::verdict;
@@ -25,7 +25,7 @@ It ends with the seeds or with the minutes, whatever comes first. A violation is
 the line that shows it again: shoal sim replay '...'.")]
 pub(super) struct SwarmArgs {
     #[command(flatten)]
-    world: WorldArgs,
+    world: ScenarioArgs,
 
     /// At most so many seeds, from --seed upwards [default: 1000, or any number within --minutes].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]

@@ -4,14 +4,14 @@ use shoal_placement::{Group, PlacementKey};
 use shoal_types::{Member, PeerId};
 
 /// The default weight of a member.
-pub(super) const USUAL_WEIGHT: u32 = 100;
+pub(super) const DEFAULT_WEIGHT: u32 = 100;
 
 /// Virtual nodes on the ring for a member of the usual weight.
-const NODES: u32 = 256;
+const VIRTUAL_NODES: u32 = 256;
 
 /// What is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum Algorithm {
     /// Weighted rendezvous over zones: the one in use.
     Rendezvous,
     Ring,
@@ -23,13 +23,13 @@ pub(super) enum Candidate {
     Ring(Ring),
 }
 
-impl Kind {
+impl Algorithm {
     pub(super) const ALL: [Self; 2] = [Self::Rendezvous, Self::Ring];
 
     pub(super) fn name(self) -> String {
         match self {
             Self::Rendezvous => "rendezvous".into(),
-            Self::Ring => format!("ring, {NODES}"),
+            Self::Ring => format!("ring, {VIRTUAL_NODES}"),
         }
     }
 
@@ -76,8 +76,8 @@ impl Ring {
         zones.dedup();
         let mut points = Vec::new();
         for (index, member) in members.iter().enumerate() {
-            let count = (u64::from(NODES) * u64::from(member.weight)).div_ceil(u64::from(USUAL_WEIGHT));
-            let point = |number: u64| word(&[&member.id.as_bytes()[..], &number.to_le_bytes()].concat());
+            let count = (u64::from(VIRTUAL_NODES) * u64::from(member.weight)).div_ceil(u64::from(DEFAULT_WEIGHT));
+            let point = |number: u64| hash_u64(&[&member.id.as_bytes()[..], &number.to_le_bytes()].concat());
             points.extend((0..count).map(|number| (point(number), index as u32)));
         }
         points.sort_unstable();
@@ -105,7 +105,7 @@ impl Ring {
 }
 
 /// A word drawn from bytes.
-pub(super) fn word(bytes: &[u8]) -> u64 {
+pub(super) fn hash_u64(bytes: &[u8]) -> u64 {
     blake3::hash(bytes).as_bytes().first_chunk().copied().map_or(0, u64::from_le_bytes)
 }
 
@@ -120,9 +120,9 @@ mod tests {
     fn owners_are_distinct_and_in_distinct_zones() {
         for (count, zones) in [(0, 1), (1, 1), (2, 2), (4, 1), (5, 2), (9, 3), (20, 10)] {
             let members = members(count, zones);
-            for kind in Kind::ALL {
+            for kind in Algorithm::ALL {
                 let candidate = kind.prepare(&members);
-                for key in (0..50_u64).map(|n| word(&n.to_le_bytes())) {
+                for key in (0..50_u64).map(|n| hash_u64(&n.to_le_bytes())) {
                     let owners = candidate.owners(key, 3);
                     let zone = |peer: &PeerId| &members.iter().find(|member| member.id == *peer).unwrap().zone;
                     assert_eq!(owners.iter().collect::<BTreeSet<_>>().len(), 3.min(count), "{kind:?}");

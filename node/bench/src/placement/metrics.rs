@@ -7,7 +7,7 @@ use std::time::Instant;
 use serde::Serialize;
 use shoal_types::{Member, PeerId};
 
-use super::candidates::{Candidate, Kind, USUAL_WEIGHT, word};
+use super::candidates::{Algorithm, Candidate, DEFAULT_WEIGHT, hash_u64};
 
 /// Lookups that are timed in one go; the fastest of [`TIMED_ROUNDS`] counts.
 const TIMED_LOOKUPS: usize = 1_000;
@@ -15,7 +15,7 @@ const TIMED_ROUNDS: usize = 50;
 
 /// What is placed on whom.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Setting {
+pub(super) struct Workload {
     pub(super) peers: usize,
     pub(super) zones: usize,
     pub(super) replicas: usize,
@@ -50,15 +50,15 @@ pub(super) fn members(count: usize, zones: usize) -> Vec<Member> {
         id: PeerId::from_bytes(*blake3::hash(&(n as u64).to_le_bytes()).as_bytes()),
         name: format!("peer-{n}"),
         zone: format!("zone-{}", n % zones),
-        weight: USUAL_WEIGHT,
+        weight: DEFAULT_WEIGHT,
         revision: 0,
         since: 0,
     };
     (0..count).map(one).collect()
 }
 
-pub(super) fn measure(kind: Kind, setting: Setting) -> Row {
-    let Setting { peers, zones, replicas, keys } = setting;
+pub(super) fn measure(kind: Algorithm, setting: Workload) -> Row {
+    let Workload { peers, zones, replicas, keys } = setting;
     let more = members(peers + 1, zones);
     let all = &more[..peers];
     // The one that leaves, or is heavier, is not the one that joins.
@@ -68,8 +68,8 @@ pub(super) fn measure(kind: Kind, setting: Setting) -> Row {
     let started = Instant::now();
     let candidate = kind.prepare(all);
     let prepare_ms = started.elapsed().as_secs_f64() * 1e3;
-    let placed = |members: &[Member]| Placed::new(&kind.prepare(members), setting);
-    let usual = Placed::new(&candidate, setting);
+    let placed = |members: &[Member]| Assignment::new(&kind.prepare(members), setting);
+    let usual = Assignment::new(&candidate, setting);
     let (joined, left, weighted) = (placed(&more), placed(&fewer), placed(&heavier));
     let mean = (usual.owners.len() / peers) as f64;
     let heavy_share = weighted.share(all[heavy].id) as f64;
@@ -91,16 +91,16 @@ pub(super) fn measure(kind: Kind, setting: Setting) -> Row {
 }
 
 /// Where all keys are. There are at least as many members as replicas.
-struct Placed {
+struct Assignment {
     replicas: usize,
     /// Those of each key, one key after the other.
     owners: Vec<PeerId>,
     shares: BTreeMap<PeerId, u64>,
 }
 
-impl Placed {
-    fn new(candidate: &Candidate, setting: Setting) -> Self {
-        let keys = (0..setting.keys).map(|n| word(&n.to_le_bytes()));
+impl Assignment {
+    fn new(candidate: &Candidate, setting: Workload) -> Self {
+        let keys = (0..setting.keys).map(|n| hash_u64(&n.to_le_bytes()));
         let owners: Vec<PeerId> = keys.flat_map(|key| candidate.owners(key, setting.replicas)).collect();
         let mut shares = BTreeMap::new();
         for owner in &owners {
@@ -133,7 +133,7 @@ impl Placed {
 }
 
 fn lookup_us(candidate: &Candidate, replicas: usize) -> f64 {
-    let keys: Vec<u64> = (0..TIMED_LOOKUPS).map(|n| word(&n.to_be_bytes())).collect();
+    let keys: Vec<u64> = (0..TIMED_LOOKUPS).map(|n| hash_u64(&n.to_be_bytes())).collect();
     let round = |_| {
         let started = Instant::now();
         for key in &keys {
@@ -151,14 +151,14 @@ mod tests {
     #[test]
     fn rendezvous_moves_nothing_needlessly() {
         for zones in [1, 2, 5, 20] {
-            let row = measure(Kind::Rendezvous, Setting { peers: 20, zones, replicas: 3, keys: 1_000 });
+            let row = measure(Algorithm::Rendezvous, Workload { peers: 20, zones, replicas: 3, keys: 1_000 });
             assert_eq!((row.moved_by_join, row.moved_by_leave), (1.0, 1.0), "{zones} zones");
         }
     }
 
     #[test]
     fn a_ring_moves_at_least_what_there_is_to_move() {
-        let row = measure(Kind::Ring, Setting { peers: 10, zones: 10, replicas: 3, keys: 1_000 });
+        let row = measure(Algorithm::Ring, Workload { peers: 10, zones: 10, replicas: 3, keys: 1_000 });
         assert!(row.moved_by_join >= 1.0 && row.moved_by_leave >= 1.0, "{row:?}");
         assert!(row.largest_over_mean >= 1.0 && row.same_zone == 0, "{row:?}");
     }

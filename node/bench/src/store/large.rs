@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use shoal_cli::failure::Failure;
-use shoal_cli::transfer::{Reading, Source};
+use shoal_cli::transfer::{Source, Upload};
 use shoal_gateway::Client;
 use shoal_runtime::PutCondition;
 use shoal_types::ObjectName;
@@ -17,9 +17,9 @@ use super::scratch::{OBJECT_BYTES, Scratch};
 /// Puts every file of `scratch`, the peers asked in turn. Gives the time that it took.
 pub(super) async fn put(clients: &[Client], scratch: &Scratch) -> Result<Duration, Failure> {
     let started = Instant::now();
-    stream::iter(asked(clients, scratch)?)
+    stream::iter(assign_objects(clients, scratch)?)
         .map(async |(client, name, file)| {
-            let body = Reading::of(Source::File(file.to_path_buf())).open(ProgressBar::hidden()).await?;
+            let body = Upload::new(Source::File(file.to_path_buf())).open(ProgressBar::hidden()).await?;
             client.put(&name, None, &PutCondition::Always, body).await?;
             Ok::<_, Failure>(())
         })
@@ -33,7 +33,7 @@ pub(super) async fn put(clients: &[Client], scratch: &Scratch) -> Result<Duratio
 /// bytes are counted and dropped. Gives the time that it took.
 pub(super) async fn get(clients: &[Client], scratch: &Scratch) -> Result<Duration, Failure> {
     let started = Instant::now();
-    stream::iter(asked(clients, scratch)?)
+    stream::iter(assign_objects(clients, scratch)?)
         .map(async |(client, name, _)| {
             let mut download = client.get(&name).await?;
             let mut bytes = 0;
@@ -52,7 +52,10 @@ pub(super) async fn get(clients: &[Client], scratch: &Scratch) -> Result<Duratio
 }
 
 /// Which peer is asked for which object, made of which file.
-fn asked<'a>(clients: &'a [Client], scratch: &'a Scratch) -> Result<Vec<(&'a Client, ObjectName, &'a Path)>, Failure> {
+fn assign_objects<'a>(
+    clients: &'a [Client],
+    scratch: &'a Scratch,
+) -> Result<Vec<(&'a Client, ObjectName, &'a Path)>, Failure> {
     let files = clients.iter().cycle().zip(scratch.files()).enumerate();
     files
         .map(|(at, (client, file))| Ok((client, ObjectName::new(format!("large/{at}.bin"))?, file.as_path())))

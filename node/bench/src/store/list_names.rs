@@ -15,7 +15,7 @@ const PREFIX: &str = "names/";
 
 /// Puts on their way at once while the names are made, which is not measured:
 /// enough that many share a sync.
-const MAKERS: usize = 64;
+const PUTS_AT_ONCE: usize = 64;
 
 /// Makes `count` names with 1 KiB each, and gives the time that a listing of
 /// them through one peer takes, page by page.
@@ -27,7 +27,7 @@ pub(super) async fn list(clients: &[Client], count: u32) -> Result<Duration, Fai
             small::put(client, &name, &PutCondition::Always, number.into()).await?;
             Ok::<_, Failure>(())
         })
-        .buffer_unordered(MAKERS)
+        .buffer_unordered(PUTS_AT_ONCE)
         .try_collect::<()>()
         .await?;
     let started = Instant::now();

@@ -14,7 +14,7 @@ use shoal_host::cores;
 
 use super::LARGE_AT_ONCE;
 use super::scratch::{Scratch, blocking};
-use super::throughput::Pace;
+use super::throughput::Throughput;
 
 /// For how long each hash, and the stream over loopback, is run.
 const MEMORY_TIME: Duration = Duration::from_millis(500);
@@ -43,7 +43,7 @@ pub(super) struct Machine {
     /// One TCP stream.
     pub(super) loopback_mb_per_second: f64,
     /// 4 KiB written over each other and synced (fdatasync), one after the other.
-    pub(super) sync: Option<Pace>,
+    pub(super) sync: Option<Throughput>,
 }
 
 impl Machine {

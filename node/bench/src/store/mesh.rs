@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::Writing;
+use shoal_cli::local_mesh::WriteMode;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_gateway::Client;
 use shoal_runtime::PutCondition;
 use shoal_types::{Etag, ObjectName};
 
 use super::machine::Machine;
-use super::machine::copy_baseline::Beside;
+use super::machine::copy_baseline::CopyBaseline;
 use super::repair::{self, Repair};
 use super::scratch::{Scratch, blocking};
 use super::small::{self, Get, Put, Swap};
-use super::throughput::{Pace, repeat};
-use super::{Load, Shape, large, list_names, mb_per_second, scrub};
+use super::throughput::{Throughput, repeat};
+use super::{Load, MeshConfig, large, list_names, mb_per_second, scrub};
 use crate::processes;
 
 /// The figures of a mesh; `null` is what was not or could not be measured.
@@ -47,13 +47,13 @@ pub(super) struct MeshRow {
     /// On all disks together, for each byte of the large objects.
     pub(super) written_bytes_per_byte: Option<f64>,
     /// Objects of 1 KiB, each under a new name.
-    pub(super) small_put: Option<Pace>,
-    pub(super) small_get: Option<Pace>,
+    pub(super) small_put: Option<Throughput>,
+    pub(super) small_get: Option<Throughput>,
     /// On all disks together, for each of those puts.
     pub(super) written_bytes_per_small_put: Option<f64>,
     /// Compare-and-set, each job on a name of its own, and all on one.
-    pub(super) swap: Option<Pace>,
-    pub(super) swap_contended: Option<Pace>,
+    pub(super) swap: Option<Throughput>,
+    pub(super) swap_contended: Option<Throughput>,
     pub(super) names: u32,
     pub(super) names_per_second: f64,
     /// Of each peer at the end.
@@ -70,9 +70,9 @@ impl MeshRow {
         scratch: &Scratch,
         machine: &Machine,
         load: Load,
-        shape: Shape,
+        shape: MeshConfig,
     ) -> Result<Self, Failure> {
-        let Shape { peers, replicas, writing } = shape;
+        let MeshConfig { peers, replicas, writing } = shape;
         let dir = scratch.path().join(format!("mesh-{peers}-{replicas}"));
         let options = MeshOptions {
             peers,
@@ -82,9 +82,9 @@ impl MeshRow {
             ..MeshOptions::default()
         };
         let how = match writing {
-            Writing { synced: false, .. } => ", unsynced",
-            Writing { direct: true, .. } => ", direct",
-            Writing { .. } => "",
+            WriteMode { synced: false, .. } => ", unsynced",
+            WriteMode { direct: true, .. } => ", direct",
+            WriteMode { .. } => "",
         };
         let progress = |what: &str| eprintln!("peers {peers}, replicas {replicas}{how}: {what}");
         progress("starting");
@@ -101,16 +101,16 @@ impl MeshRow {
         scratch: &Scratch,
         machine: &Machine,
         load: Load,
-        Shape { peers, replicas, writing }: Shape,
+        MeshConfig { peers, replicas, writing }: MeshConfig,
         progress: impl Fn(&str),
     ) -> Result<Self, Failure> {
         let clients = mesh.gateways().iter().map(|gateway| Client::new(gateway)).collect::<Result<Vec<Client>, _>>()?;
         progress("large objects");
-        let mut beside = Beside::new(mesh.dir().join("beside"), scratch);
+        let mut beside = CopyBaseline::new(mesh.dir().join("beside"), scratch);
         beside.round(scratch).await?;
         let before = processes::written_bytes(mesh);
         let put_time = large::put(&clients, scratch).await?;
-        let written = since(before, processes::written_bytes(mesh));
+        let written = written_between(before, processes::written_bytes(mesh));
         beside.round(scratch).await?;
         let get_time = large::get(&clients, scratch).await?;
         progress("scrub");
@@ -118,7 +118,7 @@ impl MeshRow {
         progress("small objects");
         let before = processes::written_bytes(mesh);
         let (small_put, put_names) = small_puts(&clients, load).await?;
-        let small_written = since(before, processes::written_bytes(mesh));
+        let small_written = written_between(before, processes::written_bytes(mesh));
         let small_get = small_gets(&clients, load, put_names).await?;
         progress("compare-and-set");
         let swap = swaps(&clients, load, |job| format!("swap/{job}")).await?;
@@ -129,7 +129,7 @@ impl MeshRow {
         // With fewer peers left than copies are wanted, they are never all there.
         let repair = if replicas > 1 && peers > replicas {
             progress("a peer dies");
-            repair::after_a_kill(mesh, load).await?
+            repair::measure_repair(mesh, load).await?
         } else {
             None
         };
@@ -168,7 +168,7 @@ impl MeshRow {
 
 /// What was written in between; `None` where it is not known, or not counted:
 /// some file systems write nothing that the system ascribes to a process.
-fn since(before: Option<u64>, after: Option<u64>) -> Option<f64> {
+fn written_between(before: Option<u64>, after: Option<u64>) -> Option<f64> {
     after?.checked_sub(before?).filter(|bytes| *bytes > 0).map(|bytes| bytes as f64)
 }
 
@@ -178,13 +178,13 @@ fn jobs(clients: &[Client], load: Load) -> impl Iterator<Item = (u16, Client)> {
 }
 
 /// Also gives what was put.
-async fn small_puts(clients: &[Client], load: Load) -> Result<(Option<Pace>, Vec<ObjectName>), Failure> {
+async fn small_puts(clients: &[Client], load: Load) -> Result<(Option<Throughput>, Vec<ObjectName>), Failure> {
     let put = |(job, client)| Put { client, prefix: format!("small/{job}"), names: Vec::new() };
     let (pace, jobs) = repeat(jobs(clients, load).map(put).collect(), load.time).await?;
     Ok((pace, jobs.into_iter().flat_map(|job| job.names).collect()))
 }
 
-async fn small_gets(clients: &[Client], load: Load, names: Vec<ObjectName>) -> Result<Option<Pace>, Failure> {
+async fn small_gets(clients: &[Client], load: Load, names: Vec<ObjectName>) -> Result<Option<Throughput>, Failure> {
     if names.is_empty() {
         return Ok(None);
     }
@@ -196,7 +196,7 @@ async fn small_gets(clients: &[Client], load: Load, names: Vec<ObjectName>) -> R
 }
 
 /// On the name that each job is given; it is made first.
-async fn swaps(clients: &[Client], load: Load, name_of: impl Fn(u16) -> String) -> Result<Option<Pace>, Failure> {
+async fn swaps(clients: &[Client], load: Load, name_of: impl Fn(u16) -> String) -> Result<Option<Throughput>, Failure> {
     let mut swaps = Vec::new();
     for (job, client) in jobs(clients, load) {
         let name = ObjectName::new(name_of(job))?;
@@ -212,9 +212,9 @@ mod tests {
 
     #[test]
     fn what_is_not_counted_is_not_told_as_nothing() {
-        assert_eq!(since(Some(3), Some(5)), Some(2.0));
-        assert_eq!(since(Some(3), Some(3)), None);
-        assert_eq!(since(None, Some(3)), None);
-        assert_eq!(since(Some(3), None), None);
+        assert_eq!(written_between(Some(3), Some(5)), Some(2.0));
+        assert_eq!(written_between(Some(3), Some(3)), None);
+        assert_eq!(written_between(None, Some(3)), None);
+        assert_eq!(written_between(Some(3), None), None);
     }
 }

@@ -19,11 +19,11 @@ use shoal_types::ObjectName;
 use tokio::time::Instant;
 
 use super::small::{Get, Put};
-use super::throughput::{Counts, Pace, counted};
+use super::throughput::{Counts, Throughput, repeat_and_count};
 use super::{Load, mb_per_second};
 
 /// How often it is looked again.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// When it is given up.
 const REPAIR_TIME_MAX: Duration = Duration::from_secs(900);
@@ -46,10 +46,10 @@ pub(super) struct Repair {
     pub(super) quiet_mb_per_second: Option<f64>,
     pub(super) loaded_mb_per_second: Option<f64>,
     /// During repair, and afterwards without the dead peer.
-    pub(super) put: Option<Pace>,
-    pub(super) get: Option<Pace>,
-    pub(super) calm_put: Option<Pace>,
-    pub(super) calm_get: Option<Pace>,
+    pub(super) put: Option<Throughput>,
+    pub(super) get: Option<Throughput>,
+    pub(super) calm_put: Option<Throughput>,
+    pub(super) calm_get: Option<Throughput>,
 }
 
 impl Repair {
@@ -65,29 +65,29 @@ impl Repair {
 
 /// Kills the last peer, and watches the others until they hold as many bytes
 /// of chunks as all did before; `None` when that takes too long.
-pub(super) async fn after_a_kill(mesh: &mut LocalMesh, load: Load) -> Result<Option<Repair>, Failure> {
+pub(super) async fn measure_repair(mesh: &mut LocalMesh, load: Load) -> Result<Option<Repair>, Failure> {
     let gateways = mesh.gateways();
     let clients = gateways.iter().map(|gateway| Client::new(gateway)).collect::<Result<Vec<_>, _>>()?;
     let Some((dead, living)) = clients.split_last() else { return Ok(None) };
-    let (bytes, before) = (held(std::slice::from_ref(dead)).await?, held(living).await?);
+    let (bytes, before) = (stored_bytes(std::slice::from_ref(dead)).await?, stored_bytes(living).await?);
     if !mesh.kill(&format!("peer-{}", gateways.len())) {
         return Err(Failure::mesh("the peer that was to be killed is gone already", ""));
     }
     let killed = Instant::now();
     let until = async |bytes| {
         while killed.elapsed() < REPAIR_TIME_MAX {
-            let held = held(living).await?;
+            let held = stored_bytes(living).await?;
             if held >= bytes {
                 return Ok::<_, Failure>(Some((Instant::now(), held)));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         eprintln!("warning: not all copies were there again within {} s", REPAIR_TIME_MAX.as_secs());
         Ok(None)
     };
     let Some(first) = until(before + 1).await? else { return Ok(None) };
     let Some(half) = until(before + bytes / 2).await? else { return Ok(None) };
-    let mut under_load = Measured::default();
+    let mut under_load = ForegroundLoad::default();
     let whole = Cell::new(None);
     let watch = async {
         let found = until(before + bytes).await;
@@ -103,7 +103,7 @@ pub(super) async fn after_a_kill(mesh: &mut LocalMesh, load: Load) -> Result<Opt
         Ok(round)
     };
     let (Some(all), rounds) = try_join!(watch, work)? else { return Ok(None) };
-    let mut calm = Measured::default();
+    let mut calm = ForegroundLoad::default();
     for round in 0..rounds.max(CALM_ROUNDS_MIN) {
         calm.round(living, load, &format!("calm/{round}")).await?;
     }
@@ -126,38 +126,38 @@ pub(super) async fn after_a_kill(mesh: &mut LocalMesh, load: Load) -> Result<Opt
 }
 
 /// Bytes of chunks that these peers have together.
-async fn held(clients: &[Client]) -> Result<u64, Failure> {
+async fn stored_bytes(clients: &[Client]) -> Result<u64, Failure> {
     let told = try_join_all(clients.iter().map(Client::status)).await?;
     Ok(told.iter().map(|status| status.chunk_bytes).sum())
 }
 
 /// Small puts and gets, in turn, and how long they were repeated.
 #[derive(Default)]
-struct Measured {
+struct ForegroundLoad {
     puts: Counts,
     put_time: Duration,
     gets: Counts,
     get_time: Duration,
 }
 
-impl Measured {
+impl ForegroundLoad {
     async fn round(&mut self, clients: &[Client], load: Load, prefix: &str) -> Result<(), Failure> {
         let jobs = || (0..load.jobs).zip(clients.iter().cycle().cloned());
         let put = |(job, client)| Put { client, prefix: format!("{prefix}/{job}"), names: Vec::new() };
-        let (counts, time, putters) = counted(jobs().map(put).collect(), ROUND).await?;
+        let (counts, time, putters) = repeat_and_count(jobs().map(put).collect(), ROUND).await?;
         self.puts.add(counts);
         self.put_time += time;
         let names: std::sync::Arc<[ObjectName]> = putters.into_iter().flat_map(|job| job.names).collect();
         let apart = names.len() / usize::from(load.jobs);
         let get = |(job, client)| Get { client, names: names.clone(), at: usize::from(job) * apart };
-        let (counts, time, _) = counted(jobs().map(get).collect(), ROUND).await?;
+        let (counts, time, _) = repeat_and_count(jobs().map(get).collect(), ROUND).await?;
         self.gets.add(counts);
         self.get_time += time;
         Ok(())
     }
 
-    fn paces(self) -> (Option<Pace>, Option<Pace>) {
-        (Pace::of(self.puts, self.put_time), Pace::of(self.gets, self.get_time))
+    fn paces(self) -> (Option<Throughput>, Option<Throughput>) {
+        (Throughput::of(self.puts, self.put_time), Throughput::of(self.gets, self.get_time))
     }
 }
 
@@ -169,7 +169,7 @@ mod tests {
     fn what_others_notice_is_the_ratio_of_the_slowest_hundredths() {
         let pace = |ms| {
             let times = vec![Duration::from_millis(ms); 3];
-            Pace::of(Counts { times, ..Counts::default() }, Duration::from_secs(1))
+            Throughput::of(Counts { times, ..Counts::default() }, Duration::from_secs(1))
         };
         let repair = Repair {
             seconds: 1.0,

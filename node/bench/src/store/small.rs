@@ -70,7 +70,7 @@ impl Job for Swap {
     async fn attempt(&mut self) -> Result<Attempt, Failure> {
         let seen = match self.seen.take() {
             Some(seen) => seen,
-            None => match refused(self.client.stat(&self.name).await)? {
+            None => match none_if_contended(self.client.stat(&self.name).await)? {
                 Some(manifest) => Etag(manifest.object.etag),
                 None => return Ok(Attempt::Refused),
             },
@@ -78,13 +78,13 @@ impl Job for Swap {
         self.swaps += 1;
         let content = self.job << 40 | self.swaps;
         let written = put(&self.client, &self.name, &PutCondition::IfMatch(seen), content).await;
-        self.seen = refused(written)?;
+        self.seen = none_if_contended(written)?;
         Ok(if self.seen.is_some() { Attempt::Done } else { Attempt::Refused })
     }
 }
 
 /// `None` when others were faster, or so many that the peer gave up.
-fn refused<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Failure> {
+fn none_if_contended<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Failure> {
     match outcome {
         Ok(value) => Ok(Some(value)),
         Err(ClientError::Shoal(Error::Conflict { .. } | Error::Busy { .. } | Error::Timeout { .. })) => Ok(None),

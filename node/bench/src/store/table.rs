@@ -6,13 +6,13 @@ use shoal_cli::{stdout, units};
 use super::machine::Machine;
 use super::mesh::MeshRow;
 use super::repair::Repair;
-use super::throughput::Pace;
+use super::throughput::Throughput;
 
 /// What was not measured.
 const NONE: &str = "-";
 
 pub(super) fn print(machine: &Machine, meshes: &[MeshRow]) -> Result<(), Failure> {
-    let pace = |what: &str, unit: &str, of: fn(&Pace) -> f64| {
+    let pace = |what: &str, unit: &str, of: fn(&Throughput) -> f64| {
         vec![what.into(), figure(machine.sync.as_ref().map(of)), unit.into()]
     };
     let speed = |what: &str, speed: f64| vec![what.into(), figure(Some(speed)), "MB/s".into()];

@@ -26,7 +26,7 @@ pub(super) enum Attempt {
 
 /// How fast operations came to their end.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub(super) struct Pace {
+pub(super) struct Throughput {
     pub(super) operations: u64,
     pub(super) per_second: f64,
     /// From the first attempt to the end, in ms: of half of the operations no more than this, and of 99 %.
@@ -55,7 +55,7 @@ impl Counts {
     }
 }
 
-impl Pace {
+impl Throughput {
     /// Of what happened within `elapsed`; `None` when no operation came to its end.
     pub(super) fn of(counts: Counts, elapsed: Duration) -> Option<Self> {
         let Counts { mut times, refused, unfinished } = counts;
@@ -76,13 +76,16 @@ impl Pace {
 /// What is under way then may end, and counts: else only those who are lucky
 /// with a contended operation would be told of. Gives the jobs back. An error
 /// of one of them is that of all.
-pub(super) async fn repeat<J: Job>(jobs: Vec<J>, time: Duration) -> Result<(Option<Pace>, Vec<J>), Failure> {
-    let (counts, elapsed, jobs) = counted(jobs, time).await?;
-    Ok((Pace::of(counts, elapsed), jobs))
+pub(super) async fn repeat<J: Job>(jobs: Vec<J>, time: Duration) -> Result<(Option<Throughput>, Vec<J>), Failure> {
+    let (counts, elapsed, jobs) = repeat_and_count(jobs, time).await?;
+    Ok((Throughput::of(counts, elapsed), jobs))
 }
 
 /// As [`repeat`]; gives what was counted, and in what time.
-pub(super) async fn counted<J: Job>(jobs: Vec<J>, time: Duration) -> Result<(Counts, Duration, Vec<J>), Failure> {
+pub(super) async fn repeat_and_count<J: Job>(
+    jobs: Vec<J>,
+    time: Duration,
+) -> Result<(Counts, Duration, Vec<J>), Failure> {
     let started = Instant::now();
     // Dropped on the way out, all jobs end.
     let mut running: JoinSet<_> = jobs.into_iter().map(|job| work(job, started, time)).collect();
@@ -137,11 +140,12 @@ mod tests {
 
     #[test]
     fn a_pace_is_of_all_operations_in_whatever_order_they_ended() {
-        let pace = Pace::of(Counts { times: ms(100), refused: 25, unfinished: 2 }, Duration::from_secs(4)).unwrap();
+        let pace =
+            Throughput::of(Counts { times: ms(100), refused: 25, unfinished: 2 }, Duration::from_secs(4)).unwrap();
         assert_eq!((pace.operations, pace.per_second), (100, 25.0));
         assert_eq!((pace.p50_ms, pace.p99_ms), (50.0, 99.0));
         assert_eq!((pace.refused_per_operation, pace.unfinished), (0.25, 2));
-        assert_eq!(Pace::of(Counts { refused: 3, ..Counts::default() }, Duration::from_secs(1)), None);
+        assert_eq!(Throughput::of(Counts { refused: 3, ..Counts::default() }, Duration::from_secs(1)), None);
     }
 
     /// Done every other time.

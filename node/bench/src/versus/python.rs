@@ -29,7 +29,7 @@ pub(super) struct PythonEngine {
 
 /// What it says of an answer.
 #[derive(Debug, Deserialize)]
-pub(super) struct Said {
+pub(super) struct ResultSummary {
     pub(super) seconds: f64,
     rows: usize,
     sums: Vec<Option<f64>>,
@@ -52,7 +52,7 @@ impl PythonEngine {
         Ok(Self { queries, answers: BufReader::new(answers).lines(), name, _process: process })
     }
 
-    pub(super) async fn ask(&mut self, sql: &str) -> Result<Said, Failure> {
+    pub(super) async fn ask(&mut self, sql: &str) -> Result<ResultSummary, Failure> {
         let name = self.name;
         let ended = || Failure::request(format!("{name} has ended: what it said is above"), HINT);
         let line = format!("{}\n", serde_json::Value::from(sql));
@@ -65,9 +65,9 @@ impl PythonEngine {
 /// Where the packages come from.
 pub(in super::super) const HINT: &str = "name a Python that has it: python3 -m venv v && v/bin/pip install duckdb pyarrow polars, then --python v/bin/python";
 
-impl Said {
+impl ResultSummary {
     /// Whether these are as many rows with the same sums of numbers.
-    pub(super) fn is_of(&self, batches: &[RecordBatch]) -> bool {
+    pub(super) fn matches(&self, batches: &[RecordBatch]) -> bool {
         let rows: usize = batches.iter().map(RecordBatch::num_rows).sum();
         let same = |(at, theirs): (usize, &Option<f64>)| {
             let Some(theirs) = theirs else { return true };

@@ -7,12 +7,12 @@ use arrow::json::writer::{EncoderOptions, NullableEncoder, make_encoder};
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 
 /// How lists, structs and maps are written.
-pub(crate) struct Nested {
+pub(crate) struct NestedFormat {
     /// `None` as people read them, with bare texts.
     json: Option<EncoderOptions>,
 }
 
-impl Nested {
+impl NestedFormat {
     pub(crate) fn for_people() -> Self {
         Self { json: None }
     }
@@ -24,7 +24,7 @@ impl Nested {
 }
 
 /// The values of one column of a batch.
-pub(crate) struct Cells<'a> {
+pub(crate) struct CellFormatter<'a> {
     nulls: Option<NullBuffer>,
     values: Values<'a>,
 }
@@ -34,9 +34,9 @@ enum Values<'a> {
     Json { encoder: NullableEncoder<'a>, bytes: Vec<u8> },
 }
 
-impl<'a> Cells<'a> {
+impl<'a> CellFormatter<'a> {
     /// Those of each column.
-    pub(crate) fn of(batch: &'a RecordBatch, nested: &'a Nested) -> Result<Vec<Self>, ArrowError> {
+    pub(crate) fn for_columns(batch: &'a RecordBatch, nested: &'a NestedFormat) -> Result<Vec<Self>, ArrowError> {
         let columns = batch.columns().iter().zip(batch.schema_ref().fields());
         let cells = columns.map(|(column, field)| {
             let values = match &nested.json {

@@ -9,7 +9,7 @@ const CUT_WIDTH_MIN: usize = 12;
 const ELLIPSIS: &str = "…";
 
 /// The columns that are shown.
-pub(super) struct Fitted {
+pub(super) struct ColumnWidths {
     /// Each with its width; `None` for those that are left out between.
     columns: Vec<Option<(usize, usize)>>,
     left_out: usize,
@@ -17,24 +17,24 @@ pub(super) struct Fitted {
 }
 
 /// The letters that a line takes with columns of these widths.
-fn total(widths: impl Iterator<Item = usize>) -> usize {
+fn line_width(widths: impl Iterator<Item = usize>) -> usize {
     widths.map(|width| width + 3).sum::<usize>() + 1
 }
 
 /// Fits columns of these widths into so many letters a line: the widest are
 /// cut first, then those in the middle are left out.
-pub(super) fn fitted(widths: &[usize], line: usize) -> Fitted {
-    if total(widths.iter().copied()) <= line {
-        return Fitted::all(widths);
+pub(super) fn fit_columns(widths: &[usize], line: usize) -> ColumnWidths {
+    if line_width(widths.iter().copied()) <= line {
+        return ColumnWidths::all(widths);
     }
     let widest = widths.iter().copied().max().unwrap_or(0);
     let cut = |most: usize| widths.iter().map(move |width| (*width).min(most));
-    let fits = (CUT_WIDTH_MIN..widest).rev().find(|most| total(cut(*most)) <= line);
+    let fits = (CUT_WIDTH_MIN..widest).rev().find(|most| line_width(cut(*most)) <= line);
     let most = fits.unwrap_or(CUT_WIDTH_MIN);
     let mut shown: Vec<(usize, usize)> = cut(most).enumerate().collect();
     let mut left_out = 0;
     // The first column says which row it is, and the last one is often why it was asked for.
-    while fits.is_none() && shown.len() > 2 && total(shown.iter().map(|(_, width)| *width).chain([1])) > line {
+    while fits.is_none() && shown.len() > 2 && line_width(shown.iter().map(|(_, width)| *width).chain([1])) > line {
         shown.remove(shown.len() / 2);
         left_out += 1;
     }
@@ -47,10 +47,10 @@ pub(super) fn fitted(widths: &[usize], line: usize) -> Fitted {
         columns.push(Some((at, width)));
         next = at + 1;
     }
-    Fitted { columns, left_out, is_cut: widest > most }
+    ColumnWidths { columns, left_out, is_cut: widest > most }
 }
 
-impl Fitted {
+impl ColumnWidths {
     pub(super) fn all(widths: &[usize]) -> Self {
         let columns = widths.iter().copied().enumerate().map(Some).collect();
         Self { columns, left_out: 0, is_cut: false }
@@ -107,12 +107,12 @@ mod tests {
 
     #[test]
     fn the_widest_columns_are_cut_and_then_those_in_the_middle_left_out() {
-        let widths = |fitted: &Fitted| fitted.widths().collect::<Vec<_>>();
-        let narrow = fitted(&[3, 100, 20], 60);
+        let widths = |fitted: &ColumnWidths| fitted.widths().collect::<Vec<_>>();
+        let narrow = fit_columns(&[3, 100, 20], 60);
         assert_eq!((widths(&narrow), narrow.left_out), (vec![3, 27, 20], 0));
-        assert_eq!(widths(&fitted(&[3, 4], 80)), [3, 4]);
-        let many = fitted(&[30; 20], 80);
-        assert!(total(many.widths()) <= 80 && many.left_out == 15, "{} left out", many.left_out);
+        assert_eq!(widths(&fit_columns(&[3, 4], 80)), [3, 4]);
+        let many = fit_columns(&[30; 20], 80);
+        assert!(line_width(many.widths()) <= 80 && many.left_out == 15, "{} left out", many.left_out);
         assert_eq!(many.cells(&vec!["y".repeat(30); 20])[0].0, format!("{}…", "y".repeat(11)));
     }
 

@@ -6,19 +6,19 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use arrow::error::ArrowError;
 
-use super::cells::{Cells, Nested};
+use super::cells::{CellFormatter, NestedFormat};
 
 /// Writes rows between separators. NULL is nothing, and an empty text is `""`,
 /// as Postgres has it; in a table of one column both are `""`, since a blank
 /// line is no row to most readers.
-pub(crate) struct Separated {
+pub(crate) struct CsvWriter {
     separator: char,
     line: String,
     cell: String,
 }
 
-impl Separated {
-    pub(crate) fn by(separator: char) -> Self {
+impl CsvWriter {
+    pub(crate) fn new(separator: char) -> Self {
         Self { separator, line: String::new(), cell: String::new() }
     }
 
@@ -35,8 +35,8 @@ impl Separated {
     }
 
     pub(crate) fn rows(&mut self, batch: &RecordBatch, out: &mut impl Write) -> Result<(), ArrowError> {
-        let nested = Nested::as_json();
-        let mut columns = Cells::of(batch, &nested)?;
+        let nested = NestedFormat::as_json();
+        let mut columns = CellFormatter::for_columns(batch, &nested)?;
         let is_single = columns.len() == 1;
         for row in 0..batch.num_rows() {
             self.line.clear();

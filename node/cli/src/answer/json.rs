@@ -9,15 +9,15 @@ use arrow::json::{LineDelimitedWriter, WriterBuilder};
 
 /// Writes objects; what is NULL is said.
 #[derive(Default)]
-pub(crate) struct Objects {
+pub(crate) struct JsonWriter {
     lines: Vec<u8>,
     /// Whether there was a number that JSON has not.
-    has_odd_numbers: bool,
+    has_non_finite: bool,
 }
 
-impl Objects {
+impl JsonWriter {
     pub(crate) fn rows(&mut self, batch: &RecordBatch, out: &mut impl Write) -> Result<(), ArrowError> {
-        self.has_odd_numbers |= batch.columns().iter().any(|column| has_odd_numbers(column));
+        self.has_non_finite |= batch.columns().iter().any(|column| has_non_finite(column));
         // The writer would turn an error of the file below into text.
         self.lines.clear();
         let lines = std::mem::take(&mut self.lines);
@@ -30,11 +30,11 @@ impl Objects {
 
     /// What the reader must know.
     pub(crate) fn note(&self) -> Option<String> {
-        self.has_odd_numbers.then(|| "NaN and infinite numbers are null, as JSON has none; CSV and Parquet have".into())
+        self.has_non_finite.then(|| "NaN and infinite numbers are null, as JSON has none; CSV and Parquet have".into())
     }
 }
 
-fn has_odd_numbers(column: &dyn Array) -> bool {
+fn has_non_finite(column: &dyn Array) -> bool {
     match column.data_type() {
         DataType::Float64 => column.as_primitive::<Float64Type>().iter().flatten().any(|value| !value.is_finite()),
         DataType::Float32 => column.as_primitive::<Float32Type>().iter().flatten().any(|value| !value.is_finite()),

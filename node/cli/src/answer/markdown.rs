@@ -6,12 +6,12 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use arrow::error::ArrowError;
 
-use super::cells::{Cells, Nested};
+use super::cells::{CellFormatter, NestedFormat};
 
 /// The names, and the line below them that makes it a table. Numbers stand right.
 pub(crate) fn header(schema: &Schema, out: &mut impl Write) -> Result<(), ArrowError> {
     for field in schema.fields() {
-        write!(out, "| {} ", cell(field.name()))?;
+        write!(out, "| {} ", escape_cell(field.name()))?;
     }
     writeln!(out, "|")?;
     for field in schema.fields() {
@@ -22,14 +22,14 @@ pub(crate) fn header(schema: &Schema, out: &mut impl Write) -> Result<(), ArrowE
 }
 
 pub(crate) fn rows(batch: &RecordBatch, out: &mut impl Write) -> Result<(), ArrowError> {
-    let nested = Nested::for_people();
-    let mut columns = Cells::of(batch, &nested)?;
+    let nested = NestedFormat::for_people();
+    let mut columns = CellFormatter::for_columns(batch, &nested)?;
     let mut text = String::new();
     for row in 0..batch.num_rows() {
         for cells in &mut columns {
             text.clear();
             match cells.write(row, &mut text)? {
-                true => write!(out, "| {} ", cell(&text))?,
+                true => write!(out, "| {} ", escape_cell(&text))?,
                 false => out.write_all(b"| NULL ")?,
             }
         }
@@ -39,6 +39,6 @@ pub(crate) fn rows(batch: &RecordBatch, out: &mut impl Write) -> Result<(), Arro
 }
 
 /// A text that ends neither its cell nor its line.
-fn cell(text: &str) -> String {
+fn escape_cell(text: &str) -> String {
     text.replace('\\', "\\\\").replace('|', "\\|").replace("\r\n", "<br>").replace(['\n', '\r'], "<br>")
 }

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// Where rows are written: stdout, or a file that gets its name at the end.
-pub(crate) enum Out {
+pub(crate) enum Output {
     Stdout(BufWriter<StdoutHandle>),
     File(BufWriter<Destination>),
     Gzip(Box<GzEncoder<BufWriter<Destination>>>),
@@ -21,7 +21,7 @@ pub(crate) enum Out {
 /// Stdout, locked for each write: the lock itself cannot be sent.
 pub(crate) struct StdoutHandle;
 
-impl Out {
+impl Output {
     pub(crate) fn open(file: Option<&Path>, compression: Compression) -> Result<Self, Failure> {
         let Some(path) = file else {
             return Ok(Self::Stdout(BufWriter::with_capacity(BUFFER_BYTES, StdoutHandle)));
@@ -50,7 +50,7 @@ impl Out {
     }
 }
 
-impl Write for Out {
+impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Self::Stdout(out) => out.write(bytes),

@@ -28,7 +28,7 @@ pub enum RowFormat {
 }
 
 /// The endings that say a format.
-const ENDINGS: &[(RowFormat, &[&str])] = &[
+const EXTENSIONS: &[(RowFormat, &[&str])] = &[
     (RowFormat::Csv, &["csv"]),
     (RowFormat::Tsv, &["tsv", "tab"]),
     (RowFormat::Json, &["json", "jsonl", "ndjson"]),
@@ -41,7 +41,7 @@ const ENDINGS: &[(RowFormat, &[&str])] = &[
 /// Endings of compressed files that are not written.
 const OTHER_COMPRESSIONS: &[&str] = &["bz2", "xz", "lz4", "lzma", "br", "sz", "z", "zip", "7z", "rar", "tar", "tgz"];
 
-const KNOWN: &str = "known endings: .csv, .tsv, .json, .jsonl, .ndjson, .parquet, .arrow, .md, .txt; all but .parquet \
+const EXTENSIONS_HINT: &str = "known endings: .csv, .tsv, .json, .jsonl, .ndjson, .parquet, .arrow, .md, .txt; all but .parquet \
                      and .arrow also with .gz or .zst behind them. Or say it: --format csv";
 
 impl RowFormat {
@@ -55,8 +55,8 @@ impl RowFormat {
         !self.is_binary()
     }
 
-    fn of_ending(ending: &str) -> Option<Self> {
-        ENDINGS.iter().find(|(_, endings)| endings.contains(&ending)).map(|(format, _)| *format)
+    fn from_extension(ending: &str) -> Option<Self> {
+        EXTENSIONS.iter().find(|(_, endings)| endings.contains(&ending)).map(|(format, _)| *format)
     }
 }
 
@@ -69,7 +69,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    fn of_ending(ending: &str) -> Option<Self> {
+    fn from_extension(ending: &str) -> Option<Self> {
         match ending {
             "gz" | "gzip" => Some(Self::Gzip),
             "zst" | "zstd" => Some(Self::Zstd),
@@ -80,31 +80,32 @@ impl Compression {
 
 /// How the rows of an answer are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Shape {
+pub struct OutputFormat {
     pub format: RowFormat,
     pub compression: Compression,
 }
 
-impl Shape {
+impl OutputFormat {
     /// As `asked`, or else as the ending of `file` says; a table on stdout.
     ///
     /// # Errors
     /// An ending that says nothing is refused, with those that do: rows in a
     /// format that nobody asked for are found out late.
-    pub fn of(asked: Option<RowFormat>, file: Option<&Path>) -> Result<Self, Failure> {
+    pub fn choose(asked: Option<RowFormat>, file: Option<&Path>) -> Result<Self, Failure> {
         let plain = |format| Self { format, compression: Compression::None };
         let Some(file) = file else { return Ok(plain(asked.unwrap_or(RowFormat::Table))) };
         let name = file.file_name().map(|name| name.to_string_lossy().to_ascii_lowercase()).unwrap_or_default();
-        let (rest, last) = split(&name);
-        let (inner, compression) = match Compression::of_ending(last) {
-            Some(compression) => (split(rest).1, compression),
+        let (rest, last) = split_extension(&name);
+        let (inner, compression) = match Compression::from_extension(last) {
+            Some(compression) => (split_extension(rest).1, compression),
             None => (last, Compression::None),
         };
-        let refused = |why: String| Failure::usage(format!("cannot write '{}': {why}", file.display()), KNOWN);
+        let refused =
+            |why: String| Failure::usage(format!("cannot write '{}': {why}", file.display()), EXTENSIONS_HINT);
         if OTHER_COMPRESSIONS.contains(&last) {
             return Err(refused(format!(".{last} files are not written, .gz and .zst are")));
         }
-        let format = match asked.or_else(|| RowFormat::of_ending(inner)) {
+        let format = match asked.or_else(|| RowFormat::from_extension(inner)) {
             Some(format) => format,
             // What is there already and is no file, as /dev/stdout or a pipe, has no ending to follow.
             None if std::fs::metadata(file).is_ok_and(|meta| !meta.is_file()) => RowFormat::Table,
@@ -119,7 +120,7 @@ impl Shape {
 }
 
 /// A name, and its last ending, which may be empty.
-fn split(name: &str) -> (&str, &str) {
+fn split_extension(name: &str) -> (&str, &str) {
     match name.rsplit_once('.') {
         // `.csv` is a hidden file without an ending; `x.csv` behind a `.gz` is not.
         Some((rest, ending)) if !rest.is_empty() => (rest, ending),
@@ -132,7 +133,7 @@ mod tests {
     use super::*;
 
     fn of(name: &str) -> Option<(RowFormat, Compression)> {
-        Shape::of(None, Some(Path::new(name))).ok().map(|shape| (shape.format, shape.compression))
+        OutputFormat::choose(None, Some(Path::new(name))).ok().map(|shape| (shape.format, shape.compression))
     }
 
     #[test]
@@ -151,7 +152,8 @@ mod tests {
     #[test]
     fn an_ending_that_says_nothing_is_refused_with_those_that_do() {
         for name in ["x", "x.xlsx", "x.gz", "x.csv.bz2", "x.zip", ".csv", "x.parquet.gz"] {
-            let Err(Failure::Told { code: 2, message, hint }) = Shape::of(None, Some(Path::new(name))) else {
+            let Err(Failure::Message { code: 2, message, hint }) = OutputFormat::choose(None, Some(Path::new(name)))
+            else {
                 panic!("{name} is taken")
             };
             assert!(message.contains(name) && hint.contains(".parquet"), "{message}");
@@ -160,10 +162,13 @@ mod tests {
 
     #[test]
     fn the_format_that_is_asked_for_wins_over_the_ending() {
-        let shape = |name: &str| Shape::of(Some(RowFormat::Json), Some(Path::new(name)));
-        assert_eq!(shape("x").unwrap(), Shape { format: RowFormat::Json, compression: Compression::None });
-        assert_eq!(shape("x.csv.gz").unwrap(), Shape { format: RowFormat::Json, compression: Compression::Gzip });
+        let shape = |name: &str| OutputFormat::choose(Some(RowFormat::Json), Some(Path::new(name)));
+        assert_eq!(shape("x").unwrap(), OutputFormat { format: RowFormat::Json, compression: Compression::None });
+        assert_eq!(
+            shape("x.csv.gz").unwrap(),
+            OutputFormat { format: RowFormat::Json, compression: Compression::Gzip }
+        );
         assert!(shape("x.bz2").is_err(), "it would not be one");
-        assert!(Shape::of(Some(RowFormat::Parquet), Some(Path::new("x.gz"))).is_err());
+        assert!(OutputFormat::choose(Some(RowFormat::Parquet), Some(Path::new("x.gz"))).is_err());
     }
 }

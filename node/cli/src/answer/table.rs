@@ -7,8 +7,8 @@ use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
 use unicode_width::UnicodeWidthStr;
 
-use super::cells::{Cells, Nested};
-use super::column_widths::{Fitted, fitted};
+use super::cells::{CellFormatter, NestedFormat};
+use super::column_widths::{ColumnWidths, fit_columns};
 
 /// Rows shown on stdout. More are a matter for --format csv, or a LIMIT.
 const SHOWN_ROWS_MAX: usize = 10_000;
@@ -52,43 +52,43 @@ impl Table {
 
     /// Draws the table, and gives what the reader must know of what is left out.
     pub(crate) fn print(&self, out: &mut impl Write) -> Result<Option<String>, ArrowError> {
-        let header: Vec<String> = self.schema.fields().iter().map(|field| printable(field.name())).collect();
+        let header: Vec<String> = self.schema.fields().iter().map(|field| escape_controls(field.name())).collect();
         let mut widths: Vec<usize> = header.iter().map(|name| width(name)).collect();
         self.each_row(|row| {
             row.iter().zip(&mut widths).for_each(|(cell, widest)| *widest = width(cell).max(*widest));
             Ok(())
         })?;
         let fitted = match self.terminal {
-            Some(terminal) => fitted(&widths, terminal),
-            None => Fitted::all(&widths),
+            Some(terminal) => fit_columns(&widths, terminal),
+            None => ColumnWidths::all(&widths),
         };
         let border: String = fitted.widths().map(|width| format!("+{}", "-".repeat(width + 2))).collect();
         writeln!(out, "{border}+")?;
-        line(&fitted.cells(&header), out)?;
+        write_row(&fitted.cells(&header), out)?;
         writeln!(out, "{border}+")?;
         if self.shown > 0 {
-            self.each_row(|row| line(&fitted.cells(row), out))?;
+            self.each_row(|row| write_row(&fitted.cells(row), out))?;
             writeln!(out, "{border}+")?;
         }
         Ok(self.note(&fitted))
     }
 
-    fn note(&self, fitted: &Fitted) -> Option<String> {
+    fn note(&self, fitted: &ColumnWidths) -> Option<String> {
         let rows = (self.all > self.shown).then(|| format!("the first {} of {} rows", self.shown, self.all));
         let parts: Vec<String> = rows.into_iter().chain(fitted.note()).collect();
         (!parts.is_empty()).then(|| format!("{}; --format csv, json, arrow or parquet gives all", parts.join(", ")))
     }
 
     fn each_row(&self, mut take: impl FnMut(&[String]) -> Result<(), ArrowError>) -> Result<(), ArrowError> {
-        let nested = Nested::for_people();
+        let nested = NestedFormat::for_people();
         let mut row = vec![String::new(); self.schema.fields().len()];
         let mut raw = String::new();
         for batch in &self.batches {
-            let mut columns = Cells::of(batch, &nested)?;
+            let mut columns = CellFormatter::for_columns(batch, &nested)?;
             for at in 0..batch.num_rows() {
                 for (cells, text) in columns.iter_mut().zip(&mut row) {
                     raw.clear();
-                    *text = if cells.write(at, &mut raw)? { printable(&raw) } else { "NULL".into() };
+                    *text = if cells.write(at, &mut raw)? { escape_controls(&raw) } else { "NULL".into() };
                 }
                 take(&row)?;
             }
@@ -99,7 +99,7 @@ impl Table {
 
 /// A text as a terminal can show it: what would move its cursor or change its
 /// colours is escaped. Line breaks stay.
-fn printable(text: &str) -> String {
+fn escape_controls(text: &str) -> String {
     if !text.contains(|c: char| c.is_control() && c != '\n') {
         return text.to_owned();
     }
@@ -117,7 +117,7 @@ fn width(text: &str) -> usize {
 }
 
 /// A row of cells with their widths, in as many lines as the highest of them has.
-fn line(row: &[(String, usize)], out: &mut impl Write) -> Result<(), ArrowError> {
+fn write_row(row: &[(String, usize)], out: &mut impl Write) -> Result<(), ArrowError> {
     let mut cells: Vec<_> = row.iter().map(|(cell, width)| (cell.split('\n'), *width)).collect();
     let height = row.iter().map(|(cell, _)| cell.split('\n').count()).max().unwrap_or(1);
     for _ in 0..height {

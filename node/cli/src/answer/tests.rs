@@ -20,7 +20,7 @@ fn batch() -> RecordBatch {
 fn written(name: &str, batches: &[RecordBatch], schema: &SchemaRef) -> Vec<u8> {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(name);
-    let mut sink = Sink::new(Shape::of(None, Some(&file)).unwrap(), Some(file.clone()));
+    let mut sink = Sink::new(OutputFormat::choose(None, Some(&file)).unwrap(), Some(file.clone()));
     sink.begin(schema).unwrap();
     for batch in batches {
         sink.write(batch).unwrap();
@@ -79,7 +79,7 @@ fn a_parquet_file_without_rows_has_its_columns() {
 fn a_file_can_begin_anew_and_keeps_nothing_of_the_first_try() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("answer.csv");
-    let mut sink = Sink::new(Shape::of(None, Some(&file)).unwrap(), Some(file.clone()));
+    let mut sink = Sink::new(OutputFormat::choose(None, Some(&file)).unwrap(), Some(file.clone()));
     sink.begin(&batch().schema()).unwrap();
     sink.write(&batch()).unwrap();
     assert!(sink.restart());

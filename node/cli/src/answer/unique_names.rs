@@ -9,7 +9,7 @@ use arrow::error::ArrowError;
 
 /// The schema with a name of its own for each column: of two `id`, the second
 /// is `id_1`.
-pub(crate) fn unique(schema: &SchemaRef) -> SchemaRef {
+pub(crate) fn unique_names(schema: &SchemaRef) -> SchemaRef {
     let mut taken: HashSet<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
     if taken.len() == schema.fields().len() {
         return Arc::clone(schema);
@@ -28,7 +28,7 @@ pub(crate) fn unique(schema: &SchemaRef) -> SchemaRef {
 }
 
 /// The rows under these names.
-pub(crate) fn renamed(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
+pub(crate) fn rename_columns(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
     if batch.schema_ref() == schema {
         return Ok(batch.clone());
     }
@@ -46,7 +46,7 @@ mod tests {
         let field = |name: &&str| Field::new(*name, DataType::Int64, true);
         let of = |names: &[&str]| -> Vec<String> {
             let schema = Arc::new(Schema::new(names.iter().map(field).collect::<Vec<_>>()));
-            unique(&schema).fields().iter().map(|field| field.name().clone()).collect()
+            unique_names(&schema).fields().iter().map(|field| field.name().clone()).collect()
         };
         assert_eq!(of(&["id", "x"]), ["id", "x"]);
         assert_eq!(of(&["id", "id", "id_1", "id"]), ["id", "id_2", "id_1", "id_3"]);

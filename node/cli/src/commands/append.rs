@@ -13,13 +13,13 @@ use shoal_gateway::{Client, ClientError};
 use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
 
 use self::body::body;
-use self::splice::Rows;
+use self::splice::ExistingRows;
 use crate::compression::HEAD_BYTES;
 use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
 use crate::random;
 use crate::target::Target;
-use crate::transfer::{self, Reading, Source};
+use crate::transfer::{self, Source, Upload};
 use crate::{object_name, units};
 
 /// How often an append of files is sent again while the mesh is in trouble.
@@ -28,7 +28,7 @@ const TRIES: u32 = 6;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// How often others may change the end of an object while it is looked at.
-const LOOKS: u32 = 50;
+const INSPECTIONS_MAX: u32 = 50;
 
 /// Parses the stored options of a CSV. Returns whether the file has a header, if
 /// the options say so, and the number of lines to skip above it.
@@ -57,7 +57,7 @@ pub struct AppendArgs {
     files_and_name: Vec<PathBuf>,
 
     /// How the bytes are read as rows, for an object that is not there yet; bytes makes plain bytes of one that is.
-    #[arg(long, value_parser = transfer::formats())]
+    #[arg(long, value_parser = transfer::format_parser())]
     format: Option<Format>,
 
     /// Append the bytes as they are, headers and torn lines included.
@@ -87,13 +87,13 @@ impl AppendArgs {
         let version = self.if_match.as_deref().map(|etag| Etag(etag.trim_matches('"').to_owned()));
         let length = sources.iter().map(Source::known_len).sum::<Option<u64>>();
         let progress = transfer::progress(length);
-        let readings = sources.into_iter().map(Reading::of).collect();
+        let readings = sources.into_iter().map(Upload::new).collect();
         let as_is = self.as_is || self.format == Some(Format::Bytes);
         let append =
             Append { client, name, readings, format: self.format, as_is, id, version, progress, parse_csv_options };
         let again =
             async || say(format!("hint: nothing or all of it was appended; to go on, run it again with --id {id}"));
-        let ended = interruptible(append.carry_out(), again).await;
+        let ended = interruptible(append.execute(), again).await;
         append.progress.finish_and_clear();
         let object = ended?;
         eprintln!("{} is {} now", object.name, units::bytes(object.bytes));
@@ -110,7 +110,7 @@ impl AppendArgs {
                 "shoal append [FILE]... BUCKET/KEY",
             ));
         };
-        let name = object_name::object(name)?;
+        let name = object_name::parse(name)?;
         if files.is_empty() {
             return Ok((name, vec![Source::Stdin]));
         }
@@ -132,7 +132,7 @@ impl AppendArgs {
 struct Append {
     client: Client,
     name: ObjectName,
-    readings: Vec<Reading>,
+    readings: Vec<Upload>,
     format: Option<Format>,
     as_is: bool,
     id: RequestId,
@@ -143,7 +143,7 @@ struct Append {
 
 impl Append {
     /// Sends it, again where the bytes can be had again.
-    async fn carry_out(&self) -> Result<ObjectView, Failure> {
+    async fn execute(&self) -> Result<ObjectView, Failure> {
         let tries = if self.readings.iter().all(|reading| reading.source().can_be_read_again()) { TRIES } else { 1 };
         let send = async || {
             self.progress.set_position(0);
@@ -154,7 +154,7 @@ impl Append {
                 let hint = format!("look whether '{}' has it; run again, it may be appended twice", self.name);
                 Failure::mesh(&error, hint)
             }
-            true if self.readings.iter().any(Reading::is_another) => {
+            true if self.readings.iter().any(Upload::has_changed) => {
                 let hint = format!("look whether '{}' has it: what was sent has changed since", self.name);
                 Failure::mesh(&error, hint)
             }
@@ -168,20 +168,20 @@ impl Append {
 
     async fn send(&self) -> Result<ObjectView, ClientError> {
         if self.as_is || self.is_stream_of_lines() {
-            return self.send_behind(None, self.version.as_ref()).await;
+            return self.send_after(None, self.version.as_ref()).await;
         }
         let can_be_read_again = self.readings.iter().all(|reading| reading.source().can_be_read_again());
         let mut looks = 0;
         loop {
             looks += 1;
-            let (rows, seen) = self.look().await?;
+            let (rows, seen) = self.inspect().await?;
             // Where a header or a line break depends on what is there, nobody may change that meanwhile.
-            let must_stay = can_be_read_again && rows.as_ref().is_some_and(|rows| !rows.is_steady());
+            let must_stay = can_be_read_again && rows.as_ref().is_some_and(|rows| !rows.ends_cleanly());
             let version = self.version.as_ref().or(seen.as_ref().filter(|_| must_stay));
-            let sent = self.send_behind(rows, version).await;
+            let sent = self.send_after(rows, version).await;
             let is_overtaken = matches!(&sent, Err(ClientError::Shoal(error @ Error::Conflict { .. }))
                 if !error.is_in_doubt() && !error.is_lost_sight_of());
-            if !(is_overtaken && must_stay && self.version.is_none() && looks < LOOKS) {
+            if !(is_overtaken && must_stay && self.version.is_none() && looks < INSPECTIONS_MAX) {
                 return sent;
             }
         }
@@ -194,21 +194,21 @@ impl Append {
             && self.readings.iter().all(|reading| *reading.source() == Source::Stdin)
     }
 
-    async fn send_behind(&self, rows: Option<Rows>, version: Option<&Etag>) -> Result<ObjectView, ClientError> {
+    async fn send_after(&self, rows: Option<ExistingRows>, version: Option<&Etag>) -> Result<ObjectView, ClientError> {
         let body = body(self.readings.clone(), rows, self.progress.clone());
         self.client.append(&self.name, self.format, self.id, version, body).await
     }
 
     /// The rows that are there, if it is an object of rows or lines, and the version that was looked at.
-    async fn look(&self) -> Result<(Option<Rows>, Option<Etag>), ClientError> {
+    async fn inspect(&self) -> Result<(Option<ExistingRows>, Option<Etag>), ClientError> {
         let name = self.name.as_str();
-        for _ in 0..LOOKS {
+        for _ in 0..INSPECTIONS_MAX {
             let there = match self.client.stat(&self.name).await {
                 Ok(there) => there.object,
                 Err(ClientError::Shoal(Error::NotFound { .. })) => {
                     let format = self.format.unwrap_or(Format::of_name(name));
                     if format != Format::Csv {
-                        return Ok((has_rows(format).then(|| Rows::of(name, format, vec![], vec![])), None));
+                        return Ok((has_rows(format).then(|| ExistingRows::of(name, format, vec![], vec![])), None));
                     }
                     // Of several that bring a header at the same time one may keep it: it is made first,
                     // without any bytes, so that there is a version to compare with.
@@ -226,7 +226,7 @@ impl Append {
             let tail = self.client.slice(&self.name, &etag, there.bytes.saturating_sub(length), there.bytes).await;
             match (head, tail) {
                 (Ok(head), Ok(tail)) => {
-                    let rows = Rows::of(name, there.format, head, tail);
+                    let rows = ExistingRows::of(name, there.format, head, tail);
                     return Ok((Some(rows.read_as(there.read.as_deref(), self.parse_csv_options)?), Some(etag)));
                 }
                 // It is another by now.
@@ -235,7 +235,11 @@ impl Append {
                 (Err(error), _) | (_, Err(error)) => return Err(error),
             }
         }
-        Err(Error::Conflict { name: name.into(), found: format!("others changed it {LOOKS} times meanwhile") }.into())
+        Err(Error::Conflict {
+            name: name.into(),
+            found: format!("others changed it {INSPECTIONS_MAX} times meanwhile"),
+        }
+        .into())
     }
 }
 
@@ -350,6 +354,6 @@ mod tests {
     #[test]
     fn a_name_that_is_not_utf_8_is_refused_and_not_changed() {
         assert_eq!(sources(b"b/x").unwrap().0.as_str(), "b/x");
-        assert!(matches!(sources(b"b/x\xff"), Err(Failure::Told { code: 2, .. })));
+        assert!(matches!(sources(b"b/x\xff"), Err(Failure::Message { code: 2, .. })));
     }
 }

@@ -55,15 +55,15 @@ struct SetArgs {
     name: BucketName,
 
     /// How long former versions can be read: 12h, 30d, none. They go some time after it is over.
-    #[arg(long, value_name = "TIME", value_parser = history)]
+    #[arg(long, value_name = "TIME", value_parser = parse_history)]
     history: Option<u64>,
 
     /// Copies of each chunk, 1 to 7, or default: as everywhere in the mesh.
-    #[arg(long, value_name = "R", value_parser = copies)]
+    #[arg(long, value_name = "R", value_parser = parse_copies)]
     copies: Option<u8>,
 
     /// Copies that are on disk before a put is done, or default: all that can be made.
-    #[arg(long, value_name = "W", value_parser = copies)]
+    #[arg(long, value_name = "W", value_parser = parse_copies)]
     synced: Option<u8>,
 
     /// As one JSON object.
@@ -74,14 +74,14 @@ struct SetArgs {
     target: Target,
 }
 
-fn history(text: &str) -> Result<u64, String> {
+fn parse_history(text: &str) -> Result<u64, String> {
     match text {
         "none" | "0" => Ok(0),
-        text => timestamps::span_s(text).ok_or_else(|| format!("'{text}' is no time: 12h, 30d and none are")),
+        text => timestamps::parse_seconds(text).ok_or_else(|| format!("'{text}' is no time: 12h, 30d and none are")),
     }
 }
 
-fn copies(text: &str) -> Result<u8, String> {
+fn parse_copies(text: &str) -> Result<u8, String> {
     match text {
         "default" => Ok(0),
         text => {
@@ -112,7 +112,7 @@ impl BucketArgs {
                 show(&client.change_bucket(&name, &change).await?, json)?;
                 // It is set; that there are fewer members is good to know.
                 if let (Some(copies), Ok(status)) = (copies, client.status().await)
-                    && let Some(note) = too_few(copies, &status)
+                    && let Some(note) = too_few_members_note(copies, &status)
                 {
                     eprintln!("note: {note}");
                 }
@@ -123,7 +123,7 @@ impl BucketArgs {
 }
 
 /// What to say where fewer members keep data than there are to be copies.
-fn too_few(copies: u8, status: &StatusView) -> Option<String> {
+fn too_few_members_note(copies: u8, status: &StatusView) -> Option<String> {
     let keeping = status.members.iter().filter(|member| member.in_layout && member.weight > 0).count();
     match keeping {
         0 => None,
@@ -142,7 +142,7 @@ fn show(bucket: &BucketView, json: bool) -> Result<(), Failure> {
     let default = || "as everywhere in the mesh".to_owned();
     let rows = [
         ("bucket", bucket.name.clone()),
-        ("history", told(bucket.history_s)),
+        ("history", format_history(bucket.history_s)),
         ("copies", bucket.replicas.map_or_else(default, |copies| copies.to_string())),
         ("synced", bucket.write_copies.map_or_else(|| "all before a put is done".into(), |copies| copies.to_string())),
     ];
@@ -152,10 +152,10 @@ fn show(bucket: &BucketView, json: bool) -> Result<(), Failure> {
 fn line(bucket: &BucketView) -> String {
     let of = |copies: Option<u8>| copies.map_or_else(|| "default".into(), |copies| copies.to_string());
     let (copies, synced) = (of(bucket.replicas), of(bucket.write_copies));
-    format!("history {:<8}  copies {copies:<7}  synced {synced:<7}  {}", told(bucket.history_s), bucket.name)
+    format!("history {:<8}  copies {copies:<7}  synced {synced:<7}  {}", format_history(bucket.history_s), bucket.name)
 }
 
-fn told(history_s: u64) -> String {
+fn format_history(history_s: u64) -> String {
     if history_s == 0 { "none".into() } else { units::age(history_s as f64) }
 }
 
@@ -165,11 +165,14 @@ mod tests {
 
     #[test]
     fn times_and_numbers_are_those_that_people_write() {
-        assert_eq!((history("none"), history("90s"), history("2w")), (Ok(0), Ok(90), Ok(14 * 86_400)));
-        assert_eq!((copies("default"), copies("7")), (Ok(0), Ok(7)));
+        assert_eq!(
+            (parse_history("none"), parse_history("90s"), parse_history("2w")),
+            (Ok(0), Ok(90), Ok(14 * 86_400))
+        );
+        assert_eq!((parse_copies("default"), parse_copies("7")), (Ok(0), Ok(7)));
         for bad in ["", "8", "0", "-1", "many"] {
-            assert!(copies(bad).is_err(), "{bad}");
+            assert!(parse_copies(bad).is_err(), "{bad}");
         }
-        assert!(history("2026-01-01").is_err());
+        assert!(parse_history("2026-01-01").is_err());
     }
 }

@@ -49,7 +49,7 @@ impl CatArgs {
         let client = self.target.client()?;
         let version = self.version.as_deref();
         if version.is_some() && self.names.len() > 1 {
-            return Err(download::one_version());
+            return Err(download::single_version_error());
         }
         let work = async {
             for chunk in &self.chunk {
@@ -57,7 +57,7 @@ impl CatArgs {
             }
             for text in &self.names {
                 // A former version may be of a name that stands for nothing now.
-                let selection = Selection::of(&client, text, false, self.exact || version.is_some()).await?;
+                let selection = Selection::resolve(&client, text, false, self.exact || version.is_some()).await?;
                 let mut names = match &selection {
                     Selection::One(name) => stream::iter([Ok(name.clone())]).boxed(),
                     several => several.objects(&client).and_then(async |object| Ok(object.name.parse()?)).boxed(),
@@ -68,7 +68,7 @@ impl CatArgs {
                     count += 1;
                 }
                 if count == 0 {
-                    return Err(selection.nothing());
+                    return Err(selection.not_found());
                 }
             }
             Ok(())

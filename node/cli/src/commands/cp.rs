@@ -1,6 +1,6 @@
 use clap::Args;
 
-use crate::copy_objects::{Copying, Effect};
+use crate::copy_objects::{CopyMode, CopyOptions};
 use crate::failure::Failure;
 
 /// Copy objects within the mesh. No data moves: both names stand for the same chunks.
@@ -25,11 +25,11 @@ pub struct CpArgs {
     version: Option<String>,
 
     #[command(flatten)]
-    copying: Copying,
+    copying: CopyOptions,
 }
 
 impl CpArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        self.copying.run(Effect::Copy, self.version).await
+        self.copying.run(CopyMode::Copy, self.version).await
     }
 }

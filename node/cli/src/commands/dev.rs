@@ -13,7 +13,7 @@ use crate::local_mesh::{Child, LocalMesh, MeshOptions};
 use crate::stdout;
 
 /// How often it is looked whether all peers still run.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Run several peers on this machine, to try things. They end with this command.
 #[derive(Debug, Args)]
@@ -93,10 +93,10 @@ impl DevArgs {
         loop {
             tokio::select! {
                 _ = interrupts.next() => return Ok(()),
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
             for child in children.iter_mut() {
-                if let Some(how) = child.just_died()? {
+                if let Some(how) = child.poll_exit()? {
                     eprintln!("{} ({how}) is gone; it is not started again", child.name());
                 }
             }

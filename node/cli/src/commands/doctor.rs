@@ -40,13 +40,13 @@ pub struct DoctorArgs {
 impl DoctorArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let home = Home::locate(self.target.dir.as_deref())?;
-        let mut findings = vec![limits()];
+        let mut findings = vec![open_files_finding()];
         findings.extend(disk::check(home.dir()));
         match self.target.client_if_any()? {
             Some(client) => {
                 let asked = async { Ok((client.status().await?, client.examinations().await?)) };
                 match asked.await {
-                    Ok((status, examinations)) => findings.extend(mesh(&status, &examinations)),
+                    Ok((status, examinations)) => findings.extend(mesh_findings(&status, &examinations)),
                     Err::<_, ClientError>(error) => {
                         findings.push(Finding::new("peer", Grade::Wrong, error.to_string(), error.hint()));
                     }
@@ -72,7 +72,7 @@ impl DoctorArgs {
 }
 
 /// How many files a process may open.
-fn limits() -> Finding {
+fn open_files_finding() -> Finding {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     match limit.current {
         Some(files) if files < FILES_MIN => Finding::new(
@@ -87,11 +87,11 @@ fn limits() -> Finding {
 }
 
 /// What the peer and the others say.
-fn mesh(status: &StatusView, examinations: &[ExaminationView]) -> Vec<Finding> {
+fn mesh_findings(status: &StatusView, examinations: &[ExaminationView]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let this = status.this();
     match &status.layout {
-        Some(layout) => findings.push(present(status, layout.version)),
+        Some(layout) => findings.push(quorum_finding(status, layout.version)),
         None => findings.push(Finding::new(
             "mesh",
             Grade::Wrong,
@@ -102,7 +102,7 @@ fn mesh(status: &StatusView, examinations: &[ExaminationView]) -> Vec<Finding> {
     let notices = status.notices.iter().map(|notice| Finding::new("mesh", Grade::Odd, notice, ""));
     findings.extend(notices);
     for examination in examinations {
-        findings.extend(examined(this.map_or("", |this| &this.version), examination));
+        findings.extend(member_findings(this.map_or("", |this| &this.version), examination));
     }
     if let Some(lonely) = unreachable_by_all(examinations) {
         findings.push(lonely);
@@ -111,7 +111,7 @@ fn mesh(status: &StatusView, examinations: &[ExaminationView]) -> Vec<Finding> {
 }
 
 /// How many of those who decide are there.
-fn present(status: &StatusView, layout: u64) -> Finding {
+fn quorum_finding(status: &StatusView, layout: u64) -> Finding {
     let belonging = || status.members.iter().filter(|member| member.in_layout);
     let (all, alive) = (belonging().count(), belonging().filter(|member| member.state == Health::Alive).count());
     let what = format!("{alive} of {all} members are alive, layout {layout}");
@@ -122,7 +122,7 @@ fn present(status: &StatusView, layout: u64) -> Finding {
 }
 
 /// What one member says.
-fn examined(version: &str, examination: &ExaminationView) -> Vec<Finding> {
+fn member_findings(version: &str, examination: &ExaminationView) -> Vec<Finding> {
     let name = &examination.name;
     if let Some(error) = &examination.error {
         return vec![Finding::new(
@@ -208,13 +208,13 @@ mod tests {
         odd.clock_ahead_ms = Some(-90_000);
         odd.version = "2".into();
         odd.unreachable = vec![("10.0.0.1:7400".into(), "no route".into())];
-        let findings = examined("1", &odd);
+        let findings = member_findings("1", &odd);
         assert_eq!(findings.len(), 3);
         assert!(findings.iter().all(|finding| finding.grade == Grade::Odd && !finding.remedy.is_empty()));
         assert!(findings.iter().any(|finding| finding.what.contains("90.0 s behind")), "{findings:?}");
         let dead = ExaminationView { error: Some("no answer".into()), ..view("dead") };
-        assert!(matches!(&examined("1", &dead)[..], [finding] if finding.grade == Grade::Wrong));
-        assert!(matches!(&examined("1", &view("well"))[..], [finding] if finding.grade == Grade::Fine));
+        assert!(matches!(&member_findings("1", &dead)[..], [finding] if finding.grade == Grade::Wrong));
+        assert!(matches!(&member_findings("1", &view("well"))[..], [finding] if finding.grade == Grade::Fine));
     }
 
     #[test]

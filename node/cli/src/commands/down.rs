@@ -11,10 +11,10 @@ use crate::home::{DIR_VAR, Home};
 use crate::interrupt::{interruptible, say};
 
 /// Between two looks whether the peer has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// After so long it is told what is waited for.
-const SHORT: Duration = Duration::from_secs(3);
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 
 /// Stop the peer that runs here. Its data stays, and 'shoal up' starts it again.
 #[derive(Debug, Args)]
@@ -41,7 +41,7 @@ impl DownArgs {
             eprintln!("no peer runs in {}", home.dir().display());
             return Ok(());
         };
-        let name = home.announced().filter(|peer| peer.pid == pid).map_or("the peer".into(), |peer| peer.name);
+        let name = home.read_peer_file().filter(|peer| peer.pid == pid).map_or("the peer".into(), |peer| peer.name);
         let process = i32::try_from(pid).ok().and_then(Pid::from_raw);
         let told = process.map(|process| kill_process(process, Signal::TERM));
         if let Some(Err(error)) = told {
@@ -51,14 +51,14 @@ impl DownArgs {
             ));
         }
         let ending = async {
-            let patience = tokio::time::Instant::now() + SHORT;
+            let patience = tokio::time::Instant::now() + EXPLAIN_AFTER;
             let mut is_told = false;
             while LocalDisk::user(home.dir())? == Some(pid) {
                 if !is_told && tokio::time::Instant::now() > patience {
                     eprintln!("{name} ends what is under way, and hands its data over if it was started with --drain");
                     is_told = true;
                 }
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Ok(())
         };

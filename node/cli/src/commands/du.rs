@@ -2,7 +2,7 @@ use clap::Args;
 use futures::stream::TryStreamExt;
 
 use crate::failure::Failure;
-use crate::folder_sizes::{Folder, Folders};
+use crate::folder_sizes::{FolderSize, FolderSizes};
 use crate::selection::{self, Selection};
 use crate::target::Target;
 use crate::{batch, listing, stdout, units};
@@ -38,9 +38,9 @@ impl DuArgs {
         let client = self.target.client()?;
         let top = selection::folder(&self.prefix);
         let mut objects = std::pin::pin!(listing::objects(&client, &top));
-        let mut folders = Folders::new(&top, self.depth);
+        let mut folders = FolderSizes::new(&top, self.depth);
         let mut printed = 0;
-        let mut print = |folder: Folder| {
+        let mut print = |folder: FolderSize| {
             let line = if self.json { json(&folder, printed == 0)? } else { row(&folder) };
             printed += 1;
             stdout::line(line)
@@ -51,20 +51,20 @@ impl DuArgs {
             folders.add(&object.name, object.bytes).into_iter().try_for_each(&mut print)?;
         }
         if !found && !top.is_empty() {
-            return Err(Selection::Below(top).nothing());
+            return Err(Selection::Below(top).not_found());
         }
         folders.finish().into_iter().try_for_each(&mut print)?;
         if self.json { stdout::line("]") } else { Ok(()) }
     }
 }
 
-fn json(folder: &Folder, is_first: bool) -> Result<String, Failure> {
+fn json(folder: &FolderSize, is_first: bool) -> Result<String, Failure> {
     let text =
         serde_json::to_string(folder).map_err(|error| Failure::request(format!("cannot write JSON: {error}"), ""))?;
     Ok(format!("{}{text}", if is_first { '[' } else { ',' }))
 }
 
-fn row(folder: &Folder) -> String {
+fn row(folder: &FolderSize) -> String {
     let name = if folder.folder.is_empty() { "everything" } else { &folder.folder };
     format!("{:>10}  {:>14}  {name}", units::bytes(folder.bytes), batch::count(folder.objects))
 }

@@ -4,7 +4,7 @@ use shoal_gateway::view::ObjectView;
 
 use crate::failure::Failure;
 use crate::glob::Glob;
-use crate::listing::{self, Style};
+use crate::listing::{self, ListingStyle};
 use crate::selection;
 use crate::target::Target;
 use crate::{timestamps, units};
@@ -43,7 +43,7 @@ pub struct FindArgs {
     older: Option<u64>,
 
     #[command(flatten)]
-    style: Style,
+    style: ListingStyle,
 
     #[command(flatten)]
     target: Target,
@@ -63,7 +63,7 @@ impl FindArgs {
             Some(glob) if glob.contains('/') => {
                 object.name.strip_prefix(&self.prefix).unwrap_or(&object.name).trim_start_matches('/')
             }
-            _ => selection::last(&object.name),
+            _ => selection::last_segment(&object.name),
         };
         glob.is_none_or(|glob| glob.matches(part))
             && self.larger.is_none_or(|size| object.bytes > size)

@@ -6,14 +6,14 @@ use shoal_gateway::Client;
 use shoal_gateway::view::ObjectView;
 use shoal_types::ObjectName;
 
-use crate::batch::Tally;
+use crate::batch::BatchTotals;
 use crate::destination::Destination;
-use crate::download::{self, Below};
+use crate::download::{self, DownloadDir};
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
 use crate::selection::{self, Selection};
 use crate::target::Target;
-use crate::transfer::{self, Room};
+use crate::transfer::{self, TransferLimit};
 use crate::units;
 
 /// Fetch objects. What arrives is checked against the object's hash.
@@ -53,7 +53,7 @@ pub struct GetArgs {
     version: Option<String>,
 
     /// Objects on their way at once [default: 8, or up to 64 small ones].
-    #[arg(short, long, value_name = "N", value_parser = transfer::jobs)]
+    #[arg(short, long, value_name = "N", value_parser = transfer::parse_jobs)]
     jobs: Option<usize>,
 
     #[command(flatten)]
@@ -68,18 +68,18 @@ impl GetArgs {
             // A former version may be of a name that stands for nothing now.
             let is_exact = self.exact || version.is_some();
             let is_folder = self.recursive || self.name.ends_with('/');
-            match (Selection::of(&client, &self.name, is_folder, is_exact).await?, self.file) {
+            match (Selection::resolve(&client, &self.name, is_folder, is_exact).await?, self.file) {
                 (Selection::One(name), Some(file)) if file.as_os_str() == "-" => {
                     download::to_stdout(&client, &name, version).await.map(drop)
                 }
                 (Selection::One(name), file) => {
-                    let place = place(&name, file);
+                    let place = local_path(&name, file);
                     let destination = Destination::at(&place)?;
                     let bytes = download::to_file(&client, &name, version, &place, destination, None).await?;
                     eprintln!("{name} is in '{}' now, {}", place.display(), units::bytes(bytes));
                     Ok(())
                 }
-                _ if version.is_some() => Err(download::one_version()),
+                _ if version.is_some() => Err(download::single_version_error()),
                 (several, dir) => get_all(&client, &several, dir.as_deref(), self.jobs).await,
             }
         };
@@ -88,8 +88,8 @@ impl GetArgs {
 }
 
 /// The file that an object goes to.
-fn place(name: &ObjectName, file: Option<PathBuf>) -> PathBuf {
-    let last = selection::last(name.as_str());
+fn local_path(name: &ObjectName, file: Option<PathBuf>) -> PathBuf {
+    let last = selection::last_segment(name.as_str());
     match file {
         None => last.into(),
         Some(dir) if dir.is_dir() => dir.join(last),
@@ -102,10 +102,10 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     if dir.as_os_str() == "-" {
         return Err(Failure::usage("several objects cannot all go to stdout", "name a directory, or use: shoal cat"));
     }
-    let dir = Below::new(dir)?;
+    let dir = DownloadDir::new(dir)?;
     let progress = transfer::progress(None);
-    let mut tally = Tally::new();
-    let room = Room::new(jobs);
+    let mut tally = BatchTotals::new();
+    let room = TransferLimit::new(jobs);
     let get = async |object: ObjectView| {
         let _room = room.take(Some(object.bytes)).await;
         let fetched = async {
@@ -130,7 +130,7 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     progress.finish_and_clear();
     ended?;
     if tally.done + tally.failed == 0 {
-        return Err(several.nothing());
+        return Err(several.not_found());
     }
     eprintln!("{}", tally.summary_with_speed());
     tally.outcome()
@@ -149,8 +149,8 @@ mod tests {
     #[test]
     fn an_object_goes_where_a_copy_would() {
         let name = ObjectName::new("b/x/y.csv").unwrap();
-        assert_eq!(place(&name, None), Path::new("y.csv"));
-        assert_eq!(place(&name, Some("/no/such/z.csv".into())), Path::new("/no/such/z.csv"));
-        assert_eq!(place(&name, Some("/".into())), Path::new("/y.csv"));
+        assert_eq!(local_path(&name, None), Path::new("y.csv"));
+        assert_eq!(local_path(&name, Some("/no/such/z.csv".into())), Path::new("/no/such/z.csv"));
+        assert_eq!(local_path(&name, Some("/".into())), Path::new("/y.csv"));
     }
 }

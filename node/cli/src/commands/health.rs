@@ -45,7 +45,7 @@ pub struct HealthArgs {
 impl HealthArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client()?;
-        let bar = transfer::saying();
+        let bar = transfer::status_line();
         let work = async {
             let look = client.health(self.quick).await?;
             let report = look.report(|so_far: &HealthProgressView| {

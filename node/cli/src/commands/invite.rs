@@ -1,7 +1,7 @@
 use clap::Args;
 use shoal_gateway::Client;
 
-use super::status::who_runs_programs;
+use super::status::peers_running_programs;
 use crate::failure::Failure;
 use crate::home::{DIR_VAR, Home};
 use crate::stdout;
@@ -29,7 +29,7 @@ impl InviteArgs {
                 "an invite says where the mesh is: start a peer with shoal up, or name its directory with --dir",
             )
         };
-        let peer = home.live().ok_or_else(nobody)?;
+        let peer = home.running_peer().ok_or_else(nobody)?;
         if peer.listen.is_empty() {
             return Err(Failure::request(
                 "this peer listens nowhere, so that nobody can join at it",
@@ -39,7 +39,7 @@ impl InviteArgs {
         stdout::line(home.invite(&peer)?.ok_or_else(nobody)?)?;
         // The line is good without it too.
         if let Ok(status) = Client::new(&peer.gateway)?.status().await {
-            let runs = match who_runs_programs(&status.members) {
+            let runs = match peers_running_programs(&status.members) {
                 Some(peers) => format!("programs ('shoal run') run on {peers}"),
                 None => "no peer runs programs ('shoal run')".into(),
             };

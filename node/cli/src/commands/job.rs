@@ -186,7 +186,7 @@ fn show(job: &JobView, names: &Names) -> Result<(), Failure> {
     if !job.events.is_empty() {
         stdout::line("")?;
     }
-    job.events.iter().try_for_each(|event| stdout::line(words(event, names)))
+    job.events.iter().try_for_each(|event| stdout::line(describe_event(event, names)))
 }
 
 async fn watch(client: &Client, id: &str, json: bool) -> Result<(), Failure> {
@@ -200,7 +200,7 @@ async fn watch(client: &Client, id: &str, json: bool) -> Result<(), Failure> {
                     .map_err(|error| Failure::request(format!("cannot write JSON: {error}"), ""))?;
                 stdout::line(text)?;
             } else {
-                stdout::line(words(event, &names))?;
+                stdout::line(describe_event(event, &names))?;
             }
         }
         // Another coordinator may have taken over, with fewer events to tell.
@@ -218,7 +218,7 @@ async fn watch(client: &Client, id: &str, json: bool) -> Result<(), Failure> {
 }
 
 /// An event as a line.
-fn words(event: &TimedEvent, names: &Names) -> String {
+fn describe_event(event: &TimedEvent, names: &Names) -> String {
     let what = match &event.event {
         EventView::Planned { stages, tasks } => {
             let stages = units::counted((*stages).into(), "stage", "stages");
@@ -269,9 +269,9 @@ mod tests {
         let names = |known: &[(&str, &str)]| {
             Names(known.iter().map(|(id, name)| ((*id).to_owned(), (*name).to_owned())).collect())
         };
-        let line = words(&event, &names(&[("abcdefghijkl", "office-3")]));
+        let line = describe_event(&event, &names(&[("abcdefghijkl", "office-3")]));
         assert_eq!(line, "14:05:09.007  1.3#0 finished on office-3: 5 rows in 12 ms");
-        assert!(words(&event, &names(&[])).contains(" on abcdefgh: "), "one that has gone has no name");
+        assert!(describe_event(&event, &names(&[])).contains(" on abcdefgh: "), "one that has gone has no name");
     }
 
     #[test]

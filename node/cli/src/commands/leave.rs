@@ -37,19 +37,19 @@ impl LeaveArgs {
         let client = self.target.client()?;
         let before = client.status().await?;
         let leaving =
-            await_layout::member(&before, &self.member).map(|member| (member.id.clone(), member.name.clone()));
+            await_layout::find_member(&before, &self.member).map(|member| (member.id.clone(), member.name.clone()));
         client.change_role(&self.member, &RoleChange { leaves: Some(!self.cancel), ..RoleChange::default() }).await?;
         let (Some((id, name)), false) = (leaving, self.cancel || self.no_wait) else {
             return Ok(());
         };
-        let is_self = await_layout::member(&before, "self").is_some_and(|member| member.id == id);
+        let is_self = await_layout::find_member(&before, "self").is_some_and(|member| member.id == id);
         // One that goes itself says goodbye first, and does not answer after that.
-        let has_left = |status: &StatusView| !is_self && await_layout::in_layout(status, &id).is_none();
+        let has_left = |status: &StatusView| !is_self && await_layout::find_layout_member(status, &id).is_none();
         let waiting = async { await_layout::until(&client, has_left).await.map(drop) };
         match waiting.await {
             Ok(()) => {}
             // It has stopped, having said that it leaves: that is what was wished.
-            Err(Failure::Told { .. })
+            Err(Failure::Message { .. })
                 if is_self && client.status().await.is_err_and(|error| await_layout::is_gone(&error)) => {}
             Err(failure) => return Err(failure),
         }

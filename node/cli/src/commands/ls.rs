@@ -4,7 +4,7 @@ use futures::stream::TryStreamExt;
 
 use crate::failure::Failure;
 use crate::glob::Glob;
-use crate::listing::{self, Style};
+use crate::listing::{self, ListingStyle};
 use crate::target::Target;
 use crate::versions;
 
@@ -27,7 +27,7 @@ pub struct LsArgs {
     versions: bool,
 
     #[command(flatten)]
-    style: Style,
+    style: ListingStyle,
 
     #[command(flatten)]
     target: Target,
@@ -37,7 +37,7 @@ impl LsArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let Self { prefix: wanted, versions, style, target } = self;
         let client = target.client()?;
-        let glob = Glob::new(&wanted).ok().filter(|_| Glob::is_one(&wanted));
+        let glob = Glob::new(&wanted).ok().filter(|_| Glob::is_pattern(&wanted));
         let prefix = glob.as_ref().map_or(wanted.as_str(), Glob::prefix).to_owned();
         // A name that begins with these very characters is meant too.
         let is_meant =

@@ -1,6 +1,6 @@
 use clap::Args;
 
-use crate::copy_objects::{Copying, Effect};
+use crate::copy_objects::{CopyMode, CopyOptions};
 use crate::failure::Failure;
 
 /// Rename objects. No data moves, and nothing is lost if it is interrupted.
@@ -17,11 +17,11 @@ names; run it again, without --if-absent. Of several, one that fails is told and
 moved; the exit code is then 1.")]
 pub struct MvArgs {
     #[command(flatten)]
-    copying: Copying,
+    copying: CopyOptions,
 }
 
 impl MvArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        self.copying.run(Effect::Move, None).await
+        self.copying.run(CopyMode::Move, None).await
     }
 }

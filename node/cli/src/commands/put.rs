@@ -10,12 +10,12 @@ use shoal_runtime::{ContentMd5, PutCondition, Said};
 use shoal_types::{Error, Etag, Format, RequestId};
 
 use self::plan::{Plan, Put, plan};
-use crate::batch::{self, Done, Tally};
+use crate::batch::{self, BatchTotals, ItemOutcome};
 use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
 use crate::random;
 use crate::target::Target;
-use crate::transfer::{self, Reading, Room, Source};
+use crate::transfer::{self, Source, TransferLimit, Upload};
 
 /// Store files in the mesh. An object appears whole, once enough peers have it on disk.
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ pub struct PutArgs {
 
     /// How the bytes are read as rows, and so where they may be cut. By default CSV, JSON and text are told by the
     /// name's ending, all else by the first bytes; what they do not tell is stored as plain bytes.
-    #[arg(long, value_parser = transfer::formats())]
+    #[arg(long, value_parser = transfer::format_parser())]
     format: Option<Format>,
 
     /// How queries read the files as tables: options of read_csv, read_json or read_text, as in SQL. They stay with the
@@ -79,7 +79,7 @@ pub struct PutArgs {
     recursive: bool,
 
     /// Files on their way at once [default: 8, or up to 64 small ones].
-    #[arg(short, long, value_name = "N", value_parser = transfer::jobs)]
+    #[arg(short, long, value_name = "N", value_parser = transfer::parse_jobs)]
     jobs: Option<usize>,
 
     #[command(flatten)]
@@ -104,9 +104,9 @@ impl PutArgs {
         }
         let total = puts.iter().map(|put| put.source.known_len()).sum::<Option<u64>>();
         let progress = transfer::progress(total);
-        let mut tally = Tally::new();
+        let mut tally = BatchTotals::new();
         for failure in &refused {
-            tally.tell(failure, &progress);
+            tally.report_failure(failure, &progress);
         }
         let is_alone = files == 1 && refused.is_empty();
         let can_go_on = puts.iter().all(|put| put.source.can_be_read_again());
@@ -114,8 +114,8 @@ impl PutArgs {
         let md5 = if self.md5 { ContentMd5::Kept } else { ContentMd5::Left };
         let (said, id, resume) = (Said { format: self.format, md5 }, self.id, self.resume);
         let (read, progress_of_all) = (self.read, progress.clone());
-        let to = Storing { client, said, read, condition, id, resume, is_alone, progress: progress_of_all };
-        let room = Room::new(self.jobs);
+        let to = Uploader { client, said, read, condition, id, resume, is_alone, progress: progress_of_all };
+        let room = TransferLimit::new(self.jobs);
         let store_one = async |put: Put| {
             let _room = room.take(put.source.known_len()).await;
             to.store(&put).await.map_err(|failure| failure.about(&put.name))
@@ -130,30 +130,30 @@ impl PutArgs {
         };
         let told = async || {
             if can_go_on {
-                say(format!("hint: {GO_ON}"));
+                say(format!("hint: {RESUME_HINT}"));
             }
         };
         let ended = interruptible(work, told).await;
         progress.finish_and_clear();
         // Of several, those that failed are not put again one by one.
-        let go_on = |failure: Failure| if can_go_on && !is_alone { failure.hinting(GO_ON) } else { failure };
+        let go_on = |failure: Failure| if can_go_on && !is_alone { failure.hinting(RESUME_HINT) } else { failure };
         if let Err(failure) = ended {
-            if failure.is_of_the_mesh() && !is_alone {
+            if failure.is_mesh_error() && !is_alone {
                 eprintln!("{} of {files} stored", batch::count(tally.done));
             }
             return Err(go_on(failure));
         }
         let summary = if is_alone { tally.summary() } else { tally.summary_with_speed() };
-        eprintln!("{summary}{}", tally.spared());
+        eprintln!("{summary}{}", tally.savings_note());
         tally.outcome().map_err(go_on)
     }
 }
 
 /// What to do once not all was stored.
-const GO_ON: &str = "what was stored stays; run the same again with --resume to go on";
+const RESUME_HINT: &str = "what was stored stays; run the same again with --resume to go on";
 
 /// How objects are stored.
-struct Storing {
+struct Uploader {
     client: Client,
     said: Said,
     read: Option<String>,
@@ -164,43 +164,43 @@ struct Storing {
     progress: ProgressBar,
 }
 
-impl Storing {
-    async fn store(&self, put: &Put) -> Result<Done, Failure> {
+impl Uploader {
+    async fn store(&self, put: &Put) -> Result<ItemOutcome, Failure> {
         if self.resume
-            && let Some(bytes) = self.is_there(put).await?
+            && let Some(bytes) = self.stored_length(put).await?
         {
             self.progress.inc(bytes);
-            return Ok(Done::Left { bytes });
+            return Ok(ItemOutcome::Skipped { bytes });
         }
         let id = match self.id {
             Some(id) => id,
             None => random::request_id()?,
         };
         let terms = self.condition.clone().asked_as(id);
-        let reading = Reading::of(put.source.clone());
+        let reading = Upload::new(put.source.clone());
         let send = async || {
             let body = reading.open(self.progress.clone()).await?;
             self.client.put_read_as(&put.name, self.said, self.read.as_deref(), terms.clone(), body).await
         };
         let stored = match put.source.can_be_read_again() {
-            true => transfer::until_known(send).await,
+            true => transfer::retry_until_known(send).await,
             false => send().await,
         };
         let unknown = format!("whether '{}' was stored is unknown", put.name);
         let stored = stored.map_err(|error| match error.is_in_doubt() {
             true if !self.is_alone => Failure::mesh(format!("{error}; {unknown}"), ""),
             true => Failure::mesh(&error, format!("{unknown}; put it again with --id {id}")),
-            false if reading.is_another() => {
+            false if reading.has_changed() => {
                 Failure::request(&error, format!("{unknown}; put it again when nobody writes to the file"))
             }
             false => error.into(),
         })?;
-        Ok(Done::Dealt { bytes: stored.object.bytes, there_bytes: stored.there_bytes })
+        Ok(ItemOutcome::Processed { bytes: stored.object.bytes, there_bytes: stored.there_bytes })
     }
 
     /// The length of an object that is there already as a put would make it,
     /// to its last chunk.
-    async fn is_there(&self, put: &Put) -> Result<Option<u64>, Failure> {
+    async fn stored_length(&self, put: &Put) -> Result<Option<u64>, Failure> {
         let (Source::File(path), Some(bytes)) = (&put.source, put.source.known_len()) else { return Ok(None) };
         let there = match self.client.check(&put.name).await {
             Ok(manifest) if manifest.whole == Some(true) => manifest.object,
@@ -211,7 +211,7 @@ impl Storing {
         };
         let format = match self.said.format {
             Some(format) => format,
-            None => Format::of(put.name.as_str(), &transfer::head(path, Format::HEAD_BYTES).await?),
+            None => Format::of(put.name.as_str(), &transfer::read_head(path, Format::HEAD_BYTES).await?),
         };
         let lacks_md5 = self.said.md5 == ContentMd5::Kept && there.md5.is_none();
         if bytes != there.bytes || there.format != format || there.read != self.read || lacks_md5 {
@@ -219,6 +219,6 @@ impl Storing {
         }
         let etag = Etag(there.etag);
         let Some(hash) = etag.content_hash() else { return Ok(None) };
-        Ok((transfer::hash(path).await? == hash).then_some(there.bytes))
+        Ok((transfer::hash_file(path).await? == hash).then_some(there.bytes))
     }
 }

@@ -6,7 +6,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
 use shoal_types::{Error, ObjectName, RequestId};
 
-use crate::batch::{self, Tally};
+use crate::batch::{self, BatchTotals};
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
 use crate::random;
@@ -68,7 +68,7 @@ pub struct RmArgs {
     dry_run: bool,
 
     /// Removals under way at once.
-    #[arg(short, long, value_name = "N", default_value_t = JOBS, value_parser = transfer::jobs)]
+    #[arg(short, long, value_name = "N", default_value_t = JOBS, value_parser = transfer::parse_jobs)]
     jobs: usize,
 
     #[command(flatten)]
@@ -85,12 +85,12 @@ impl RmArgs {
             ));
         }
         if self.purge || self.version.is_some() {
-            return interruptible(self.for_good(&client), async || {}).await;
+            return interruptible(self.purge(&client), async || {}).await;
         }
         let work = async {
             let (mut named, mut several) = (Vec::new(), Vec::new());
             for text in &self.names {
-                match Selection::of(&client, text, self.recursive, self.exact || self.id.is_some()).await? {
+                match Selection::resolve(&client, text, self.recursive, self.exact || self.id.is_some()).await? {
                     Selection::One(name) => named.push(name),
                     selection => several.push(selection),
                 }
@@ -112,8 +112,8 @@ impl RmArgs {
 
     /// Removes what cannot be read afterwards in any way. The names are taken
     /// as they are: they may stand for nothing now.
-    async fn for_good(&self, client: &Client) -> Result<(), Failure> {
-        let names = self.names.iter().map(|name| object_name::object(name)).collect::<Result<Vec<_>, _>>()?;
+    async fn purge(&self, client: &Client) -> Result<(), Failure> {
+        let names = self.names.iter().map(|name| object_name::parse(name)).collect::<Result<Vec<_>, _>>()?;
         let remove_one = async |name: ObjectName| {
             let removed = match &self.version {
                 Some(version) => client.purge_version(&name, version).await,
@@ -124,7 +124,7 @@ impl RmArgs {
         if let [name] = &names[..] {
             return remove_one(name.clone()).await.map(drop);
         }
-        let mut tally = Tally::new();
+        let mut tally = BatchTotals::new();
         tally.run(stream::iter(names).map(Ok), self.jobs, &ProgressBar::hidden(), remove_one).await?;
         tally.outcome()
     }
@@ -134,12 +134,12 @@ impl RmArgs {
             Some(id) => id,
             None => random::request_id()?,
         };
-        transfer::remove(client, name, PutCondition::Always, id).await.map_err(|error| told(error, name, id))
+        transfer::remove(client, name, PutCondition::Always, id).await.map_err(|error| removal_failure(error, name, id))
     }
 
     async fn remove(&self, client: &Client, named: Vec<ObjectName>, several: &[Selection]) -> Result<(), Failure> {
         let hidden = ProgressBar::hidden();
-        let mut tally = Tally::new();
+        let mut tally = BatchTotals::new();
         let remove_one = async |name: ObjectName| match self.remove_one(client, &name).await {
             Ok(()) => Ok(0),
             Err(failure) => Err(failure.about(&name)),
@@ -150,7 +150,7 @@ impl RmArgs {
             match transfer::remove(client, &name, PutCondition::Always, id).await {
                 // Somebody else was faster.
                 Ok(()) | Err(ClientError::Shoal(Error::NotFound { .. })) => {}
-                Err(error) => return Err(told(error, &name, id).about(&object.name)),
+                Err(error) => return Err(removal_failure(error, &name, id).about(&object.name)),
             }
             // A reader that has seen enough (`| head`) does not end the removing.
             let _ = stdout::line(&object.name);
@@ -160,7 +160,7 @@ impl RmArgs {
             let before = tally.done + tally.failed;
             tally.run(selection.objects(client), self.jobs, &hidden, &remove_any).await?;
             if tally.done + tally.failed == before {
-                tell_of_nothing(selection, several, &mut tally)?;
+                report_empty_selection(selection, several, &mut tally)?;
             }
         }
         if !several.is_empty() {
@@ -171,7 +171,7 @@ impl RmArgs {
 }
 
 /// Of an outcome that is unknown, how to ask for it.
-fn told(error: ClientError, name: &ObjectName, id: RequestId) -> Failure {
+fn removal_failure(error: ClientError, name: &ObjectName, id: RequestId) -> Failure {
     match error.is_in_doubt() {
         true => {
             Failure::mesh(&error, format!("whether '{name}' was removed is unknown; remove it again with --id {id}"))
@@ -182,17 +182,19 @@ fn told(error: ClientError, name: &ObjectName, id: RequestId) -> Failure {
 
 /// Prints what is selected.
 async fn print(client: &Client, several: &[Selection]) -> Result<(), Failure> {
-    let mut tally = Tally::new();
+    let mut tally = BatchTotals::new();
     let line = async |object: ObjectView| stdout::line(&object.name).map(|()| object.bytes);
     for selection in several {
         let before = tally.done;
         // One at a time, so that they come in order.
         match (tally.run(selection.objects(client), 1, &ProgressBar::hidden(), &line).await, selection) {
-            (Err(failure), Selection::One(_)) if several.len() > 1 => tally.tell(&failure, &ProgressBar::hidden()),
+            (Err(failure), Selection::One(_)) if several.len() > 1 => {
+                tally.report_failure(&failure, &ProgressBar::hidden())
+            }
             (ended, _) => ended?,
         }
         if tally.done == before && !matches!(selection, Selection::One(_)) {
-            tell_of_nothing(selection, several, &mut tally)?;
+            report_empty_selection(selection, several, &mut tally)?;
         }
     }
     eprintln!("{}, {} would be removed", batch::count(tally.done), units::bytes(tally.bytes));
@@ -200,10 +202,10 @@ async fn print(client: &Client, several: &[Selection]) -> Result<(), Failure> {
 }
 
 /// A selection with nothing in it: the failure of the whole when it is the only one.
-fn tell_of_nothing(selection: &Selection, all: &[Selection], tally: &mut Tally) -> Result<(), Failure> {
+fn report_empty_selection(selection: &Selection, all: &[Selection], tally: &mut BatchTotals) -> Result<(), Failure> {
     if all.len() == 1 && tally.done + tally.failed == 0 {
-        return Err(selection.nothing());
+        return Err(selection.not_found());
     }
-    tally.tell(&selection.nothing(), &ProgressBar::hidden());
+    tally.report_failure(&selection.not_found(), &ProgressBar::hidden());
     Ok(())
 }

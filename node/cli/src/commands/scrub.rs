@@ -50,7 +50,7 @@ impl ScrubArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client()?;
         let who = if self.all { "all" } else { self.member.as_deref().unwrap_or("self") };
-        let bar = transfer::saying();
+        let bar = transfer::status_line();
         let work = async {
             let scrub = client.scrub(who, self.rate).await?;
             let mut members = BTreeMap::new();

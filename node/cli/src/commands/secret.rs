@@ -10,7 +10,7 @@ use crate::stdout;
 use crate::target::Target;
 
 /// Between two looks whether all members know the new secret.
-const LOOK: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Print the mesh's secret, or change it: whoever has it can join.
 #[derive(Debug, Args)]
@@ -21,14 +21,14 @@ const LOOK: Duration = Duration::from_millis(300);
   SHOAL_SECRET=$(ssh first-machine shoal secret) shoal up --join first-machine:7400")]
 pub struct SecretArgs {
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<SecretCommand>,
 
     #[command(flatten)]
     target: Target,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum SecretCommand {
     Rotate(RotateArgs),
 }
 
@@ -56,11 +56,11 @@ impl SecretArgs {
     }
 
     async fn execute(self) -> Result<(), Failure> {
-        if let Some(What::Rotate(rotate)) = self.what {
+        if let Some(SecretCommand::Rotate(rotate)) = self.what {
             return rotate.run().await;
         }
         let home = Home::locate(self.target.dir.as_deref())?;
-        match home.kept_secret()? {
+        match home.stored_secret()? {
             Some(secret) => stdout::line(secret),
             None => Err(Failure::request(
                 format!("there is no secret in '{}'", home.secret_file().display()),
@@ -76,7 +76,7 @@ impl RotateArgs {
         client.rotate_secret().await?;
         let waiting = async {
             while !self.no_wait && client.status().await?.secret_changing {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Ok(())
         };

@@ -31,7 +31,7 @@ pub struct StatArgs {
 
 impl StatArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let name = object_name::object(&self.name)?;
+        let name = object_name::parse(&self.name)?;
         let manifest = self.target.client()?.stat_version(&name, self.version.as_deref()).await?;
         if self.json {
             return stdout::json(&manifest);

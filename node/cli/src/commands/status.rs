@@ -63,7 +63,7 @@ fn clear() -> Result<(), Failure> {
 fn print(status: &StatusView) -> Result<(), Failure> {
     stdout::line(format_args!("mesh    {}", status.mesh.as_deref().unwrap_or("none yet")))?;
     if let Some(layout) = &status.layout {
-        stdout::line(format_args!("layout  {}", in_words(layout)))?;
+        stdout::line(format_args!("layout  {}", describe_layout(layout)))?;
     }
     stdout::line(format_args!(
         "here    {}, {}; {} free",
@@ -71,11 +71,11 @@ fn print(status: &StatusView) -> Result<(), Failure> {
         units::bytes(status.chunk_bytes),
         units::bytes(status.disk_free_bytes)
     ))?;
-    if let Some(programs) = who_runs_programs(&status.members) {
+    if let Some(programs) = peers_running_programs(&status.members) {
         stdout::line(format_args!("runs    programs on {programs}"))?;
     }
     if let Some(moving) = &status.moving {
-        stdout::line(format_args!("moving  {}", rebalance_status::sentence(moving, status.moving_here.as_ref())))?;
+        stdout::line(format_args!("moving  {}", rebalance_status::describe(moving, status.moving_here.as_ref())))?;
     }
     stdout::line("")?;
     let rows: Vec<_> = status.members.iter().map(row).collect();
@@ -90,7 +90,7 @@ fn print(status: &StatusView) -> Result<(), Failure> {
 }
 
 /// `version 5, 3 members, 3 copies of each chunk`; fewer where nobody is there to hold them.
-fn in_words(layout: &LayoutView) -> String {
+fn describe_layout(layout: &LayoutView) -> String {
     let members = units::counted(layout.members.len() as u64, "member", "members");
     let holders = layout.members.iter().filter(|member| member.weight > 0).count() as u64;
     let wanted = u64::from(layout.replicas);
@@ -103,7 +103,7 @@ fn in_words(layout: &LayoutView) -> String {
 }
 
 /// `all peers`, or the names of some; `None` where no peer runs programs.
-pub(super) fn who_runs_programs(members: &[MemberView]) -> Option<String> {
+pub(super) fn peers_running_programs(members: &[MemberView]) -> Option<String> {
     /// More are counted.
     const NAMED_MAX: usize = 8;
     let names: Vec<&str> =
@@ -144,7 +144,7 @@ mod tests {
         let member = |n: u32| LayoutMemberView { id: n.to_string(), name: n.to_string(), zone: "z".into(), weight: n };
         let layout = |weights: &[u32]| {
             let members = weights.iter().map(|weight| member(*weight)).collect();
-            in_words(&LayoutView { version: 5, joint: false, replicas: 3, members })
+            describe_layout(&LayoutView { version: 5, joint: false, replicas: 3, members })
         };
         assert_eq!(layout(&[1, 2, 3]), "version 5, 3 members, 3 copies of each chunk");
         let two = "version 5, 3 members, 2 of 3 copies of each chunk until there are more";

@@ -38,7 +38,7 @@ impl WeightArgs {
             return Ok(());
         }
         let status = await_layout::until(&client, |status| {
-            await_layout::in_layout(status, &self.member).is_some_and(|member| member.weight == self.weight)
+            await_layout::find_layout_member(status, &self.member).is_some_and(|member| member.weight == self.weight)
         })
         .await?;
         let layout = status.layout.iter();
@@ -52,7 +52,7 @@ impl WeightArgs {
             1 => ": nobody else holds any",
             _ => ": each member holds a copy of everything until there are more members than copies",
         };
-        await_layout::member(&status, &self.member).map_or(Ok(()), |member| {
+        await_layout::find_member(&status, &self.member).map_or(Ok(()), |member| {
             stdout::line(format_args!("{} has {:.1} % of the data{why}", member.name, member.share * 100.0))
         })
     }

@@ -38,10 +38,10 @@ impl ZoneArgs {
             return Ok(());
         }
         let status = await_layout::until(&client, |status| {
-            await_layout::in_layout(status, &self.member).is_some_and(|member| member.zone == self.zone)
+            await_layout::find_layout_member(status, &self.member).is_some_and(|member| member.zone == self.zone)
         })
         .await?;
-        await_layout::member(&status, &self.member)
+        await_layout::find_member(&status, &self.member)
             .map_or(Ok(()), |member| stdout::line(format_args!("{} is in zone {}", member.name, self.zone)))
     }
 }

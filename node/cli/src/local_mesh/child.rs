@@ -10,7 +10,7 @@ use futures::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 
-use super::Writing;
+use super::WriteMode;
 use crate::failure::Failure;
 use crate::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
 
@@ -28,7 +28,7 @@ pub(crate) struct Options {
     pub(crate) replicas: Option<u32>,
     pub(crate) slots: u32,
     pub(crate) memory_bytes: u64,
-    pub(crate) writing: Writing,
+    pub(crate) writing: WriteMode,
     pub(crate) allow_exec: bool,
 }
 
@@ -122,7 +122,7 @@ impl Child {
     /// left there does not count.
     pub fn has_announced(&mut self) -> bool {
         if self.announced.is_none() {
-            self.announced = self.home.announced().filter(|peer| Some(peer.pid) == self.process.id());
+            self.announced = self.home.read_peer_file().filter(|peer| Some(peer.pid) == self.process.id());
         }
         self.announced.is_some()
     }
@@ -132,7 +132,7 @@ impl Child {
     }
 
     /// How it ended, told once.
-    pub fn just_died(&mut self) -> Result<Option<String>, Failure> {
+    pub fn poll_exit(&mut self) -> Result<Option<String>, Failure> {
         if self.dead {
             return Ok(None);
         }

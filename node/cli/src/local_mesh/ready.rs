@@ -11,32 +11,32 @@ use super::child::Child;
 use crate::failure::Failure;
 
 /// How often it is looked again.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Waits until every peer has said where it is.
-pub(crate) async fn announced(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
+pub(crate) async fn await_addresses(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
     loop {
         let missing = children.iter_mut().position(|child| !child.has_announced());
         let Some(missing) = missing else { return Ok(()) };
-        none_died(children)?;
+        check_alive(children)?;
         if Instant::now() > deadline {
             let child = &children[missing];
             return Err(failure(format!("{} does not come up", child.name()), children, missing));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Waits until the first peer sees all of them alive, in a layout that is settled.
-pub(crate) async fn one_mesh(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
+pub(crate) async fn await_one_mesh(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
     let Some(gateway) = children.first().and_then(Child::gateway) else { return Ok(()) };
     let client = Client::new(&gateway)?;
     let mut seen = "nothing".to_owned();
     loop {
-        none_died(children)?;
+        check_alive(children)?;
         match tokio::time::timeout_at(deadline, client.status()).await {
             Ok(Ok(status)) if is_one_mesh(&status, children.len()) => return Ok(()),
-            Ok(Ok(status)) => seen = words(&status),
+            Ok(Ok(status)) => seen = describe_status(&status),
             Ok(Err(error)) => seen = error.to_string(),
             // The deadline has come; what it said last is told.
             Err(_) => {}
@@ -46,7 +46,7 @@ pub(crate) async fn one_mesh(children: &mut [Child], deadline: Instant) -> Resul
                 format!("{} peers did not become one mesh in time; the first one says: {seen}", children.len());
             return Err(failure(message, children, 0));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -57,7 +57,7 @@ fn is_one_mesh(status: &StatusView, peers: usize) -> bool {
     settled && there >= peers
 }
 
-fn words(status: &StatusView) -> String {
+fn describe_status(status: &StatusView) -> String {
     let layout = match &status.layout {
         None => "no layout".into(),
         Some(layout) if layout.joint => format!("layout {} still moving data", layout.version),
@@ -67,9 +67,9 @@ fn words(status: &StatusView) -> String {
     format!("{} alive, {layout}{notices}", status.alive())
 }
 
-fn none_died(children: &mut [Child]) -> Result<(), Failure> {
+fn check_alive(children: &mut [Child]) -> Result<(), Failure> {
     for number in 0..children.len() {
-        if let Some(how) = children[number].just_died()? {
+        if let Some(how) = children[number].poll_exit()? {
             let message = format!("{} ended while it started ({how})", children[number].name());
             return Err(failure(message, children, number));
         }
@@ -134,6 +134,6 @@ mod tests {
         assert!(!is_one_mesh(&status(&[alive, alive], None), 2));
         assert!(!is_one_mesh(&status(&[alive, (Health::Alive, false)], Some(false)), 2));
         assert!(!is_one_mesh(&status(&[alive, (Health::Suspected, true)], Some(false)), 2));
-        assert_eq!(words(&status(&[alive], Some(true))), "1 alive, layout 4 still moving data; one is slow");
+        assert_eq!(describe_status(&status(&[alive], Some(true))), "1 alive, layout 4 still moving data; one is slow");
     }
 }

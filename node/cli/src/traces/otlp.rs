@@ -67,12 +67,12 @@ pub(super) fn trace(job: &JobSummary, names: &BTreeMap<PeerId, String>) -> Value
         let of_stage = || attempts.iter().filter(|(output, _)| output.task.stage.0 as usize == number);
         let Some(begun_ms) = of_stage().map(|(_, attempt)| attempt.begun_ms).min() else { continue };
         let last_ms = of_stage().map(|(_, attempt)| attempt.ended_ms.unwrap_or(ended_ms)).max().unwrap_or(ended_ms);
-        let about = vec![whole("shoal.tasks", stage.tasks.into()), whole("shoal.tasks.rerun", stage.reruns.into())];
+        let about = vec![integer("shoal.tasks", stage.tasks.into()), integer("shoal.tasks.rerun", stage.reruns.into())];
         spans.push(span(&own, Some("job"), &stage.title, INTERNAL, (begun_ms, last_ms), None, about));
         for (output, attempt) in of_stage() {
             let mut about =
-                vec![text("shoal.peer.name", &name(&attempt.peer)), whole("shoal.attempt", output.attempt.into())];
-            about.extend(attempt.rows.map(|rows| whole("shoal.rows", rows)));
+                vec![text("shoal.peer.name", &name(&attempt.peer)), integer("shoal.attempt", output.attempt.into())];
+            about.extend(attempt.rows.map(|rows| integer("shoal.rows", rows)));
             let times = (attempt.begun_ms, attempt.ended_ms.unwrap_or(ended_ms));
             let task = format!("task {}", output.task);
             spans.push(span(&output.to_string(), Some(&own), &task, INTERNAL, times, attempt.error.as_deref(), about));
@@ -124,6 +124,6 @@ fn text(key: &str, value: &str) -> Value {
     json!({ "key": key, "value": { "stringValue": value } })
 }
 
-fn whole(key: &str, value: u64) -> Value {
+fn integer(key: &str, value: u64) -> Value {
     json!({ "key": key, "value": { "intValue": value.to_string() } })
 }

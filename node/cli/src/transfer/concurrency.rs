@@ -14,14 +14,14 @@ const LARGE_AT_ONCE: usize = 8;
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 
 /// Room for objects on their way, of which each takes its part.
-pub(crate) struct Room {
+pub(crate) struct TransferLimit {
     places: Semaphore,
     at_once: usize,
     /// What a large one takes; a small one takes one place.
     large: u32,
 }
 
-impl Room {
+impl TransferLimit {
     /// For as many as are asked for; else for a few large ones or many small ones.
     pub(crate) fn new(jobs: Option<usize>) -> Self {
         let (at_once, large) = jobs.map_or((SMALL_AT_ONCE, SMALL_AT_ONCE / LARGE_AT_ONCE), |jobs| (jobs, 1));
@@ -51,7 +51,7 @@ mod tests {
     #[test]
     fn many_small_ones_have_room_or_a_few_large_ones_or_as_many_as_were_asked_for() {
         let fits = |jobs, bytes| {
-            let room = Room::new(jobs);
+            let room = TransferLimit::new(jobs);
             let taken: Vec<_> = std::iter::from_fn(|| room.take(bytes).now_or_never()).collect();
             assert!(taken.len() <= room.at_once());
             taken.len()
@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn a_small_one_behind_a_large_one_waits_for_it() {
-        let room = Room::new(None);
+        let room = TransferLimit::new(None);
         let small = room.take(Some(1)).now_or_never().unwrap();
         let mut taken: Vec<_> = std::iter::from_fn(|| room.take(None).now_or_never()).collect();
         assert_eq!(taken.len(), LARGE_AT_ONCE - 1);

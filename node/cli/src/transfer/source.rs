@@ -45,7 +45,7 @@ impl Source {
         }
     }
 
-    fn broken(&self, error: &std::io::Error) -> Error {
+    fn read_error(&self, error: &std::io::Error) -> Error {
         Error::invalid(format!("cannot read {self}: {error}"), "")
     }
 }
@@ -63,17 +63,17 @@ impl std::fmt::Display for Source {
 /// that changes meanwhile is an error: what was read is neither what it was
 /// before nor what it is now.
 #[derive(Debug, Clone)]
-pub struct Reading {
+pub struct Upload {
     source: Source,
     /// The file as it was when it was first opened; of what is no file, nothing.
-    first: Arc<OnceLock<Option<Stamp>>>,
+    first: Arc<OnceLock<Option<FileStamp>>>,
     /// Whether it was found to be another when it was to be sent again.
-    is_another: Arc<AtomicBool>,
+    has_changed: Arc<AtomicBool>,
 }
 
-impl Reading {
-    pub fn of(source: Source) -> Self {
-        Self { source, first: Arc::default(), is_another: Arc::default() }
+impl Upload {
+    pub fn new(source: Source) -> Self {
+        Self { source, first: Arc::default(), has_changed: Arc::default() }
     }
 
     pub fn source(&self) -> &Source {
@@ -81,22 +81,22 @@ impl Reading {
     }
 
     /// Whether what was sent before can be sent no more, as the file has changed.
-    pub fn is_another(&self) -> bool {
-        self.is_another.load(Ordering::Relaxed)
+    pub fn has_changed(&self) -> bool {
+        self.has_changed.load(Ordering::Relaxed)
     }
 
     /// The bytes, piece by piece; the same each time. An error names the source.
     pub async fn open(&self, progress: ProgressBar) -> Result<BoxStream<'static, Result<Bytes>>> {
         let source = self.source.clone();
         let opened = tokio::task::spawn_blocking(move || source.open()).await.map_err(std::io::Error::from).flatten();
-        let file = opened.map_err(|error| self.source.broken(&error))?;
+        let file = opened.map_err(|error| self.source.read_error(&error))?;
         // A second descriptor, to look at the file once all of it was read.
-        let open = file.try_clone().map_err(|error| self.source.broken(&error))?;
+        let open = file.try_clone().map_err(|error| self.source.read_error(&error))?;
         let is_first = self.first.get().is_none();
         self.check(&open, is_first)?;
         let (reading, at_end) = (self.clone(), self.clone());
         let pieces = ReaderStream::with_capacity(tokio::fs::File::from_std(file), PIECE_BYTES)
-            .map_err(move |error| reading.source.broken(&error))
+            .map_err(move |error| reading.source.read_error(&error))
             .inspect_ok(move |piece| progress.inc(piece.len() as u64));
         let end = stream::once(async move { at_end.check(&open, is_first) }).try_filter_map(async |()| Ok(None));
         Ok(pieces.chain(end).boxed())
@@ -104,11 +104,11 @@ impl Reading {
 
     /// That the open file is still what it was when it was first opened.
     fn check(&self, open: &File, is_first: bool) -> Result<()> {
-        let now = Stamp::of(open).map_err(|error| self.source.broken(&error))?;
+        let now = FileStamp::of(open).map_err(|error| self.source.read_error(&error))?;
         if *self.first.get_or_init(|| now) == now {
             return Ok(());
         }
-        self.is_another.fetch_or(!is_first, Ordering::Relaxed);
+        self.has_changed.fetch_or(!is_first, Ordering::Relaxed);
         let when = if is_first { "while it was read" } else { "after it was sent once" };
         Err(Error::invalid(format!("{} changed {when}", self.source), "try again when nobody writes to it"))
     }
@@ -116,7 +116,7 @@ impl Reading {
 
 /// What of a file is another once somebody has written to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Stamp {
+struct FileStamp {
     device: u64,
     inode: u64,
     bytes: u64,
@@ -126,7 +126,7 @@ struct Stamp {
     changed: (i64, i64),
 }
 
-impl Stamp {
+impl FileStamp {
     /// `None` for what is no file: a pipe, a device.
     fn of(file: &File) -> std::io::Result<Option<Self>> {
         let meta = file.metadata()?;
@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     async fn open(source: Source) -> Result<BoxStream<'static, Result<Bytes>>> {
-        Reading::of(source).open(ProgressBar::hidden()).await
+        Upload::new(source).open(ProgressBar::hidden()).await
     }
 
     #[test]
@@ -177,12 +177,12 @@ mod tests {
         std::fs::write(file.path(), vec![7; PIECE_BYTES + 1]).unwrap();
         let source = Source::File(file.path().into());
         assert_eq!(source.known_len(), Some(PIECE_BYTES as u64 + 1));
-        let reading = Reading::of(source);
+        let reading = Upload::new(source);
         for _ in 0..2 {
             let pieces: Vec<Bytes> = reading.open(ProgressBar::hidden()).await.unwrap().try_collect().await.unwrap();
             assert_eq!(pieces.concat(), vec![7; PIECE_BYTES + 1]);
         }
-        assert!(!reading.is_another());
+        assert!(!reading.has_changed());
     }
 
     /// How a read ends of a file of three pieces that is changed after the first.
@@ -227,13 +227,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("f");
         std::fs::write(&path, "one").unwrap();
-        let reading = Reading::of(Source::File(path.clone()));
+        let reading = Upload::new(Source::File(path.clone()));
         drop(reading.open(ProgressBar::hidden()).await.unwrap());
         std::fs::write(dir.path().join("new"), "two").unwrap();
         std::fs::rename(dir.path().join("new"), &path).unwrap();
         let error = reading.open(ProgressBar::hidden()).await.err().unwrap();
         assert!(error.to_string().contains("/f' changed after it was sent once"), "{error}");
-        assert!(reading.is_another());
+        assert!(reading.has_changed());
     }
 
     #[tokio::test]

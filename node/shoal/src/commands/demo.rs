@@ -35,6 +35,6 @@ pub(crate) struct DemoArgs {
 
 impl DemoArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        interruptible(steps::tell(self), async || {}).await
+        interruptible(steps::run_demo(self), async || {}).await
     }
 }

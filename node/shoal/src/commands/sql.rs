@@ -12,14 +12,14 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use clap::Args;
-use shoal_cli::answer::{RowFormat, Shape};
+use shoal_cli::answer::{OutputFormat, RowFormat};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
 use shoal_cli::target::Target;
 use shoal_cli::{stdout, units};
 use shoal_engine::{NamedQueries, ScriptStatement};
 
-use self::answer::Answered;
+use self::answer::AnswerSummary;
 use self::pipes::PipeFormat;
 use self::session::Session;
 
@@ -74,7 +74,7 @@ pub(crate) struct SqlArgs {
 impl SqlArgs {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.output.take_if(|output| output.as_os_str() == "-");
-        let shape = Shape::of(self.format, self.output.as_deref())?;
+        let shape = OutputFormat::choose(self.format, self.output.as_deref())?;
         if shape.format.is_binary() && self.output.is_none() && std::io::stdout().is_terminal() {
             return Err(Failure::usage("this format would garble the terminal", "write to a file: -o FILE"));
         }
@@ -101,7 +101,7 @@ impl SqlArgs {
                     1 => failure,
                     _ => failure.about(format!("statement {} (line {})", at + 1, statement.line)),
                 };
-                if answer::name(&session, statement, &mut named).await.map_err(about)? {
+                if answer::define_named_query(&session, statement, &mut named).await.map_err(about)? {
                     continue;
                 }
                 // JSON lines go on; of all else one answer must be told from the next.
@@ -132,13 +132,14 @@ impl SqlArgs {
         session: &Session,
         statement: &ScriptStatement,
         named: &NamedQueries,
-        shape: Shape,
+        shape: OutputFormat,
     ) -> Result<(), Failure> {
-        let Answered { job, origin, .. } = answer::write(session, statement, named, shape, self.output.clone()).await?;
+        let AnswerSummary { job, origin, .. } =
+            answer::write(session, statement, named, shape, self.output.clone()).await?;
         if self.stats {
-            eprint!("{}", stats::of(&job, &origin));
+            eprint!("{}", stats::format(&job, &origin));
         } else if std::io::stderr().is_terminal()
-            && let Some(origin) = origin.told()
+            && let Some(origin) = origin.describe()
         {
             eprintln!("{origin}");
         }

@@ -80,15 +80,15 @@ pub(crate) struct UpArgs {
 
     /// Where it listens for other peers; port 0 takes any free one [default: 0.0.0.0:7400, or the next port where
     /// that is taken].
-    #[arg(long, value_name = "ADDR", value_parser = ports::address)]
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     listen: Option<SocketAddr>,
 
     /// Another address at which peers reach it, for example outside of a NAT.
-    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_and_port)]
     advertise: Vec<String>,
 
     /// A peer of the mesh to join.
-    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_and_port)]
     join: Vec<String>,
 
     /// Join by what 'shoal invite' printed: the line itself, a file that holds it, or - for standard input.
@@ -116,7 +116,7 @@ pub(crate) struct UpArgs {
 
     /// Where its HTTP gateway listens, on loopback; port 0 takes any free one [default: 127.0.0.1:7480, or the next
     /// port where that is taken].
-    #[arg(long, value_name = "ADDR", value_parser = ports::address)]
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     gateway: Option<SocketAddr>,
 
     /// Neither look for peers on the local network nor be found there.
@@ -184,7 +184,7 @@ impl UpArgs {
         if let Some(parent) = self.parent {
             end_with_parent(parent)?;
         }
-        let invite = self.invite.as_deref().map(accept).transpose()?;
+        let invite = self.invite.as_deref().map(read_invite).transpose()?;
         let join: Vec<String> =
             self.join.iter().chain(invite.iter().flat_map(|invite| &invite.addresses)).cloned().collect();
         // Early, so that a signal during the start already ends it cleanly.
@@ -200,16 +200,16 @@ impl UpArgs {
         let identity = home.identity()?;
         let peer = shoal_net::peer_id(&identity);
         let store = open_store(disk, peer, memory)?;
-        ready_layout(&*store, peer, home.former_replicas()?.unwrap_or(Layout::REPLICAS), self.replicas)?;
-        home.forget_former_replicas()?;
-        let gateway = self.gateway.unwrap_or_else(|| ports::free(Ipv4Addr::LOCALHOST.into(), GATEWAY_PORT));
+        ready_layout(&*store, peer, home.legacy_replicas()?.unwrap_or(Layout::REPLICAS), self.replicas)?;
+        home.remove_legacy_replicas()?;
+        let gateway = self.gateway.unwrap_or_else(|| ports::first_free(Ipv4Addr::LOCALHOST.into(), GATEWAY_PORT));
         let gateway = Gateway::bind(gateway).await?;
         let is_given = invite.is_some() || self.secret_file.is_some() || std::env::var_os(SECRET_VAR).is_some();
-        let is_drawn = !is_given && home.kept_secret()?.is_none();
+        let is_drawn = !is_given && home.stored_secret()?.is_none();
         let secret = home.secret(self.secret_file.as_deref(), invite.as_ref(), !join.is_empty())?;
         let secrets = remembered_secrets(&*store, SecretText::new(secret))?;
-        home.keep_secret(&secrets.current)?;
-        let listen = self.listen.unwrap_or_else(|| ports::free(Ipv4Addr::UNSPECIFIED.into(), PEERS_PORT));
+        home.store_secret(&secrets.current)?;
+        let listen = self.listen.unwrap_or_else(|| ports::first_free(Ipv4Addr::UNSPECIFIED.into(), PEERS_PORT));
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
         let programs = self.allow_exec.then(|| programs(&home.programs())).transpose()?;
@@ -246,7 +246,7 @@ impl UpArgs {
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
         if let Some(collector) = Collector::from_env() {
-            collector.follow(&running.peer);
+            collector.export_jobs(&running.peer);
         }
         let serving = gateway.serve(running.peer.clone());
         let announced = PeerFile {
@@ -256,7 +256,7 @@ impl UpArgs {
             gateway: serving.address().to_string(),
             listen: running.addresses.clone(),
         };
-        home.announce(&announced)?;
+        home.write_peer_file(&announced)?;
         // Logs are kept and passed on: only a person at a terminal is shown the invite.
         let invite = if std::io::stderr().is_terminal() { home.invite(&announced)? } else { None };
         say(greeting(&announced, &home, self.parent.is_some() || self.detached, invite).trim_end());
@@ -271,7 +271,7 @@ impl UpArgs {
                 if self.drain { drain(&running.peer).await } else { Stopped::Asked }
             }
         };
-        home.retract();
+        home.remove_peer_file();
         let stop = async {
             serving.stop(REQUESTS_TIME_MAX).await;
             running.stop().await;
@@ -298,7 +298,7 @@ impl UpArgs {
 async fn keep_secrets(peer: Peer, home: Home) {
     loop {
         let (seen, secrets) = peer.secrets();
-        if let Err(Failure::Told { message, .. }) = home.keep_secret(&secrets.current) {
+        if let Err(Failure::Message { message, .. }) = home.store_secret(&secrets.current) {
             tracing::warn!(message, "the new secret is not where 'shoal secret' looks");
         }
         peer.secrets_after(seen).await;
@@ -307,13 +307,13 @@ async fn keep_secrets(peer: Peer, home: Home) {
 
 /// The invite that is given. One on the command line would stay in the list of
 /// processes, for all on this machine to read: the process starts anew without it.
-fn accept(given: &str) -> Result<Invite, Failure> {
-    let on_command_line = std::env::var_os(INVITE_VAR).is_none() && given.starts_with(invite::MARK);
+fn read_invite(given: &str) -> Result<Invite, Failure> {
+    let on_command_line = std::env::var_os(INVITE_VAR).is_none() && given.starts_with(invite::PREFIX);
     if on_command_line {
-        return Err(start_anew(given));
+        return Err(restart_without_invite(given));
     }
     let text = match given {
-        text if text.starts_with(invite::MARK) => text.to_owned(),
+        text if text.starts_with(invite::PREFIX) => text.to_owned(),
         "-" => read_line()?,
         file => invite::read_file(file.as_ref())?,
     };
@@ -343,7 +343,7 @@ fn restart(arguments: impl IntoIterator<Item = OsString>, variable: &str, value:
 }
 
 /// Starts the same command with the invite in its environment.
-fn start_anew(invite: &str) -> Failure {
+fn restart_without_invite(invite: &str) -> Failure {
     let arguments = without_invite(std::env::args_os().skip(1).collect(), invite);
     let error = restart(arguments, INVITE_VAR, invite);
     Failure::request(
@@ -391,7 +391,7 @@ fn outlive_terminal() -> Result<(), Failure> {
 
 /// What a person wants to know once the peer runs.
 fn greeting(peer: &PeerFile, home: &Home, quiet: bool, invite: Option<String>) -> String {
-    let mut text = who(peer, home);
+    let mut text = describe_peer(peer, home);
     if quiet || peer.listen.is_empty() {
         return text;
     }
@@ -401,14 +401,14 @@ fn greeting(peer: &PeerFile, home: &Home, quiet: bool, invite: Option<String>) -
             text += &format!("  shoal up --invite {invite}\n");
         }
         None => {
-            text += &format!("another machine joins by what this prints:\n  shoal invite{}\n", home.option());
+            text += &format!("another machine joins by what this prints:\n  shoal invite{}\n", home.dir_option());
         }
     }
     text
 }
 
 /// Who the peer is, and where.
-fn who(peer: &PeerFile, home: &Home) -> String {
+fn describe_peer(peer: &PeerFile, home: &Home) -> String {
     format!(
         "peer {} ({}) is up\n  gateway  http://{}\n  page     {}\n  peers    {}\n  data     {}\n",
         peer.name,
@@ -421,7 +421,7 @@ fn who(peer: &PeerFile, home: &Home) -> String {
 }
 
 /// Checks that a text looks like `HOST:PORT`; whether anybody is there shows later.
-fn host_and_port(text: &str) -> Result<String, String> {
+fn parse_host_and_port(text: &str) -> Result<String, String> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0) => Ok(text.into()),
         _ => Err("HOST:PORT is wanted, for example 192.168.1.5:7400".into()),
@@ -435,10 +435,10 @@ mod tests {
     #[test]
     fn an_address_to_join_has_a_host_and_a_port() {
         for good in ["192.168.1.5:7400", "host.example:1", "[::1]:7400"] {
-            assert!(host_and_port(good).is_ok(), "{good}");
+            assert!(parse_host_and_port(good).is_ok(), "{good}");
         }
         for bad in ["host", ":7400", "host:", "host:0", "host:70000"] {
-            assert!(host_and_port(bad).is_err(), "{bad}");
+            assert!(parse_host_and_port(bad).is_err(), "{bad}");
         }
     }
 

@@ -8,7 +8,7 @@ use shoal_cli::stdout;
 use shoal_cli::units::{self, count};
 use shoal_sim::SwarmReport;
 
-use super::super::shrinking::Smaller;
+use super::super::shrinking::ShrinkReport;
 
 pub(super) fn print(report: &SwarmReport) -> Result<(), Failure> {
     match &report.found {
@@ -35,8 +35,8 @@ pub(super) fn print(report: &SwarmReport) -> Result<(), Failure> {
     stdout::line(format!("  seeds       {seeds}"))?;
     stdout::line(format!("  simulated   {}, {} events", units::duration(simulated_ms), count(report.events)))?;
     stdout::line(format!("  checked     {} operations, {} jobs", count(report.operations), count(report.jobs)))?;
-    stdout::line(format!("  invariants  {}", listed(&report.checks)))?;
-    stdout::line(format!("  faults      {}", listed(&report.faults)))?;
+    stdout::line(format!("  invariants  {}", format_counts(&report.checks)))?;
+    stdout::line(format!("  faults      {}", format_counts(&report.faults)))?;
     if !report.faults_missing.is_empty() {
         let missing: Vec<&str> = report.faults_missing.iter().map(String::as_str).collect();
         stdout::line(format!("  not struck  {}", missing.join(", ")))?;
@@ -52,7 +52,7 @@ pub(super) fn print(report: &SwarmReport) -> Result<(), Failure> {
 }
 
 /// `crash 12, pause 3`, wrapped to the column after the key.
-fn listed(counts: &BTreeMap<String, u64>) -> String {
+fn format_counts(counts: &BTreeMap<String, u64>) -> String {
     const WIDTH: usize = 86;
     if counts.is_empty() {
         return "none".to_owned();
@@ -75,7 +75,7 @@ fn listed(counts: &BTreeMap<String, u64>) -> String {
 }
 
 /// The found run line by line, and the verdict.
-pub(super) fn lines(report: &SwarmReport, shrunk: Option<&Smaller>) -> Result<(), Failure> {
+pub(super) fn lines(report: &SwarmReport, shrunk: Option<&ShrinkReport>) -> Result<(), Failure> {
     if let Some(found) = &report.found {
         let all: Vec<Value> = found.report.json_lines().collect();
         // Its own verdict is part of that of the swarm.
@@ -84,7 +84,7 @@ pub(super) fn lines(report: &SwarmReport, shrunk: Option<&Smaller>) -> Result<()
     stdout::line(verdict(report, shrunk))
 }
 
-fn verdict(report: &SwarmReport, shrunk: Option<&Smaller>) -> Value {
+fn verdict(report: &SwarmReport, shrunk: Option<&ShrinkReport>) -> Value {
     let found = report.found.as_ref().map(|found| &found.report);
     let mut verdict = json!({
         "kind": "verdict",
@@ -95,7 +95,7 @@ fn verdict(report: &SwarmReport, shrunk: Option<&Smaller>) -> Value {
         "simulated_seconds": report.simulated.as_secs_f64(),
         "wall_seconds": report.wall.as_secs_f64(),
         "simulated_seconds_per_wall_second": report.speed(),
-        "shrunk": shrunk.map(Smaller::json),
+        "shrunk": shrunk.map(ShrinkReport::json),
     });
     if let (Value::Object(verdict), Ok(Value::Object(counts))) = (&mut verdict, serde_json::to_value(report)) {
         for (key, value) in counts {

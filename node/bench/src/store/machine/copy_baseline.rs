@@ -15,7 +15,7 @@ use super::disk;
 /// A system may give out memory quickly that was in use just before, and slowly
 /// what was not: copies that are removed again make the next ones fast. So none
 /// is, and what is measured in between has no better and no worse memory.
-pub(in super::super) struct Beside {
+pub(in super::super) struct CopyBaseline {
     dir: PathBuf,
     bytes: u64,
     rounds: u32,
@@ -23,7 +23,7 @@ pub(in super::super) struct Beside {
     checked_copy: Duration,
 }
 
-impl Beside {
+impl CopyBaseline {
     /// In a directory that is made, and is for the caller to remove.
     pub(in super::super) fn new(dir: PathBuf, scratch: &Scratch) -> Self {
         Self { dir, bytes: scratch.bytes(), rounds: 0, copy: Duration::ZERO, checked_copy: Duration::ZERO }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use shoal_cli::failure::Failure;
 
-use super::super::throughput::{Counts, Pace};
+use super::super::throughput::{Counts, Throughput};
 use super::hashed_copy;
 
 /// Read or written at a time.
@@ -33,15 +33,15 @@ pub(super) struct Times {
 pub(super) fn copy_and_read(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Times, Failure> {
     let copies = dir.join("copies");
     let measured = (|| {
-        let copy_time = copied(&copies, files, at_once, copy)?;
+        let copy_time = time_copies(&copies, files, at_once, copy)?;
         let started = Instant::now();
-        each(files, at_once, |file| read(&copies.join(file.file_name().unwrap_or_default())))?;
+        for_each_file(files, at_once, |file| read(&copies.join(file.file_name().unwrap_or_default())))?;
         let read_time = started.elapsed();
         let started = Instant::now();
-        each(files, at_once, |file| hashed_copy::read(&copies.join(file.file_name().unwrap_or_default())))?;
+        for_each_file(files, at_once, |file| hashed_copy::read(&copies.join(file.file_name().unwrap_or_default())))?;
         let checked_read_time = started.elapsed();
         fs::remove_dir_all(&copies)?;
-        let checked_copy_time = copied(&copies, files, at_once, hashed_copy::copy)?;
+        let checked_copy_time = time_copies(&copies, files, at_once, hashed_copy::copy)?;
         fs::remove_dir_all(&copies)?;
         Ok(Times { copy: copy_time, read: read_time, checked_copy: checked_copy_time, checked_read: checked_read_time })
     })();
@@ -50,15 +50,15 @@ pub(super) fn copy_and_read(dir: &Path, files: &[PathBuf], at_once: usize) -> Re
 
 /// How long it takes to copy the files into `dir`, which is made, each synced.
 pub(super) fn copy_into(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Duration, Failure> {
-    copied(dir, files, at_once, copy).map_err(|error| Failure::file("copy files to", dir, &error))
+    time_copies(dir, files, at_once, copy).map_err(|error| Failure::file("copy files to", dir, &error))
 }
 
 /// The same, checked and over a socket.
 pub(super) fn checked_copy_into(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Duration, Failure> {
-    copied(dir, files, at_once, hashed_copy::copy).map_err(|error| Failure::file("copy files to", dir, &error))
+    time_copies(dir, files, at_once, hashed_copy::copy).map_err(|error| Failure::file("copy files to", dir, &error))
 }
 
-fn copied(
+fn time_copies(
     dir: &Path,
     files: &[PathBuf],
     at_once: usize,
@@ -66,13 +66,13 @@ fn copied(
 ) -> io::Result<Duration> {
     fs::create_dir(dir)?;
     let started = Instant::now();
-    each(files, at_once, |file| copy(file, &dir.join(file.file_name().unwrap_or_default())))?;
+    for_each_file(files, at_once, |file| copy(file, &dir.join(file.file_name().unwrap_or_default())))?;
     File::open(dir)?.sync_all()?;
     Ok(started.elapsed())
 }
 
 /// Does `work` for each file, several at a time.
-fn each(files: &[PathBuf], at_once: usize, work: impl Fn(&Path) -> io::Result<()> + Sync) -> io::Result<()> {
+fn for_each_file(files: &[PathBuf], at_once: usize, work: impl Fn(&Path) -> io::Result<()> + Sync) -> io::Result<()> {
     let next = AtomicUsize::new(0);
     let take = || {
         while let Some(file) = files.get(next.fetch_add(1, Ordering::Relaxed)) {
@@ -109,7 +109,7 @@ fn read(path: &Path) -> io::Result<()> {
 }
 
 /// How fast a page is written and synced, over and over for `time`.
-pub(super) fn syncs(dir: &Path, time: Duration) -> Result<Option<Pace>, Failure> {
+pub(super) fn syncs(dir: &Path, time: Duration) -> Result<Option<Throughput>, Failure> {
     let path = dir.join("synced");
     let measured = (|| {
         let file = File::create(&path)?;
@@ -125,7 +125,7 @@ pub(super) fn syncs(dir: &Path, time: Duration) -> Result<Option<Pace>, Failure>
             file.sync_data()?;
             times.push(begun.elapsed());
         }
-        let pace = Pace::of(Counts { times, ..Counts::default() }, started.elapsed());
+        let pace = Throughput::of(Counts { times, ..Counts::default() }, started.elapsed());
         fs::remove_file(&path)?;
         Ok(pace)
     })();

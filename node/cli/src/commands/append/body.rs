@@ -7,14 +7,14 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use shoal_types::Result;
 
-use super::splice::Rows;
+use super::splice::ExistingRows;
 use crate::compression::HEAD_BYTES;
-use crate::transfer::{Reading, Source};
+use crate::transfer::{Source, Upload};
 
 /// The bytes of all sources; as they are where `rows` says nothing of what is there.
 pub(super) fn body(
-    readings: Vec<Reading>,
-    rows: Option<Rows>,
+    readings: Vec<Upload>,
+    rows: Option<ExistingRows>,
     progress: ProgressBar,
 ) -> BoxStream<'static, Result<Bytes>> {
     let body = Body { readings: readings.into(), rows, progress, current: None };
@@ -22,8 +22,8 @@ pub(super) fn body(
 }
 
 struct Body {
-    readings: VecDeque<Reading>,
-    rows: Option<Rows>,
+    readings: VecDeque<Upload>,
+    rows: Option<ExistingRows>,
     progress: ProgressBar,
     current: Option<BoxStream<'static, Result<Bytes>>>,
 }
@@ -79,7 +79,7 @@ mod tests {
         let reading = |name: &str, content: &str| {
             let path = dir.path().join(name);
             std::fs::write(&path, content).unwrap();
-            Reading::of(Source::File(path))
+            Upload::new(Source::File(path))
         };
         let readings = vec![
             reading("a", "id,x\n1,a"),
@@ -87,7 +87,7 @@ mod tests {
             reading("c", "id,x\n"),
             reading("d", "id,x\n3,c"),
         ];
-        let rows = Rows::of("b/x.csv", Format::Csv, Vec::new(), Vec::new());
+        let rows = ExistingRows::of("b/x.csv", Format::Csv, Vec::new(), Vec::new());
         let sent = async |rows| -> Vec<u8> {
             let pieces: Vec<Bytes> = body(readings.clone(), rows, ProgressBar::hidden()).try_collect().await.unwrap();
             pieces.concat()

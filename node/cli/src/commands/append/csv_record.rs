@@ -23,7 +23,7 @@ impl Record {
 }
 
 /// The first record in `bytes`. A quote opens only behind a separator.
-pub(super) fn record(bytes: &[u8], separator: u8) -> Record {
+pub(super) fn parse_record(bytes: &[u8], separator: u8) -> Record {
     let mut found = Record { cells: Vec::new(), end: bytes.len(), is_ended: false, is_torn: false };
     let (mut cell, mut is_quoted, mut was_quoted) = (Vec::new(), false, false);
     let mut at = 0;
@@ -71,7 +71,7 @@ pub(super) fn last_record(bytes: &[u8], separator: u8, is_whole: bool) -> Record
     let from = |start: usize| {
         let mut at = start;
         loop {
-            let found = record(&bytes[at..], separator);
+            let found = parse_record(&bytes[at..], separator);
             let is_last = at + found.end >= bytes.len();
             if is_last || found.is_torn {
                 return (is_last, found);
@@ -84,11 +84,11 @@ pub(super) fn last_record(bytes: &[u8], separator: u8, is_whole: bool) -> Record
 }
 
 /// What separates the cells of a CSV: tabs by its name, or else what its first line has most of.
-pub(super) fn separator(name: &str, head: &[u8]) -> u8 {
+pub(super) fn guess_separator(name: &str, head: &[u8]) -> u8 {
     if name.to_ascii_lowercase().ends_with(".tsv") {
         return b'\t';
     }
-    let found = [b',', b';', b'\t', b'|'].map(|separator| (record(head, separator).cells.len(), separator));
+    let found = [b',', b';', b'\t', b'|'].map(|separator| (parse_record(head, separator).cells.len(), separator));
     // Of equals the first one.
     found.into_iter().rev().max_by_key(|(cells, _)| *cells).map_or(b',', |(_, separator)| separator)
 }
@@ -108,10 +108,10 @@ mod tests {
 
     #[test]
     fn a_record_ends_where_its_line_does_outside_of_quotes() {
-        let found = record(b"a,\"b\n\"\"c\"\"\",\r\nnext", b',');
+        let found = parse_record(b"a,\"b\n\"\"c\"\"\",\r\nnext", b',');
         assert_eq!(found.cells, ["a", "b\n\"c\"", ""]);
         assert_eq!((found.end, found.is_ended, found.is_torn), (14, true, false));
-        assert!(record(b"a,\"b", b',').is_torn && record(b"a\",b\n", b',').is_torn);
+        assert!(parse_record(b"a,\"b", b',').is_torn && parse_record(b"a\",b\n", b',').is_torn);
     }
 
     #[test]
@@ -132,7 +132,7 @@ mod tests {
             ("x.tsv", "a,b\n", b'\t'),
             ("x.csv", "\"a,b,c\"|d\n", b'|'),
         ] {
-            assert_eq!(separator(name, head.as_bytes()), expected, "{head}");
+            assert_eq!(guess_separator(name, head.as_bytes()), expected, "{head}");
         }
     }
 }

@@ -4,15 +4,15 @@
 use shoal_types::{Error, Format, Result};
 
 use super::CsvOptionsParser;
-use super::csv_record::{Record, is_number, last_record, record, separator};
-use crate::compression::{HEAD_BYTES, magic, unpacked};
+use super::csv_record::{Record, guess_separator, is_number, last_record, parse_record};
+use crate::compression::{HEAD_BYTES, decompress_head, detect_format};
 
-const AS_IS: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
+const AS_IS_HINT: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
                      whatever they are";
 
 /// What is between an object and a source that follows.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Joint {
+pub(super) struct Splice {
     /// Bytes at the source's beginning that are left out: a byte-order mark, a header.
     pub(super) skipped: usize,
     /// Whether a line break is missing before it.
@@ -21,7 +21,7 @@ pub(super) struct Joint {
 
 /// The rows that are there so far.
 #[derive(Debug, Clone)]
-pub(super) struct Rows {
+pub(super) struct ExistingRows {
     name: String,
     format: Format,
     /// How they begin, and how they end.
@@ -29,7 +29,7 @@ pub(super) struct Rows {
     tail: Vec<u8>,
 }
 
-impl Rows {
+impl ExistingRows {
     /// Those of the object `name`, which begins and ends so.
     pub(super) fn of(name: &str, format: Format, head: Vec<u8>, tail: Vec<u8>) -> Self {
         Self { name: name.to_owned(), format, head, tail }
@@ -57,11 +57,11 @@ impl Rows {
 
     /// Whether what follows depends on nothing that others may change by
     /// appending rows: there is a header, and the last row is ended.
-    pub(super) fn is_steady(&self) -> bool {
-        !self.head.is_empty() && !self.is_open()
+    pub(super) fn ends_cleanly(&self) -> bool {
+        !self.head.is_empty() && !self.lacks_final_newline()
     }
 
-    fn is_open(&self) -> bool {
+    fn lacks_final_newline(&self) -> bool {
         self.tail.last().is_some_and(|last| !matches!(last, b'\n' | b'\r'))
     }
 
@@ -80,10 +80,10 @@ impl Rows {
     ///
     /// # Errors
     /// [`Error::Invalid`] where its rows are others.
-    pub(super) fn join(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Joint> {
-        let found = magic(head);
-        if self.is_packed() {
-            return self.join_packed(source, head, found, is_stream);
+    pub(super) fn join(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
+        let found = detect_format(head);
+        if self.is_compressed() {
+            return self.join_compressed(source, head, found, is_stream);
         }
         if let Some(found) = found {
             return Err(Error::invalid(
@@ -91,68 +91,70 @@ impl Rows {
                 match found {
                     Format::Gzip => "unpack it on the way: gunzip -c FILE | shoal append - NAME".into(),
                     Format::Zstd => "unpack it on the way: zstd -dc FILE | shoal append - NAME".into(),
-                    _ => format!("write its rows as {} first, with shoal sql -o; {AS_IS}", self.format.as_str()),
+                    _ => format!("write its rows as {} first, with shoal sql -o; {AS_IS_HINT}", self.format.as_str()),
                 },
             ));
         }
         if self.head.is_empty() {
-            return Ok(Joint::default());
+            return Ok(Splice::default());
         }
         match self.format {
             Format::Csv => self.join_csv(source, head, is_stream),
             Format::Json => self.join_json(source, head, is_stream),
-            _ => Ok(Joint { skipped: 0, breaks_line: self.is_open() && !is_stream }),
+            _ => Ok(Splice { skipped: 0, breaks_line: self.lacks_final_newline() && !is_stream }),
         }
     }
 
-    fn is_packed(&self) -> bool {
+    fn is_compressed(&self) -> bool {
         matches!(self.format, Format::Gzip | Format::Zstd | Format::Bzip2)
     }
 
     /// A compressed file grows by compressed files, in which no header can be left out.
-    fn join_packed(&self, source: &str, head: &[u8], found: Option<Format>, is_stream: bool) -> Result<Joint> {
+    fn join_compressed(&self, source: &str, head: &[u8], found: Option<Format>, is_stream: bool) -> Result<Splice> {
         if is_stream || head.is_empty() {
-            return Ok(Joint::default());
+            return Ok(Splice::default());
         }
         if found != Some(self.format) {
             let what = format!("'{}' is {}, and {source} is not", self.name, self.format.as_str());
-            return Err(Error::invalid(what, format!("compress it first; {AS_IS}")));
+            return Err(Error::invalid(what, format!("compress it first; {AS_IS_HINT}")));
         }
         let inner = self.name.rsplit_once('.').map_or("", |(inner, _)| inner);
         if self.head.is_empty() || Format::of_name(inner) != Format::Csv {
-            return Ok(Joint::default());
+            return Ok(Splice::default());
         }
-        let (ours, theirs) = (unpacked(found, &self.head), unpacked(found, head));
-        let separator = separator(inner, &ours);
-        if !ours.is_empty() && record(&ours, separator).is_same_header(&record(&theirs, separator)) {
+        let (ours, theirs) = (decompress_head(found, &self.head), decompress_head(found, head));
+        let separator = guess_separator(inner, &ours);
+        if !ours.is_empty() && parse_record(&ours, separator).is_same_header(&parse_record(&theirs, separator)) {
             let what = format!("{source} has a header, which would stand among the rows of '{}'", self.name);
-            return Err(Error::invalid(what, format!("compress it without the header; {AS_IS}")));
+            return Err(Error::invalid(what, format!("compress it without the header; {AS_IS_HINT}")));
         }
-        Ok(Joint::default())
+        Ok(Splice::default())
     }
 
-    fn join_csv(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Joint> {
-        let separator = separator(&self.name, &self.head);
-        let mark = mark(head);
-        let (ours, theirs) =
-            (record(&self.head[self::mark(&self.head)..], separator), record(&head[mark..], separator));
+    fn join_csv(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
+        let separator = guess_separator(&self.name, &self.head);
+        let mark = bom_bytes(head);
+        let (ours, theirs) = (
+            parse_record(&self.head[self::bom_bytes(&self.head)..], separator),
+            parse_record(&head[mark..], separator),
+        );
         if ours.is_same_header(&theirs) {
-            return Ok(Joint { skipped: mark + theirs.end, breaks_line: self.is_open() });
+            return Ok(Splice { skipped: mark + theirs.end, breaks_line: self.lacks_final_newline() });
         }
         let is_row = theirs.cells.len() == ours.cells.len();
         // A small object is known as a whole; of a long one the end.
         let last = last_record(&self.tail, separator, self.head.len() == self.tail.len() && self.head == self.tail);
-        if is_stream && (self.is_open() || last.is_torn) {
+        if is_stream && (self.lacks_final_newline() || last.is_torn) {
             // The two halves of a row have one cell more between them than it has; two rows have twice as many.
             let is_ended = last.cells.len() == ours.cells.len() && !last.is_torn;
             // Where the header itself may be torn, the next row says how many columns there are.
-            let next = record(&head[mark + theirs.end..], separator);
+            let next = parse_record(&head[mark + theirs.end..], separator);
             let is_alike = ours.is_ended || !next.is_ended || next.cells.len() == ours.cells.len();
             let breaks_line = ours.cells.len() > 1 && is_ended && is_row && !theirs.is_torn && is_alike;
-            return Ok(Joint { skipped: 0, breaks_line });
+            return Ok(Splice { skipped: 0, breaks_line });
         }
         if is_stream && (theirs.is_torn || !theirs.is_ended || head.is_empty()) {
-            return Ok(Joint::default());
+            return Ok(Splice::default());
         }
         if !head.is_empty() && (!is_row || looks_like_header(&ours, &theirs, &head[mark + theirs.end..], separator)) {
             return Err(Error::invalid(
@@ -163,33 +165,33 @@ impl Rows {
                     ours.cells.join(", ")
                 ),
                 format!(
-                    "bring them into that order: shoal sql --local \"SELECT {} FROM '…'\" -o same.csv; {AS_IS}",
+                    "bring them into that order: shoal sql --local \"SELECT {} FROM '…'\" -o same.csv; {AS_IS_HINT}",
                     ours.cells.join(", ")
                 ),
             ));
         }
-        Ok(Joint { skipped: mark, breaks_line: self.is_open() })
+        Ok(Splice { skipped: mark, breaks_line: self.lacks_final_newline() })
     }
 
-    fn join_json(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Joint> {
-        let first = |bytes: &[u8]| bytes[mark(bytes)..].iter().copied().find(|byte| !byte.is_ascii_whitespace());
+    fn join_json(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
+        let first = |bytes: &[u8]| bytes[bom_bytes(bytes)..].iter().copied().find(|byte| !byte.is_ascii_whitespace());
         let last = self.tail.iter().copied().rfind(|byte| !byte.is_ascii_whitespace());
         if is_stream && (last != Some(b'}') || first(head) != Some(b'{')) {
-            return Ok(Joint::default());
+            return Ok(Splice::default());
         }
         for (bytes, name) in [(&self.head[..], format!("'{}'", self.name)), (head, source.to_owned())] {
             if first(bytes) == Some(b'[') {
                 let what = format!("{name} is one JSON array, behind which nothing can follow");
-                let hint = format!("write it as lines: shoal sql --local \"FROM '…'\" -o lines.jsonl; {AS_IS}");
+                let hint = format!("write it as lines: shoal sql --local \"FROM '…'\" -o lines.jsonl; {AS_IS_HINT}");
                 return Err(Error::invalid(what, hint));
             }
         }
-        Ok(Joint { skipped: mark(head), breaks_line: self.is_open() })
+        Ok(Splice { skipped: bom_bytes(head), breaks_line: self.lacks_final_newline() })
     }
 }
 
 /// The length of a byte-order mark, which only the beginning of a file may have.
-fn mark(bytes: &[u8]) -> usize {
+fn bom_bytes(bytes: &[u8]) -> usize {
     if bytes.starts_with("\u{feff}".as_bytes()) { "\u{feff}".len() } else { 0 }
 }
 
@@ -209,7 +211,7 @@ fn looks_like_header(ours: &Record, theirs: &Record, mut rest: &[u8], separator:
     }
     let mut rows = Vec::new();
     while rows.len() < ROWS_MAX && !rest.is_empty() {
-        let row = record(rest, separator);
+        let row = parse_record(rest, separator);
         rest = &rest[row.end..];
         if row.is_ended && row.cells.len() == theirs.cells.len() {
             rows.push(row.cells);
@@ -225,8 +227,8 @@ fn looks_like_header(ours: &Record, theirs: &Record, mut rest: &[u8], separator:
 mod tests {
     use super::*;
 
-    fn rows(name: &str, content: &str) -> Rows {
-        let mut rows = Rows::of(name, Format::of_name(name), Vec::new(), Vec::new());
+    fn rows(name: &str, content: &str) -> ExistingRows {
+        let mut rows = ExistingRows::of(name, Format::of_name(name), Vec::new(), Vec::new());
         rows.push(content.as_bytes());
         rows
     }
@@ -320,6 +322,6 @@ mod tests {
         assert!(rows("b/x.csv", "a\n1\n").join("'more'", &gzip, false).is_err());
         assert!(rows("b/x.csv", "").join("'more'", b"PAR1\x15\x04\x15", false).is_err());
         assert!(rows("b/x.txt.gz", "").join("'more'", b"plain\n", false).is_err());
-        assert_eq!(rows("b/x.txt.gz", "").join("'more'", &gzip, false), Ok(Joint::default()));
+        assert_eq!(rows("b/x.txt.gz", "").join("'more'", &gzip, false), Ok(Splice::default()));
     }
 }

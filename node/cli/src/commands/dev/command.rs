@@ -24,7 +24,7 @@ pub(crate) async fn run(
         .env("SHOAL_DEV_PEERS", gateways.join(","))
         .kill_on_drop(true)
         .spawn()
-        .map_err(|error| Failure::Told {
+        .map_err(|error| Failure::Message {
             // As shells say it.
             code: if error.kind() == std::io::ErrorKind::NotFound { 127 } else { 126 },
             message: format!("cannot run '{program}': {error}"),
@@ -91,7 +91,7 @@ mod tests {
     async fn a_command_that_is_not_there_is_named() {
         let mut interrupts = Interrupts::listen().unwrap();
         let failure = run("no-such-program", &[], &[], &mut interrupts).await.unwrap_err();
-        let Failure::Told { code: 127, message, .. } = failure else { panic!("{failure:?}") };
+        let Failure::Message { code: 127, message, .. } = failure else { panic!("{failure:?}") };
         assert!(message.contains("no-such-program"));
     }
 }

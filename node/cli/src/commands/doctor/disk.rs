@@ -18,7 +18,7 @@ const SYNCS: usize = 11;
 const SYNC_SLOW: Duration = Duration::from_millis(50);
 
 /// Bytes written to see how fast that goes.
-const WRITTEN: usize = 64 << 20;
+const WRITE_TEST_BYTES: usize = 64 << 20;
 
 /// A disk that writes fewer bytes a second is slower than a common network.
 const WRITE_SLOW: f64 = 100e6;
@@ -32,7 +32,7 @@ pub(super) fn check(dir: &Path) -> Vec<Finding> {
             "the first 'shoal up' makes it; --dir names another",
         )];
     }
-    let mut findings = vec![room(dir)];
+    let mut findings = vec![free_space_finding(dir)];
     match speed(dir) {
         Ok((sync, bytes_per_second)) => findings.extend(judge(sync, bytes_per_second)),
         Err(error) => findings.push(Finding::new(
@@ -45,7 +45,7 @@ pub(super) fn check(dir: &Path) -> Vec<Finding> {
     findings
 }
 
-fn room(dir: &Path) -> Finding {
+fn free_space_finding(dir: &Path) -> Finding {
     match rustix::fs::statvfs(dir) {
         Ok(stat) => {
             let (free, all) = (stat.f_bavail * stat.f_frsize, stat.f_blocks * stat.f_frsize);
@@ -73,11 +73,11 @@ fn speed(dir: &Path) -> io::Result<(Duration, f64)> {
     syncs.sort();
     let block = vec![7; 1 << 20];
     let began = Instant::now();
-    for _ in 0..WRITTEN / block.len() {
+    for _ in 0..WRITE_TEST_BYTES / block.len() {
         file.write_all(&block)?;
     }
     file.sync_data()?;
-    Ok((syncs[SYNCS / 2], WRITTEN as f64 / began.elapsed().as_secs_f64()))
+    Ok((syncs[SYNCS / 2], WRITE_TEST_BYTES as f64 / began.elapsed().as_secs_f64()))
 }
 
 fn judge(sync: Duration, bytes_per_second: f64) -> [Finding; 2] {

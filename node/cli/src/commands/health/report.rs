@@ -6,7 +6,7 @@ use shoal_types::Health;
 use crate::{rebalance_status, units};
 
 /// Names of lost objects that are told one by one; all that are known are in the JSON.
-const LOST_TOLD: usize = 10;
+const LOST_NAMES_SHOWN: usize = 10;
 
 /// The answer, first of all.
 pub(super) fn verdict(health: &HealthView) -> String {
@@ -83,14 +83,14 @@ pub(super) fn details(health: &HealthView) -> Vec<String> {
         lines.push(format!("missing  {copies} copies ({bytes}) that belong to {}{away}", member.name));
     }
     if health.chunks_lost > 0 {
-        lines.extend(health.lost.iter().take(LOST_TOLD).map(|name| format!("lost     {name}")));
-        let more = health.objects_lost.saturating_sub(LOST_TOLD as u64);
+        lines.extend(health.lost.iter().take(LOST_NAMES_SHOWN).map(|name| format!("lost     {name}")));
+        let more = health.objects_lost.saturating_sub(LOST_NAMES_SHOWN as u64);
         if more > 0 {
             lines.push(format!("lost     {} more; --json names up to a hundred", units::count(more)));
         }
     }
     if let Some(moving) = &health.moving {
-        lines.push(format!("moving   {}", rebalance_status::sentence(moving, None)));
+        lines.push(format!("moving   {}", rebalance_status::describe(moving, None)));
     }
     lines
 }

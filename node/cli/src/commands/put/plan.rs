@@ -38,7 +38,7 @@ pub(super) fn plan(sources: &[PathBuf], target: &str) -> Result<Plan, Failure> {
     let mut plan = Plan::default();
     for source in sources {
         match plan.add(source, target) {
-            Err(failure) if sources.len() > 1 && !failure.is_of_usage() => plan.refused.push(failure),
+            Err(failure) if sources.len() > 1 && !failure.is_usage_error() => plan.refused.push(failure),
             added => added?,
         }
         if plan.is_full() {
@@ -70,12 +70,12 @@ impl Plan {
             if prefix.is_some() {
                 return Err(Failure::usage("stdin needs a whole name, not a prefix", "shoal put - BUCKET/KEY"));
             }
-            self.puts.push(Put { source: Source::Stdin, name: object_name::object(target)? });
+            self.puts.push(Put { source: Source::Stdin, name: object_name::parse(target)? });
             return Ok(());
         }
         let meta = std::fs::metadata(source).map_err(|error| Failure::file("read", source, &error))?;
         let name = match (meta.is_dir(), prefix) {
-            (false, None) => object_name::target(target)?,
+            (false, None) => object_name::parse_target(target)?,
             (false, Some(prefix)) => name_below(prefix, source.file_name().map_or(source, Path::new))?,
             (true, Some(prefix)) => return self.walk(source, &meta, prefix),
             (true, None) => {
@@ -215,13 +215,13 @@ mod tests {
         std::fs::write(deepest.join("more/b.csv"), "x").unwrap();
         let plan = plan(&[dir.path().into()], "b/").unwrap();
         assert_eq!((plan.puts.len(), plan.refused.len()), (1, 1), "{:?}", plan.refused);
-        let Failure::Told { message, code: 1, .. } = &plan.refused[0] else { panic!("not told") };
+        let Failure::Message { message, code: 1, .. } = &plan.refused[0] else { panic!("not told") };
         assert!(message.contains("more' is more than 64 directories deep"), "{message}");
     }
 
     #[test]
     fn a_missing_file_is_named_before_anything_is_sent() {
-        let Err(Failure::Told { message, code: 1, .. }) = names(&["/no/such".into()], "b/k") else {
+        let Err(Failure::Message { message, code: 1, .. }) = names(&["/no/such".into()], "b/k") else {
             panic!("not told")
         };
         assert!(message.contains("/no/such"), "{message}");
@@ -235,7 +235,7 @@ mod tests {
         std::fs::write(&file, "x").unwrap();
         let plan = plan(&[file.clone(), "/no/such".into()], "b/").unwrap();
         assert_eq!((plan.puts.len(), plan.puts[0].name.as_str()), (1, "b/h.txt"));
-        let [Failure::Told { message, code: 1, .. }] = &plan.refused[..] else { panic!("{:?}", plan.refused) };
+        let [Failure::Message { message, code: 1, .. }] = &plan.refused[..] else { panic!("{:?}", plan.refused) };
         assert!(message.contains("'/no/such'"), "{message}");
         // What makes no sense as a whole stores nothing.
         assert!(names(&[file.clone(), "/no/such".into()], "b/k").is_err());
@@ -258,7 +258,7 @@ mod tests {
         let plan = plan(&[dir.path().join("e")], "b/").unwrap();
         let names: Vec<&str> = plan.puts.iter().map(|put| put.name.as_str()).collect();
         assert_eq!(names, ["b/one", "b/other/three", "b/sub/beside/three", "b/sub/two"]);
-        let [Failure::Told { message, code: 1, .. }] = &plan.refused[..] else { panic!("{:?}", plan.refused) };
+        let [Failure::Message { message, code: 1, .. }] = &plan.refused[..] else { panic!("{:?}", plan.refused) };
         assert!(message.contains("/e/sub/up' links back to '") && message.contains("/e', in which"), "{message}");
     }
 }

@@ -11,14 +11,14 @@ use shoal_gateway::{Client, SqlUpdate};
 use shoal_types::Query;
 
 /// A query's answer and how it came about.
-pub(super) struct Told {
+pub(super) struct QueryRun {
     pub(super) batches: Vec<RecordBatch>,
     pub(super) job: JobView,
     pub(super) events: Vec<EventView>,
     pub(super) ms: u128,
 }
 
-impl Told {
+impl QueryRun {
     /// Whether the rows are the same, in the same order.
     pub(super) fn batches_equal(&self, other: &Self) -> bool {
         let whole = |told: &Self| {
@@ -30,7 +30,7 @@ impl Told {
 }
 
 /// Runs a query to its end, showing each event to `watch`.
-pub(super) async fn query(client: &Client, sql: &str, mut watch: impl FnMut(&EventView)) -> Result<Told, Failure> {
+pub(super) async fn query(client: &Client, sql: &str, mut watch: impl FnMut(&EventView)) -> Result<QueryRun, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query::new(sql)).await?;
     let (mut reader, mut batches, mut events) = (AnswerReader::new(), Vec::new(), Vec::new());
@@ -42,7 +42,7 @@ pub(super) async fn query(client: &Client, sql: &str, mut watch: impl FnMut(&Eve
             }
             SqlUpdate::Frame(frame) => batches.extend(reader.push(frame)?),
             SqlUpdate::Summary(job) => {
-                return Ok(Told { batches, job: *job, events, ms: started.elapsed().as_millis() });
+                return Ok(QueryRun { batches, job: *job, events, ms: started.elapsed().as_millis() });
             }
         }
     }
@@ -52,13 +52,13 @@ pub(super) async fn query(client: &Client, sql: &str, mut watch: impl FnMut(&Eve
 /// Finds the moment to strike: a peer that holds what the job still needs,
 /// and runs something right now.
 #[derive(Default)]
-pub(super) struct Ambush {
+pub(super) struct VictimPicker {
     /// Who runs and who has made what, as the events tell.
     running: Vec<(String, String)>,
     finished: Vec<String>,
 }
 
-impl Ambush {
+impl VictimPicker {
     /// The peer to kill now, if now is the moment. Never `spared`, who
     /// coordinates and talks to us.
     pub(super) fn target(&mut self, event: &EventView, spared: &str) -> Option<String> {
@@ -91,7 +91,7 @@ mod tests {
             rows: 1,
             elapsed_ms: 1,
         };
-        let mut ambush = Ambush::default();
+        let mut ambush = VictimPicker::default();
         let mut target = |event| ambush.target(&event, "me");
         assert_eq!(target(started("0.0#0", "me")), None);
         assert_eq!(target(started("0.1#0", "a")), None);

@@ -11,7 +11,7 @@ use shoal_bench::tpch_data;
 use shoal_cli::browser;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_cli::transfer::{Reading, Source, progress};
+use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::{stdout, units};
 use shoal_gateway::Client;
 use shoal_gateway::view::{EventView, JobView};
@@ -19,7 +19,7 @@ use shoal_runtime::PutCondition;
 use shoal_types::ObjectName;
 
 use super::DemoArgs;
-use super::kill_peer::{Ambush, Told, query};
+use super::kill_peer::{QueryRun, VictimPicker, query};
 
 /// Customers, their orders and the lines of those, by nation: four tables.
 const JOIN: &str = "
@@ -48,20 +48,20 @@ const LOOKING: Duration = Duration::from_secs(12);
 /// Rows of an answer that are shown.
 const ROWS_SHOWN: usize = 5;
 
-pub(super) async fn tell(args: DemoArgs) -> Result<(), Failure> {
+pub(super) async fn run_demo(args: DemoArgs) -> Result<(), Failure> {
     let began = Instant::now();
     let options = MeshOptions { peers: args.peers, ..MeshOptions::default() };
     say(format!("\n1. A mesh of {} peers on this machine: real processes, real sockets.", args.peers))?;
     let mut mesh = shoal_bench::start_mesh(&options).await?;
-    let outcome = acts(&args, &mut mesh).await;
+    let outcome = run_steps(&args, &mut mesh).await;
     mesh.stop().await;
     outcome?;
     say(format!("\nAll of it took {}. Try it yourself: shoal dev -n 5", units::duration(ms(began))))
 }
 
-async fn acts(args: &DemoArgs, mesh: &mut LocalMesh) -> Result<(), Failure> {
+async fn run_steps(args: &DemoArgs, mesh: &mut LocalMesh) -> Result<(), Failure> {
     let client = mesh.client(0)?;
-    let names = introduce(&client).await?;
+    let names = show_peers(&client).await?;
     let page = mesh.gateways().first().map(|gateway| browser::page(gateway)).unwrap_or_default();
     say(format!("   Watch them in a browser: {page}"))?;
     if args.open && !browser::open(&page) {
@@ -71,7 +71,7 @@ async fn acts(args: &DemoArgs, mesh: &mut LocalMesh) -> Result<(), Failure> {
         "\n2. Data in: TPC-H at scale {}, and text; each chunk on three peers before `put` returns.",
         args.sf
     ))?;
-    fill(args, mesh, &client).await?;
+    load_data(args, mesh, &client).await?;
 
     say("\n3. A join of four tables, planned into stages, run where the chunks are.")?;
     let calm = query(&client, JOIN, |_| {}).await?;
@@ -83,13 +83,13 @@ async fn acts(args: &DemoArgs, mesh: &mut LocalMesh) -> Result<(), Failure> {
 
     pause(args, LOADING).await;
     say("\n5. The join again. In the middle of it one of the peers that run it dies: kill -9.")?;
-    disturbed(mesh, &client, &names, &calm).await?;
+    query_with_kill(mesh, &client, &names, &calm).await?;
     pause(args, LOOKING).await;
 
     say("\n6. Nothing is lost: what the dead peer held is read from the other holders.")?;
     let peer = mesh.living_client()?;
     let again = query(&peer, WORDS, |_| {}).await?;
-    verdict(&words, &again)?;
+    check_same_answer(&words, &again)?;
     if args.open {
         say("\nThe mesh stays until you press Enter: its page has all that ran, under Jobs.")?;
         // At the end of the input there is nobody to wait for.
@@ -114,7 +114,7 @@ fn ms(since: Instant) -> u64 {
 }
 
 /// Shows the peers; gives their names by id.
-async fn introduce(client: &Client) -> Result<BTreeMap<String, String>, Failure> {
+async fn show_peers(client: &Client) -> Result<BTreeMap<String, String>, Failure> {
     let status = client.status().await?;
     for member in &status.members {
         let pid = member.pid.map_or_else(String::new, |pid| format!("pid {pid}"));
@@ -123,7 +123,7 @@ async fn introduce(client: &Client) -> Result<BTreeMap<String, String>, Failure>
     Ok(status.members.into_iter().map(|member| (member.id, member.name)).collect())
 }
 
-async fn fill(args: &DemoArgs, mesh: &LocalMesh, client: &Client) -> Result<(), Failure> {
+async fn load_data(args: &DemoArgs, mesh: &LocalMesh, client: &Client) -> Result<(), Failure> {
     let dir = mesh.dir().join("data");
     std::fs::create_dir_all(&dir).map_err(|error| Failure::file("make the directory", &dir, &error))?;
     let (made, sf, from) = (dir.clone(), args.sf, args.text.clone());
@@ -150,7 +150,7 @@ async fn fill(args: &DemoArgs, mesh: &LocalMesh, client: &Client) -> Result<(), 
     let total: u64 = files.iter().filter_map(|(path, _)| std::fs::metadata(path).ok()).map(|meta| meta.len()).sum();
     let puts = stream::iter(files).map(|(path, name)| async move {
         let name = ObjectName::new(name)?;
-        let body = Reading::of(Source::File(path)).open(progress(None)).await?;
+        let body = Upload::new(Source::File(path)).open(progress(None)).await?;
         Ok::<_, Failure>(client.put(&name, None, &PutCondition::Always, body).await?)
     });
     let mut puts = std::pin::pin!(puts.buffer_unordered(2));
@@ -169,8 +169,8 @@ async fn fill(args: &DemoArgs, mesh: &LocalMesh, client: &Client) -> Result<(), 
     ))
 }
 
-fn show(told: &Told) -> Result<(), Failure> {
-    say(indented(&table(&told.batches)?))?;
+fn show(told: &QueryRun) -> Result<(), Failure> {
+    say(indent(&table(&told.batches)?))?;
     say(format!("   {}", line(&told.job, told.ms)))
 }
 
@@ -200,21 +200,21 @@ fn table(batches: &[RecordBatch]) -> Result<String, Failure> {
     Ok(table.to_string())
 }
 
-fn indented(text: &str) -> String {
+fn indent(text: &str) -> String {
     text.lines().map(|line| format!("   {line}")).collect::<Vec<_>>().join("\n")
 }
 
-async fn disturbed(
+async fn query_with_kill(
     mesh: &mut LocalMesh,
     client: &Client,
     names: &BTreeMap<String, String>,
-    calm: &Told,
+    calm: &QueryRun,
 ) -> Result<(), Failure> {
     let called = |id: &str| names.get(id).cloned().unwrap_or_else(|| id.chars().take(8).collect());
     for _ in 0..KILLS_MAX {
         let status = client.status().await?;
         let own = status.this().map(|member| member.id.clone()).unwrap_or_default();
-        let mut ambush = Ambush::default();
+        let mut ambush = VictimPicker::default();
         let mut killed: Option<String> = None;
         let told = query(client, JOIN, |event| {
             if killed.is_none()
@@ -236,9 +236,9 @@ async fn disturbed(
         };
         say(format!("   {} was killed.", called(&peer)))?;
         say(format!("   It ran {}, and held the outputs {}.", list(&running), list(&outputs)))?;
-        say(format!("   Run again: {}", again(&told.events, &called)))?;
+        say(format!("   Run again: {}", describe_reruns(&told.events, &called)))?;
         say(format!("   {}", line(&told.job, told.ms)))?;
-        return verdict(calm, &told);
+        return check_same_answer(calm, &told);
     }
     Err(Failure::mesh("no kill came in the middle of the query", "try more data: --sf 1"))
 }
@@ -254,7 +254,7 @@ fn list(attempts: &[String]) -> String {
 }
 
 /// Which attempts beyond the first ran, and where.
-fn again(events: &[EventView], called: &impl Fn(&str) -> String) -> String {
+fn describe_reruns(events: &[EventView], called: &impl Fn(&str) -> String) -> String {
     let reruns: Vec<String> = events
         .iter()
         .filter_map(|event| match event {
@@ -267,7 +267,7 @@ fn again(events: &[EventView], called: &impl Fn(&str) -> String) -> String {
     list(&reruns)
 }
 
-fn verdict(before: &Told, after: &Told) -> Result<(), Failure> {
+fn check_same_answer(before: &QueryRun, after: &QueryRun) -> Result<(), Failure> {
     let same = before.job.fingerprint == after.job.fingerprint && before.batches_equal(after);
     if !same || before.job.fingerprint.is_none() {
         return Err(Failure::request("the two answers differ", "this must never happen: please report it"));

@@ -10,10 +10,10 @@ use shoal_cli::failure::Failure;
 use shoal_engine::ScriptStatement;
 use shoal_gateway::view::{EventView, JobView};
 
-use super::session::{Ran, Session};
+use super::session::{JobRun, Session};
 
 pub(super) async fn run(session: &Session, query: &ScriptStatement, sink: &mut Sink) -> Result<JobView, Failure> {
-    let Ran { job, events } = session.answer(query, None).await?;
+    let JobRun { job, events } = session.answer(query, None).await?;
     let rows = table(&job, &events)?;
     sink.begin(&rows.schema())?;
     sink.write(&rows)?;
@@ -22,7 +22,7 @@ pub(super) async fn run(session: &Session, query: &ScriptStatement, sink: &mut S
 
 /// What a stage took, by the attempts that ended well.
 #[derive(Debug, Default, Clone)]
-struct Taken {
+struct StageTotals {
     rows: i64,
     /// Of all its tasks together, and of the one that took longest.
     all_ms: i64,
@@ -30,7 +30,7 @@ struct Taken {
     peers: HashSet<String>,
 }
 
-impl Taken {
+impl StageTotals {
     fn add(&mut self, peer: &str, rows: u64, elapsed_ms: u64) {
         let elapsed_ms = i64::try_from(elapsed_ms).unwrap_or(i64::MAX);
         self.rows = self.rows.saturating_add(i64::try_from(rows).unwrap_or(i64::MAX));
@@ -42,7 +42,7 @@ impl Taken {
 
 /// A row for each stage, and one for the whole job. Bytes are counted by job.
 fn table(job: &JobView, events: &[EventView]) -> Result<RecordBatch, Failure> {
-    let mut stages = vec![Taken::default(); job.stages.len()];
+    let mut stages = vec![StageTotals::default(); job.stages.len()];
     for event in events {
         let EventView::Finished { attempt, peer, rows, elapsed_ms } = event else { continue };
         let stage = attempt.split('.').next().and_then(|stage| stage.parse::<usize>().ok());
@@ -52,7 +52,7 @@ fn table(job: &JobView, events: &[EventView]) -> Result<RecordBatch, Failure> {
     }
     let whole = |number: u64| Some(i64::try_from(number).unwrap_or(i64::MAX));
     let all_peers: HashSet<&String> = stages.iter().flat_map(|taken| &taken.peers).collect();
-    let numbers = |of_stage: &dyn Fn(usize, &Taken) -> i64, of_job: Option<i64>| -> ArrayRef {
+    let numbers = |of_stage: &dyn Fn(usize, &StageTotals) -> i64, of_job: Option<i64>| -> ArrayRef {
         let stages = stages.iter().enumerate().map(|(at, taken)| Some(of_stage(at, taken)));
         Arc::new(Int64Array::from_iter(stages.chain([of_job])))
     };

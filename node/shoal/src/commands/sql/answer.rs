@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum;
-use shoal_cli::answer::{RowFormat, Shape, Sink};
+use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
 use shoal_cli::failure::Failure;
 use shoal_engine::{Named, NamedQueries, ScriptStatement};
 use shoal_gateway::view::JobView;
@@ -12,7 +12,7 @@ use super::analyze;
 use super::origin::Origin;
 use super::session::Session;
 
-pub(super) struct Answered {
+pub(super) struct AnswerSummary {
     pub(super) job: JobView,
     pub(super) origin: Origin,
     /// The file that has the rows, if one has.
@@ -21,7 +21,7 @@ pub(super) struct Answered {
 
 /// Takes in what `CREATE TABLE … AS` names, if the statement is one, and makes
 /// sure that its query can be answered.
-pub(super) async fn name(
+pub(super) async fn define_named_query(
     session: &Session,
     statement: &ScriptStatement,
     named: &mut NamedQueries,
@@ -41,9 +41,9 @@ pub(super) async fn write(
     session: &Session,
     statement: &ScriptStatement,
     named: &NamedQueries,
-    shape: Shape,
+    shape: OutputFormat,
     file: Option<PathBuf>,
-) -> Result<Answered, Failure> {
+) -> Result<AnswerSummary, Failure> {
     if let Some(copied) = statement.copied()? {
         let path = PathBuf::from(copied.file);
         let format = copied.format.as_deref().map(|format| {
@@ -51,7 +51,7 @@ pub(super) async fn write(
                 Failure::usage(format!("COPY does not write {format}"), "it writes csv, tsv, json, parquet and arrow")
             })
         });
-        let shape = Shape::of(format.transpose()?, Some(&path))?;
+        let shape = OutputFormat::choose(format.transpose()?, Some(&path))?;
         return rows(session, &named.within(&copied.query), shape, Some(path)).await;
     }
     rows(session, &named.within(statement), shape, file).await
@@ -60,14 +60,14 @@ pub(super) async fn write(
 async fn rows(
     session: &Session,
     statement: &ScriptStatement,
-    shape: Shape,
+    shape: OutputFormat,
     file: Option<PathBuf>,
-) -> Result<Answered, Failure> {
+) -> Result<AnswerSummary, Failure> {
     let mut sink = Sink::new(shape, file.clone());
     let job = match statement.analyzed() {
         Some(query) => analyze::run(session, &query, &mut sink).await?,
         None => session.answer(statement, Some(&mut sink)).await?.job,
     };
     sink.finish()?;
-    Ok(Answered { job, origin: session.origin(statement), file })
+    Ok(AnswerSummary { job, origin: session.origin(statement), file })
 }

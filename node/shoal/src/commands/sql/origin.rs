@@ -20,7 +20,7 @@ pub(crate) struct Origin {
 
 impl Origin {
     /// The origin in a line; `None` where no table was read.
-    pub(super) fn told(&self) -> Option<String> {
+    pub(super) fn describe(&self) -> Option<String> {
         if self.tables.is_empty() {
             return None;
         }
@@ -30,7 +30,7 @@ impl Origin {
                 format!("{tables}: read from the mesh; here are files of that name, which --local reads")
             }
             Some(_) => format!("{tables}: read from the mesh"),
-            None if self.tables.iter().all(|table| Pipes::is_one(table)) => format!("{tables}: read from a pipe"),
+            None if self.tables.iter().all(|table| Pipes::is_pipe(table)) => format!("{tables}: read from a pipe"),
             None if self.has_mesh => format!("{tables}: read from files here; without --local, from the mesh"),
             None => format!("{tables}: read from files here"),
         })
@@ -73,7 +73,7 @@ mod tests {
         std::fs::write(&file, "d\n1\n").unwrap();
         let told = |table: &str, peer: Option<&str>| {
             let tables = if table.is_empty() { Vec::new() } else { vec![table.to_owned()] };
-            Origin { tables, peer: peer.map(Into::into), has_mesh: peer.is_some() }.told()
+            Origin { tables, peer: peer.map(Into::into), has_mesh: peer.is_some() }.describe()
         };
         let file = file.to_str().unwrap();
         assert_eq!(told("", None), None);

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use clap::ValueEnum;
-use shoal_cli::compression::{HEAD_BYTES, magic, unpacked};
+use shoal_cli::compression::{HEAD_BYTES, decompress_head, detect_format};
 use shoal_host::SystemFiles;
 use shoal_ports::{LocalFiles, TableFile, TableSource};
 use shoal_types::{Error, Format, Result};
@@ -64,7 +64,7 @@ impl Pipes {
     }
 
     /// Whether a table's name means a pipe, and no file.
-    pub(super) fn is_one(table: &str) -> bool {
+    pub(super) fn is_pipe(table: &str) -> bool {
         is_stdin(table) || std::fs::metadata(table).is_ok_and(|meta| meta.file_type().is_fifo())
     }
 
@@ -98,7 +98,7 @@ impl Pipes {
         if head.is_empty() {
             return Err(Error::invalid(format!("nothing came through {name}"), "is the command before it right?"));
         }
-        let ending = ending_of(&head, self.format.filter(|_| is_stdin(table)));
+        let ending = guess_extension(&head, self.format.filter(|_| is_stdin(table)));
         let path = self.dir()?.join(format!("{}.{ending}", taken.len()));
         let mut spool = || -> io::Result<()> {
             let mut file = File::create(&path)?;
@@ -126,7 +126,7 @@ impl Pipes {
 
 impl LocalFiles for Pipes {
     fn resolve(&self, pattern: &str) -> Result<Vec<TableFile>> {
-        if !Self::is_one(pattern) {
+        if !Self::is_pipe(pattern) {
             return SystemFiles.resolve(pattern);
         }
         let path = self.take(pattern)?;
@@ -143,8 +143,8 @@ fn is_stdin(table: &str) -> bool {
 }
 
 /// The ending of a file that begins with these bytes; of standard input its format may be `said`.
-fn ending_of(head: &[u8], said: Option<PipeFormat>) -> String {
-    let magic = magic(head);
+fn guess_extension(head: &[u8], said: Option<PipeFormat>) -> String {
+    let magic = detect_format(head);
     let packed = match magic {
         Some(Format::Gzip) => ".gz",
         Some(Format::Zstd) => ".zst",
@@ -157,7 +157,7 @@ fn ending_of(head: &[u8], said: Option<PipeFormat>) -> String {
         Some(Format::Arrow) => PipeFormat::Arrow,
         // Nothing here unpacks it; tables are mostly CSV.
         Some(Format::Bzip2) => PipeFormat::Csv,
-        magic => text_format(&unpacked(magic, head)),
+        magic => text_format(&decompress_head(magic, head)),
     });
     format!("{}{packed}", format.ending())
 }
@@ -219,13 +219,13 @@ mod tests {
             ("id\n1\n2.5\n", "csv"),
             ("PAR1\u{15}\u{4}and so on", "parquet"),
         ] {
-            assert_eq!(ending_of(head.as_bytes(), None), ending, "{head}");
+            assert_eq!(guess_extension(head.as_bytes(), None), ending, "{head}");
         }
         let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
         gzip.write_all(b"a,b\n1,2\n").unwrap();
-        assert_eq!(ending_of(&gzip.finish().unwrap(), None), "csv.gz");
-        assert_eq!(ending_of(b"a\n1\n", Some(PipeFormat::Csv)), "csv");
-        assert_eq!(ending_of(&zstd::encode_all(&b"{\"a\":1}"[..], 0).unwrap(), None), "json.zst");
+        assert_eq!(guess_extension(&gzip.finish().unwrap(), None), "csv.gz");
+        assert_eq!(guess_extension(b"a\n1\n", Some(PipeFormat::Csv)), "csv");
+        assert_eq!(guess_extension(&zstd::encode_all(&b"{\"a\":1}"[..], 0).unwrap(), None), "json.zst");
     }
 
     #[test]

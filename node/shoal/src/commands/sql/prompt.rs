@@ -8,20 +8,20 @@ mod editor;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use shoal_cli::answer::{RowFormat, Shape};
+use shoal_cli::answer::{OutputFormat, RowFormat};
 use shoal_cli::failure::Failure;
 use shoal_cli::units;
 use shoal_engine::{NamedQueries, ScriptStatement};
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::command::Command;
-use self::editor::{Editor, Typed};
-use super::answer::{self, Answered};
+use self::editor::{Editor, PromptInput};
+use super::answer::{self, AnswerSummary};
 use super::session::Session;
 use super::stats;
 
 /// How answers are shown, which commands change.
-struct Showing {
+struct PromptState {
     format: RowFormat,
     /// Where the next answer goes, if not here.
     output: Option<PathBuf>,
@@ -36,14 +36,14 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
     let mut interrupts = signal(SignalKind::interrupt())
         .map_err(|error| Failure::request(format!("cannot listen for signals: {error}"), ""))?;
     eprintln!("{}\nstatements end with a semicolon; .help tells more, Ctrl-D ends", session.greeting());
-    let mut showing = Showing { format, output: None, has_stats, named: NamedQueries::default() };
+    let mut showing = PromptState { format, output: None, has_stats, named: NamedQueries::default() };
     loop {
         let text = match editor.next().await? {
-            Typed::Text(text) => text,
-            Typed::Nothing => continue,
-            Typed::End => return Ok(()),
+            PromptInput::Text(text) => text,
+            PromptInput::Nothing => continue,
+            PromptInput::End => return Ok(()),
         };
-        let script = match Command::of(&text) {
+        let script = match Command::parse(&text) {
             None => text,
             Some(Ok(Command::Quit)) => return Ok(()),
             Some(Ok(Command::Run(statement))) => statement,
@@ -77,7 +77,7 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
     }
 }
 
-impl Showing {
+impl PromptState {
     fn change(&mut self, command: Command) {
         match command {
             Command::Help => eprintln!("{}", command::HELP),
@@ -89,22 +89,22 @@ impl Showing {
     }
 
     async fn answer(&mut self, session: &Session, statement: &ScriptStatement) -> Result<(), Failure> {
-        if answer::name(session, statement, &mut self.named).await? {
+        if answer::define_named_query(session, statement, &mut self.named).await? {
             return Ok(());
         }
         let output = self.output.take();
         // A file is written by its own ending; what is shown here, as was said.
-        let shape = Shape::of(output.is_none().then_some(self.format), output.as_deref())?;
+        let shape = OutputFormat::choose(output.is_none().then_some(self.format), output.as_deref())?;
         let started = Instant::now();
-        let Answered { job, origin, file } = answer::write(session, statement, &self.named, shape, output).await?;
+        let AnswerSummary { job, origin, file } = answer::write(session, statement, &self.named, shape, output).await?;
         if self.has_stats {
-            eprint!("{}", stats::of(&job, &origin));
+            eprint!("{}", stats::format(&job, &origin));
             return Ok(());
         }
         let rows = units::counted(job.rows.unwrap_or_default(), "row", "rows");
         let elapsed_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
         let to = file.map(|file| format!(" in '{}'", file.display())).unwrap_or_default();
-        let from = origin.told().map(|origin| format!("; {origin}")).unwrap_or_default();
+        let from = origin.describe().map(|origin| format!("; {origin}")).unwrap_or_default();
         eprintln!("{rows}{to}, {}{from}", units::duration(elapsed_ms));
         Ok(())
     }

@@ -32,7 +32,7 @@ pub(super) struct Session {
 }
 
 /// A statement that has run.
-pub(super) struct Ran {
+pub(super) struct JobRun {
     pub(super) job: JobView,
     /// What happened on the way, of which the job keeps only the beginning.
     pub(super) events: Vec<EventView>,
@@ -68,7 +68,7 @@ impl Session {
     /// comes through a pipe is here, and no peer can read it.
     fn peer_for(&self, statement: &ScriptStatement) -> Option<&Client> {
         let client = self.mesh()?;
-        (!statement.tables().iter().any(|table| Pipes::is_one(table))).then_some(client)
+        (!statement.tables().iter().any(|table| Pipes::is_pipe(table))).then_some(client)
     }
 
     /// The peer that is asked, if one is.
@@ -93,7 +93,7 @@ impl Session {
     }
 
     /// Runs a statement. Its rows go into the sink, or are only counted where there is none.
-    pub(super) async fn answer(&self, statement: &ScriptStatement, sink: Option<&mut Sink>) -> Result<Ran, Failure> {
+    pub(super) async fn answer(&self, statement: &ScriptStatement, sink: Option<&mut Sink>) -> Result<JobRun, Failure> {
         let query = Query { task_memory_bytes: self.task_memory, ..Query::new(&statement.sql) };
         let mut receiver = Receiver { sink, events: Vec::new() };
         let job = match self.peer_for(statement) {
@@ -101,7 +101,7 @@ impl Session {
             None => self.here(query, &mut receiver).await,
         };
         match job {
-            Ok(job) => Ok(Ran { job, events: receiver.events }),
+            Ok(job) => Ok(JobRun { job, events: receiver.events }),
             Err(Trouble::Here(failure)) => Err(failure),
             Err(Trouble::Peer(error)) => {
                 let is_missing = matches!(&error, ClientError::Shoal(Error::NotFound { .. }));

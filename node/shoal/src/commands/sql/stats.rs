@@ -4,9 +4,9 @@ use shoal_gateway::view::JobView;
 use super::origin::Origin;
 
 /// What a query took, in lines for people.
-pub(super) fn of(job: &JobView, origin: &Origin) -> String {
+pub(super) fn format(job: &JobView, origin: &Origin) -> String {
     let rows = job.rows.map_or_else(|| "-".into(), |rows| rows.to_string());
-    let tables = origin.told().map(|tables| format!("tables       {tables}\n")).unwrap_or_default();
+    let tables = origin.describe().map(|tables| format!("tables       {tables}\n")).unwrap_or_default();
     format!(
         "job          {}\n\
          time         {}\n\

@@ -16,10 +16,10 @@ use shoal_cli::stdout;
 use shoal_gateway::Client;
 use shoal_gateway::view::StatusView;
 
-use super::{INVITE_VAR, UpArgs, accept, without_invite};
+use super::{INVITE_VAR, UpArgs, read_invite, without_invite};
 
 /// Between two looks at the peer.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long a peer that runs may look for its mesh before this command returns
 /// without it: a mesh that is there is found within a few seconds.
@@ -29,16 +29,16 @@ const MESH_TIME_MAX: Duration = Duration::from_secs(20);
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
 /// Of what a peer said that did not start, so much is read.
-const COMPLAINT_BYTES_MAX: u64 = 16 << 10;
+const START_LOG_BYTES_MAX: u64 = 16 << 10;
 
 /// Starts the peer, and waits until it can be used.
 pub(super) async fn run(args: &UpArgs) -> Result<(), Failure> {
     // Asked for here: the other process has no terminal.
-    let invite = args.invite.as_deref().map(accept).transpose()?;
+    let invite = args.invite.as_deref().map(read_invite).transpose()?;
     let home = Home::locate(args.dir.as_deref())?;
     home.create()?;
-    let dir = home.option();
-    if let Some(PeerFile { name, pid, .. }) = home.live() {
+    let dir = home.dir_option();
+    if let Some(PeerFile { name, pid, .. }) = home.running_peer() {
         return Err(Failure::request(
             format!("a peer runs here already: {name}, process {pid}"),
             format!("stop it with: shoal down{dir}; or run another beside it: shoal up -d --dir DIR"),
@@ -51,21 +51,21 @@ pub(super) async fn run(args: &UpArgs) -> Result<(), Failure> {
 
     let starting = async {
         loop {
-            if let Some(status) = ended(&mut child)? {
-                return Err(complaint(&mut file, begins, &log, status));
+            if let Some(status) = poll_exit(&mut child)? {
+                return Err(start_failure(&mut file, begins, &log, status));
             }
-            if let Some(peer) = home.announced().filter(|peer| peer.pid == child.id()) {
+            if let Some(peer) = home.read_peer_file().filter(|peer| peer.pid == child.id()) {
                 return Ok(peer);
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     let goes_on = async || say(format!("the peer goes on in the background; stop it with: shoal down{dir}"));
     let peer = interruptible(starting, goes_on).await?;
     let client = Client::new(&peer.gateway)?;
-    let joined = interruptible(joined(&client), goes_on).await?;
+    let joined = interruptible(await_membership(&client), goes_on).await?;
 
-    eprint!("{}  log      {}\nstop it with: shoal down{dir}\n", super::who(&peer, &home), log.display());
+    eprint!("{}  log      {}\nstop it with: shoal down{dir}\n", super::describe_peer(&peer, &home), log.display());
     if let Err(why) = joined {
         return Err(Failure::mesh(
             format!("the peer runs, and is in no mesh yet: {why}"),
@@ -99,7 +99,7 @@ fn spawn(args: &UpArgs, invite: Option<String>, log: &File) -> Result<Child, Fai
     let fail = |error: std::io::Error| Failure::request(format!("cannot start the peer's process: {error}"), "");
     let given = std::env::args_os().skip(1).collect();
     let mut command = Command::new(std::env::current_exe().map_err(fail)?);
-    command.args(in_background(given, args.invite.as_deref())).arg("--detached");
+    command.args(background_arguments(given, args.invite.as_deref())).arg("--detached");
     if let Some(invite) = invite {
         command.env(INVITE_VAR, invite);
     }
@@ -108,7 +108,7 @@ fn spawn(args: &UpArgs, invite: Option<String>, log: &File) -> Result<Child, Fai
 }
 
 /// The arguments for the process in the background.
-fn in_background(given: Vec<OsString>, invite: Option<&str>) -> Vec<OsString> {
+fn background_arguments(given: Vec<OsString>, invite: Option<&str>) -> Vec<OsString> {
     let given = match invite {
         Some(invite) => without_invite(given, invite),
         None => given,
@@ -116,14 +116,14 @@ fn in_background(given: Vec<OsString>, invite: Option<&str>) -> Vec<OsString> {
     given.into_iter().filter(|argument| argument != "-d" && argument != "--detach").collect()
 }
 
-fn ended(child: &mut Child) -> Result<Option<ExitStatus>, Failure> {
+fn poll_exit(child: &mut Child) -> Result<Option<ExitStatus>, Failure> {
     child.try_wait().map_err(|error| Failure::request(format!("cannot look after the peer: {error}"), ""))
 }
 
 /// Says what the peer said that did not start, and fails as it did.
-fn complaint(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -> Failure {
+fn start_failure(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -> Failure {
     let mut said = Vec::new();
-    let read = log.seek(SeekFrom::Start(begins)).and_then(|_| log.take(COMPLAINT_BYTES_MAX).read_to_end(&mut said));
+    let read = log.seek(SeekFrom::Start(begins)).and_then(|_| log.take(START_LOG_BYTES_MAX).read_to_end(&mut said));
     let said = String::from_utf8_lossy(&said);
     let code = status.code().and_then(|code| u8::try_from(code).ok()).filter(|code| *code != 0);
     match (read, said.rfind("error: "), code) {
@@ -136,7 +136,7 @@ fn complaint(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -> Fa
 }
 
 /// Waits until the peer is a member of a mesh; why it is not, when that takes long.
-async fn joined(client: &Client) -> Result<Result<(), String>, Failure> {
+async fn await_membership(client: &Client) -> Result<Result<(), String>, Failure> {
     let deadline = tokio::time::Instant::now() + MESH_TIME_MAX;
     loop {
         let status = client.status().await?;
@@ -149,7 +149,7 @@ async fn joined(client: &Client) -> Result<Result<(), String>, Failure> {
                 notices => notices.join("; "),
             }));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn the_process_in_the_background_is_told_the_same_but_for_that_and_the_invite() {
         let check = |given: &[&str], invite: Option<&str>, expected: &[&str]| {
-            let told = in_background(given.iter().map(OsString::from).collect(), invite);
+            let told = background_arguments(given.iter().map(OsString::from).collect(), invite);
             assert_eq!(told, expected, "{given:?}");
         };
         check(&["up", "-d", "--name", "a"], None, &["up", "--name", "a"]);

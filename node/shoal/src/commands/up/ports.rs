@@ -7,14 +7,14 @@ use std::net::{IpAddr, SocketAddr, TcpListener};
 const TRIED_MAX: u16 = 16;
 
 /// The usual port, or the next that is free; the usual one where none of them is.
-pub(super) fn free(ip: IpAddr, usual: u16) -> SocketAddr {
+pub(super) fn first_free(ip: IpAddr, usual: u16) -> SocketAddr {
     let is_free = |address: &SocketAddr| TcpListener::bind(address).is_ok();
     let tried = (usual..=usual.saturating_add(TRIED_MAX)).map(|port| SocketAddr::new(ip, port));
     tried.clone().find(is_free).unwrap_or(SocketAddr::new(ip, usual))
 }
 
 /// An address to listen at, as it is typed.
-pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| match text.trim_start_matches(':').parse::<u16>() {
         Ok(port) => format!(
             "an address comes before the port: 0.0.0.0:{port} is all of them, 127.0.0.1:{port} this machine's own"
@@ -29,18 +29,18 @@ mod tests {
 
     #[test]
     fn a_port_alone_is_told_how_it_is_written() {
-        assert_eq!(address("127.0.0.1:0"), Ok(SocketAddr::new([127, 0, 0, 1].into(), 0)));
+        assert_eq!(parse_address("127.0.0.1:0"), Ok(SocketAddr::new([127, 0, 0, 1].into(), 0)));
         for port in ["7400", ":7400"] {
-            assert!(address(port).unwrap_err().contains("0.0.0.0:7400"), "{port}");
+            assert!(parse_address(port).unwrap_err().contains("0.0.0.0:7400"), "{port}");
         }
-        assert!(address("here").unwrap_err().starts_with("IP:PORT"));
+        assert!(parse_address("here").unwrap_err().starts_with("IP:PORT"));
     }
 
     #[test]
     fn a_port_that_is_taken_is_left_to_who_has_it() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let _holder = TcpListener::bind(taken).unwrap();
-        let free = free(taken.ip(), taken.port());
+        let free = first_free(taken.ip(), taken.port());
         assert!(free.port() > taken.port() && free.port() - taken.port() <= TRIED_MAX, "{free} after {taken}");
     }
 }

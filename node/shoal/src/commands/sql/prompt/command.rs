@@ -31,7 +31,7 @@ pub(super) enum Command {
 
 impl Command {
     /// The command in a line; `None` where it is SQL.
-    pub(super) fn of(line: &str) -> Option<Result<Self, Failure>> {
+    pub(super) fn parse(line: &str) -> Option<Result<Self, Failure>> {
         let line = line.trim().trim_end_matches(';').trim_end();
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         let rest = rest.trim().trim_matches(['\'', '"']);
@@ -71,7 +71,7 @@ impl Command {
     }
 
     /// Whether a line is one, complete without a semicolon.
-    pub(super) fn is_one(line: &str) -> bool {
+    pub(super) fn is_command(line: &str) -> bool {
         let line = line.trim();
         line.starts_with(['.', '\\']) || ["help", "quit", "exit"].iter().any(|word| line.eq_ignore_ascii_case(word))
     }
@@ -82,8 +82,8 @@ mod tests {
     use super::*;
 
     fn check(line: &str, expected: Command) {
-        assert_eq!(Command::of(line), Some(Ok(expected)), "{line}");
-        assert!(Command::is_one(line), "{line}");
+        assert_eq!(Command::parse(line), Some(Ok(expected)), "{line}");
+        assert!(Command::is_command(line), "{line}");
     }
 
     #[test]
@@ -96,10 +96,10 @@ mod tests {
         check("\\timing off", Command::Stats(false));
         check("exit", Command::Quit);
         for wrong in [".nothing", ".mode parquet", ".describe", ".read /no/such/file"] {
-            assert!(matches!(Command::of(wrong), Some(Err(_))), "{wrong}");
+            assert!(matches!(Command::parse(wrong), Some(Err(_))), "{wrong}");
         }
         for sql in ["SELECT 1;", "  -- x", "help me"] {
-            assert_eq!(Command::of(sql), None, "{sql}");
+            assert_eq!(Command::parse(sql), None, "{sql}");
         }
     }
 }

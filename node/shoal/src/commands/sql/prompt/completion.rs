@@ -93,12 +93,12 @@ const KEYWORDS: &[&str] = &[
 ];
 
 /// Knows keywords and tables.
-pub(super) struct Assistant {
+pub(super) struct SqlHelper {
     mesh: Option<Client>,
     runtime: Handle,
 }
 
-impl Assistant {
+impl SqlHelper {
     pub(super) fn new(mesh: Option<Client>, runtime: Handle) -> Self {
         Self { mesh, runtime }
     }
@@ -152,7 +152,7 @@ fn word(before: &str) -> (usize, bool) {
     )
 }
 
-impl Completer for Assistant {
+impl Completer for SqlHelper {
     type Candidate = Pair;
 
     fn complete(&self, line: &str, pos: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
@@ -160,7 +160,7 @@ impl Completer for Assistant {
         let (start, is_quoted) = word(before);
         let typed = &before[start..];
         let pair = |text: String, replacement: String| Pair { display: text, replacement };
-        if is_quoted || Command::is_one(line) && start > 0 {
+        if is_quoted || Command::is_command(line) && start > 0 {
             let close = |name: &str| if is_quoted && !name.ends_with('/') { "'" } else { "" };
             let tables = self.tables(typed).into_iter();
             return Ok((start, tables.map(|name| pair(name.clone(), format!("{name}{}", close(&name)))).collect()));
@@ -175,33 +175,33 @@ impl Completer for Assistant {
             .collect();
         let last = before[..start].split_whitespace().next_back().unwrap_or_default().to_ascii_uppercase();
         if ["FROM", "JOIN", "DESCRIBE", "SUMMARIZE", "TABLE"].contains(&last.as_str()) {
-            found = self.tables(typed).into_iter().map(|name| pair(name.clone(), quoted(&name))).collect();
+            found = self.tables(typed).into_iter().map(|name| pair(name.clone(), quote_table(&name))).collect();
         }
         Ok((start, found))
     }
 }
 
 /// A table's name as a query has it; one of a folder goes on.
-fn quoted(name: &str) -> String {
+fn quote_table(name: &str) -> String {
     let name = name.replace('\'', "''");
     if name.ends_with('/') { format!("'{name}") } else { format!("'{name}'") }
 }
 
-impl Validator for Assistant {
+impl Validator for SqlHelper {
     fn validate(&self, ctx: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
         let input = ctx.input();
-        let is_whole = input.trim().is_empty() || Command::is_one(input) || shoal_engine::is_ended(input);
+        let is_whole = input.trim().is_empty() || Command::is_command(input) || shoal_engine::is_ended(input);
         Ok(if is_whole { ValidationResult::Valid(None) } else { ValidationResult::Incomplete })
     }
 }
 
-impl Highlighter for Assistant {}
+impl Highlighter for SqlHelper {}
 
-impl Hinter for Assistant {
+impl Hinter for SqlHelper {
     type Hint = String;
 }
 
-impl Helper for Assistant {}
+impl Helper for SqlHelper {}
 
 #[cfg(test)]
 mod tests {

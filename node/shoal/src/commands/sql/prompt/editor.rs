@@ -10,7 +10,7 @@ use shoal_gateway::Client;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use super::completion::Assistant;
+use super::completion::SqlHelper;
 
 /// Entries of the history that are kept.
 const HISTORY_MAX: usize = 10_000;
@@ -18,7 +18,7 @@ const HISTORY_MAX: usize = 10_000;
 const PROMPT: &str = "shoal> ";
 
 /// What came of a prompt.
-pub(super) enum Typed {
+pub(super) enum PromptInput {
     /// A command, or statements of which the last one is ended.
     Text(String),
     /// It was given up, or empty.
@@ -42,11 +42,11 @@ impl Editor {
             .auto_add_history(true)
             .build();
         let history = history_file();
-        let assistant = Assistant::new(mesh, Handle::current());
+        let assistant = SqlHelper::new(mesh, Handle::current());
         let (asks, mut asked) = mpsc::unbounded_channel::<oneshot::Sender<_>>();
         let (begun, has_begun) = std::sync::mpsc::channel();
         let work = move || {
-            let mut editor = match rustyline::Editor::<Assistant, DefaultHistory>::with_config(config) {
+            let mut editor = match rustyline::Editor::<SqlHelper, DefaultHistory>::with_config(config) {
                 Ok(editor) => editor,
                 Err(error) => return drop(begun.send(Err(error))),
             };
@@ -76,15 +76,15 @@ impl Editor {
     }
 
     /// What is typed next.
-    pub(super) async fn next(&mut self) -> Result<Typed, Failure> {
+    pub(super) async fn next(&mut self) -> Result<PromptInput, Failure> {
         let (answer, typed) = oneshot::channel();
         let gone = || Failure::request("the prompt is gone", "");
         self.asks.send(answer).map_err(|_| gone())?;
         match typed.await.map_err(|_| gone())? {
-            Ok(text) if text.trim().is_empty() => Ok(Typed::Nothing),
-            Ok(text) => Ok(Typed::Text(text)),
-            Err(ReadlineError::Interrupted) => Ok(Typed::Nothing),
-            Err(ReadlineError::Eof) => Ok(Typed::End),
+            Ok(text) if text.trim().is_empty() => Ok(PromptInput::Nothing),
+            Ok(text) => Ok(PromptInput::Text(text)),
+            Err(ReadlineError::Interrupted) => Ok(PromptInput::Nothing),
+            Err(ReadlineError::Eof) => Ok(PromptInput::End),
             Err(error) => Err(Failure::request(format!("cannot read from the terminal: {error}"), "")),
         }
     }
