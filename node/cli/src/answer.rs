@@ -1,5 +1,6 @@
-//! A query's answer on its way out: rows in the format that was asked for, to
-//! stdout or to a file that appears once it is whole.
+//! Writes a query's rows in the requested format, to stdout or to a file.
+//!
+//! A file appears only once it is complete.
 
 mod cells;
 mod column_widths;
@@ -33,16 +34,16 @@ use crate::stdout;
 pub use output_format::{OutputFormat, RowFormat};
 pub use progress::Progress;
 
-/// Takes the rows of an answer, batch by batch.
+/// Receives the rows of an answer, batch by batch, and writes them out.
 pub struct Sink {
     shape: OutputFormat,
     file: Option<PathBuf>,
     writer: Option<Writer>,
 }
 
-/// What writes the rows, and to where.
+/// The writer of one format, with its schema.
 struct Writer {
-    /// The columns as they are written.
+    /// The columns, under the names that are written.
     schema: SchemaRef,
     to: FormatWriter,
 }
@@ -58,9 +59,9 @@ enum FormatWriter {
 }
 
 impl Writer {
-    /// Writes the header, which an answer without rows has too.
+    /// Writes the header. An answer without rows has one too.
     fn begin(format: RowFormat, schema: &SchemaRef, is_file: bool, mut out: Output) -> Result<Self, ArrowError> {
-        // People and CSV are fine with two columns of one name; of other files one would be lost.
+        // Tables and CSV allow duplicate column names. The other formats would lose a column.
         let schema = match format {
             RowFormat::Table | RowFormat::Markdown | RowFormat::Csv | RowFormat::Tsv => SchemaRef::clone(schema),
             RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names::unique_names(schema),
@@ -109,7 +110,7 @@ impl Writer {
         }
     }
 
-    /// Ends what is written, and gives what the reader must know of it.
+    /// Finishes the format. Returns the output, and a note for the user if anything was omitted or changed.
     fn finish(self) -> Result<(Output, Option<String>), ArrowError> {
         Ok(match self.to {
             FormatWriter::Table(table, mut out) => {
@@ -132,12 +133,12 @@ impl Writer {
 }
 
 impl Sink {
-    /// To `file`, or else to stdout. Nothing is opened yet.
+    /// Creates a sink for `file`, or for stdout if there is none. Opens nothing yet.
     pub fn new(shape: OutputFormat, file: Option<PathBuf>) -> Self {
         Self { shape, file, writer: None }
     }
 
-    /// The columns of the rows to come; called once, before any rows.
+    /// Opens the output and writes the header. Call it once, before any rows.
     pub fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
         if self.shape.format == RowFormat::Parquet
             && let Some(field) = schema.fields().iter().find(|field| has_interval(field.data_type()))
@@ -154,7 +155,7 @@ impl Sink {
         Ok(())
     }
 
-    /// Takes rows.
+    /// Writes a batch of rows.
     pub fn write(&mut self, batch: &RecordBatch) -> Result<(), Failure> {
         let Some(writer) = &mut self.writer else {
             return Err(Failure::request("rows came before their columns", ""));
@@ -162,7 +163,7 @@ impl Sink {
         writer.write(batch).map_err(|error| self.failure(error))
     }
 
-    /// Says that these were all rows; a file has its name after this.
+    /// Finishes the output. A file gets its final name here.
     pub fn finish(mut self) -> Result<(), Failure> {
         let Some(writer) = self.writer.take() else { return Ok(()) };
         let closed = writer.finish().and_then(|(mut out, note)| {
@@ -176,9 +177,9 @@ impl Sink {
         Ok(())
     }
 
-    /// Whether what was written so far can be taken back, as rows in a file
-    /// without its name can, and rows on a pipe cannot. Then the sink begins
-    /// anew.
+    /// Discards the rows so far if that is possible, and returns whether it was.
+    ///
+    /// An unfinished file and a table not yet drawn can be discarded. Rows sent to a pipe cannot.
     pub fn restart(&mut self) -> bool {
         let is_undone =
             self.file.is_some() || matches!(&self.writer, None | Some(Writer { to: FormatWriter::Table(..), .. }));
@@ -213,7 +214,7 @@ fn has_interval(data_type: &DataType) -> bool {
     }
 }
 
-/// The error of the file below, if that is what went wrong.
+/// Extracts the underlying I/O error, if there is one.
 fn io_error(error: ArrowError) -> Result<std::io::Error, ArrowError> {
     match error {
         ArrowError::IoError(_, error) => Ok(error),

@@ -1,4 +1,4 @@
-//! Waiting until the layout has followed a wish.
+//! Waits until the layout reflects a change of a member's role.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,14 +9,15 @@ use shoal_gateway::{Client, ClientError};
 use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
 
-/// What takes longer is explained.
+/// After this long, the command explains the wait.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 
-/// Between two looks.
+/// The interval between status requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Waits until what is wished is so on the peer that is asked, and data has
-/// moved to where it belongs. An interrupt ends the waiting only.
+/// Waits until `is_applied` holds for the peer's status and all data has moved.
+///
+/// An interrupt ends only the wait, not the change.
 pub(crate) async fn until(client: &Client, is_applied: impl Fn(&StatusView) -> bool) -> Result<StatusView, Failure> {
     let waiting = async {
         let (mut moving, mut told) = (None, BTreeSet::new());
@@ -31,7 +32,7 @@ pub(crate) async fn until(client: &Client, is_applied: impl Fn(&StatusView) -> b
                 moving = Some(layout.version);
                 eprintln!("layout {}: data is moving to its new owners", layout.version);
             }
-            // What it waits for may be a peer that somebody has to start.
+            // The mesh may be waiting for a peer that the user has to start.
             if tokio::time::Instant::now() > patience {
                 for notice in status.notices.into_iter().filter(|notice| told.insert(notice.clone())) {
                     eprintln!("waiting: {notice}");
@@ -43,7 +44,7 @@ pub(crate) async fn until(client: &Client, is_applied: impl Fn(&StatusView) -> b
     interruptible(waiting, async || say("it goes on without this command; see: shoal status")).await
 }
 
-/// The member that is meant by `who`: itself, a name, or the beginning of an id.
+/// Finds a member by `self`, by name, or by the start of its id.
 pub(crate) fn find_member<'a>(status: &'a StatusView, who: &str) -> Option<&'a MemberView> {
     status.members.iter().find(|member| match who {
         "self" => member.is_self,
@@ -51,13 +52,13 @@ pub(crate) fn find_member<'a>(status: &'a StatusView, who: &str) -> Option<&'a M
     })
 }
 
-/// The same as the layout in force has it.
+/// Finds the same member's entry in the current layout.
 pub(crate) fn find_layout_member<'a>(status: &'a StatusView, who: &str) -> Option<&'a LayoutMemberView> {
     let id = &find_member(status, who)?.id;
     status.layout.as_ref()?.members.iter().find(|member| member.id == *id)
 }
 
-/// Whether a peer does not answer any more.
+/// Whether the error means that the peer no longer answers.
 pub(crate) fn is_gone(error: &ClientError) -> bool {
     matches!(error, ClientError::NoPeer { .. } | ClientError::Cut { .. })
 }

@@ -1,4 +1,4 @@
-//! The same done to many objects: several at a time, and what became of it.
+//! Applies one operation to many objects concurrently, and counts the outcomes.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -9,32 +9,31 @@ use indicatif::ProgressBar;
 use crate::failure::Failure;
 use crate::units;
 
-/// Failures of the mesh one after another, with nothing that goes well
-/// between, after which the rest is not tried: nobody is there any more.
+/// After this many consecutive mesh errors, the mesh is taken for gone and the batch stops.
 const MESH_FAILURES_MAX: u32 = 8;
 
-/// What became of a batch so far.
+/// The counts of a batch so far.
 #[derive(Debug)]
 pub(crate) struct BatchTotals {
-    /// How many went well, and the bytes of those.
+    /// The number of items that succeeded, and their bytes.
     pub(crate) done: u64,
     pub(crate) bytes: u64,
     pub(crate) failed: u64,
-    /// How many of the former were as they should be, and nothing was done to them.
+    /// The number of successful items that were already up to date and were skipped.
     skipped: u64,
-    /// Bytes of the others that were where they should be already.
+    /// Bytes of the processed items that the mesh already had.
     there_bytes: u64,
-    /// How many there are, once that is known.
+    /// The total number of items, once it is known.
     expected: Arc<OnceLock<u64>>,
     started: Instant,
 }
 
-/// One of a batch that went well.
+/// The outcome of an item that succeeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ItemOutcome {
-    /// It was dealt with, so many bytes; of these some were there before.
+    /// The item was processed. Of its `bytes`, the mesh already had `there_bytes`.
     Processed { bytes: u64, there_bytes: u64 },
-    /// It was as it should be.
+    /// The item was already up to date.
     Skipped { bytes: u64 },
 }
 
@@ -50,17 +49,18 @@ impl BatchTotals {
         Self { done: 0, bytes: 0, failed: 0, skipped: 0, there_bytes: 0, expected, started: Instant::now() }
     }
 
-    /// Where to say how many there are, as soon as that is known.
+    /// A cell in which the caller sets the total number of items once it is known.
     pub(crate) fn expected(&self) -> Arc<OnceLock<u64>> {
         self.expected.clone()
     }
 
-    /// Does `each` to every item, `jobs` at a time; it gives the bytes that
-    /// were dealt with. How many are done is the message of `progress`. The failure of one is told, and the others go on.
+    /// Runs `each` on every item, `jobs` at a time, and shows the count in `progress`.
+    ///
+    /// A failed item is reported and the others continue.
     ///
     /// # Errors
-    /// That of the items themselves, of a reader of stdout that left, and of a
-    /// mesh that does not answer any more. What was under way is dropped.
+    /// Fails if the stream of items fails, stdout is closed, or the mesh no longer answers. Items
+    /// in flight are dropped.
     pub(crate) async fn run<T, D: Into<ItemOutcome>>(
         &mut self,
         items: impl Stream<Item = Result<T, Failure>>,
@@ -92,7 +92,7 @@ impl BatchTotals {
         Ok(())
     }
 
-    /// `12 of 300 objects`, those that failed among the 12.
+    /// Formats `12 of 300 objects`. Failed items count among the 12.
     fn progress_message(&self) -> String {
         let done = self.done + self.failed;
         match self.expected.get() {
@@ -101,7 +101,7 @@ impl BatchTotals {
         }
     }
 
-    /// One went well.
+    /// Counts an item that succeeded.
     pub(crate) fn add(&mut self, done: impl Into<ItemOutcome>) {
         self.done += 1;
         match done.into() {
@@ -116,7 +116,7 @@ impl BatchTotals {
         }
     }
 
-    /// What of it did not have to be sent; empty when there is nothing to say.
+    /// Describes the objects and bytes that needed no transfer. Empty if there are none.
     pub(crate) fn savings_note(&self) -> String {
         let mut spared = String::new();
         if self.skipped > 0 {
@@ -128,26 +128,26 @@ impl BatchTotals {
         spared
     }
 
-    /// Tells of one that failed.
+    /// Counts and reports an item that failed.
     pub(crate) fn report_failure(&mut self, failure: &Failure, progress: &ProgressBar) {
         self.failed += 1;
-        // The exit code is that of the whole.
+        // The exit code comes from the batch as a whole.
         let _ = progress.suspend(|| failure.report());
     }
 
-    /// How many objects of how many bytes, and in what time.
+    /// Formats the number of objects, their bytes and the elapsed time.
     pub(crate) fn summary(&self) -> String {
         format!("{}, {} in {}", count(self.done), units::bytes(self.bytes), units::duration(self.elapsed_ms()))
     }
 
-    /// The same, and how fast the bytes went.
+    /// Formats the summary with the transfer rate.
     pub(crate) fn summary_with_speed(&self) -> String {
         let per_second = u128::from(self.bytes) * 1000 / u128::from(self.elapsed_ms().max(1));
         let per_second = u64::try_from(per_second).unwrap_or(u64::MAX);
         format!("{}, {}/s", self.summary(), units::bytes(per_second))
     }
 
-    /// How the whole went: a failure when one of them failed, once all were told.
+    /// Fails if any item failed. Each failure has been reported already.
     pub(crate) fn outcome(&self) -> Result<(), Failure> {
         match self.failed {
             0 => Ok(()),

@@ -1,4 +1,4 @@
-//! Other names for objects of the mesh: what `shoal cp` and `shoal mv` share.
+//! Copies and moves objects within the mesh, for `shoal cp` and `shoal mv`.
 //!
 //! ```text
 //! SRC ──copy, conditional on DST──► DST      both names list the same chunks
@@ -23,12 +23,12 @@ use crate::selection::{Selection, folder};
 use crate::target::Target;
 use crate::transfer;
 
-/// Names under change at once, by default. No data moves, so they cost little.
+/// The default number of concurrent copies. They are cheap, as no data moves.
 const JOBS: usize = 16;
-/// Objects of one command: more than that is a matter of several.
+/// The most objects in one command.
 const OBJECTS_MAX: usize = 1_000_000;
 
-/// What becomes of the original.
+/// Whether the original is kept or removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CopyMode {
     Copy,
@@ -69,7 +69,7 @@ pub(crate) struct CopyOptions {
     target: Target,
 }
 
-/// An object, and the name that it is to have.
+/// A source object and its destination name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct CopyPair {
     to: ObjectName,
@@ -77,7 +77,7 @@ struct CopyPair {
 }
 
 impl CopyOptions {
-    /// Of a single object it may be a `former` version, which its ETag begins with.
+    /// Runs the copy or move. `former` selects an old version of a single object by the start of its ETag.
     pub(crate) async fn run(self, effect: CopyMode, former: Option<String>) -> Result<(), Failure> {
         let client = self.target.client()?;
         let version = match (&self.source_etag, former) {
@@ -93,7 +93,7 @@ impl CopyOptions {
 
     async fn work(&self, client: &Client, effect: CopyMode, version: CopyVersion) -> Result<(), Failure> {
         let condition = if self.if_absent { PutCondition::IfAbsent } else { PutCondition::Always };
-        // A former version may be of a name that stands for nothing now.
+        // An old version may belong to a name that has been removed.
         let is_exact = self.exact || matches!(version, CopyVersion::Of(_));
         let mut selections = Vec::new();
         for source in &self.sources {
@@ -127,7 +127,7 @@ impl CopyOptions {
         tally.outcome()
     }
 
-    /// The prefix that several objects go to.
+    /// The destination prefix for several objects.
     fn target_prefix(&self) -> Result<String, Failure> {
         match self.recursive {
             true => Ok(folder(&self.target_name)),
@@ -140,7 +140,7 @@ impl CopyOptions {
     }
 }
 
-/// The name of an object at a target, which is its name or ends in a slash.
+/// Computes an object's new name. `target` is a full name, or a prefix that ends in a slash.
 fn destination_name(target: &str, selection: &Selection, name: &str) -> Result<ObjectName, Failure> {
     match target.is_empty() || target.ends_with('/') {
         true => object_name::parse(&format!("{target}{}", selection.relative(name))),
@@ -148,8 +148,8 @@ fn destination_name(target: &str, selection: &Selection, name: &str) -> Result<O
     }
 }
 
-/// Which object gets which name. All is known before anything is changed, so
-/// that no copy is taken for an original.
+/// Lists every source with its destination. The list is complete before the first copy, so no copy
+/// is mistaken for a source.
 async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result<Vec<CopyPair>, Failure> {
     let mut pairs = Vec::new();
     for selection in selections {
@@ -172,8 +172,7 @@ async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result
     check_collisions(pairs)
 }
 
-/// No two objects get one name, and none that of another which is copied too:
-/// what became of that would depend on who was faster.
+/// Refuses duplicate destinations, and a destination that is also a source. Either would be a race.
 fn check_collisions(mut pairs: Vec<CopyPair>) -> Result<Vec<CopyPair>, Failure> {
     pairs.sort();
     if let Some([one, other]) = pairs.array_windows().find(|[one, other]| one.to == other.to) {
@@ -192,7 +191,7 @@ fn check_collisions(mut pairs: Vec<CopyPair>) -> Result<Vec<CopyPair>, Failure> 
     }
 }
 
-/// Copies or moves one; gives its length.
+/// Copies or moves one object, and returns its length.
 async fn execute(
     client: &Client,
     effect: CopyMode,
@@ -201,7 +200,7 @@ async fn execute(
     condition: &PutCondition,
 ) -> Result<u64, Failure> {
     let terms = condition.clone().asked_as(random::request_id()?);
-    // Asked for again, a copy may meet a newer source: what is moved is one version.
+    // Pin the version to move, because a retried copy could meet a newer one.
     let is_any = effect == CopyMode::Move && *version == CopyVersion::Now;
     let this = match is_any {
         true => match client.stat(from).await {
@@ -236,13 +235,13 @@ async fn execute(
     };
     match transfer::remove(client, from, PutCondition::IfMatch(moved), random::request_id()?).await {
         Ok(()) => Ok(copied.bytes),
-        // Of two who move it, one must know that it was not the one.
+        // If two clients move the same object, one must learn that it lost.
         Err(ClientError::Shoal(Error::NotFound { .. })) => Err(Failure::request(
             format!("'{from}' was taken away by somebody else while it was moved; '{to}' is there all the same"),
             "if it was moved elsewhere, remove the one that is too many",
         )),
         Err(ClientError::Shoal(Error::Conflict { .. })) => Err(Failure::request(
-            // Perhaps it was removed before that: a change among others may end in doubt.
+            // The source may have been removed before it changed: a contended write can end in doubt.
             format!("'{from}' was changed while it was moved and is left so; '{to}' is what it was before"),
             "move it again to have the newer version there",
         )),
@@ -250,7 +249,7 @@ async fn execute(
     }
 }
 
-/// A hint for whoever names a file of this machine.
+/// Suggests `shoal put` if the source is a local file.
 fn hint_if_local_file(failure: Failure, source: &str) -> Failure {
     match failure {
         told @ Failure::Message { .. } if Path::new(source).exists() => {

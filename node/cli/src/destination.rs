@@ -1,4 +1,4 @@
-//! Files that are written as a whole.
+//! Writes files atomically.
 
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -10,25 +10,23 @@ use tempfile::NamedTempFile;
 
 use crate::failure::Failure;
 
-/// Files from this size on are on disk before they have their names. Of
-/// smaller ones many are written at a time, and each sync takes as long as a
-/// hundred of them.
+/// Files of at least this size are synced before they are renamed. Smaller ones are not: they come
+/// in large numbers, and one sync costs as much as writing a hundred.
 const SYNCED_BYTES_MIN: u64 = 1 << 20;
 
-/// Where something is written that is to be there whole or not at all.
+/// An output file that appears complete or not at all.
 pub(crate) enum Destination {
-    /// Beside the path, to be renamed to it once it is whole. It is removed
-    /// when dropped before.
+    /// A temporary file in the same directory, renamed to `path` on close. Dropping it removes it.
     File { file: NamedTempFile, path: PathBuf },
-    /// What is there and is no file, as a device or a pipe: nothing takes its place.
+    /// A device or a pipe, which is written directly and never replaced.
     Special(File),
 }
 
 impl Destination {
-    /// What a user named, wherever that leads.
+    /// Opens a path that the user gave, following symbolic links.
     ///
     /// # Errors
-    /// What cannot be written to is told here, before anything is.
+    /// Fails here, before any write, if the path is not writable.
     pub(crate) fn at(path: &Path) -> Result<Self, Failure> {
         let fail = |error: &io::Error| Failure::file("write", path, error);
         match std::fs::metadata(path) {
@@ -37,7 +35,7 @@ impl Destination {
                 let file = OpenOptions::new().write(true).open(path).map_err(|error| fail(&error))?;
                 Ok(Self::Special(file))
             }
-            // Through a link, which stays one.
+            // Write through a link and keep the link.
             Ok(_) => Self::beside(&path.canonicalize().map_err(|error| fail(&error))?),
             Err(_) if path.as_os_str().as_bytes().ends_with(b"/") => {
                 Err(Failure::usage(format!("there is no directory '{}'", path.display()), "make it first, with mkdir"))
@@ -46,10 +44,10 @@ impl Destination {
         }
     }
 
-    /// In the very place that is named: a link there is replaced, and not followed.
+    /// Opens exactly this path. A symbolic link there is replaced, not followed.
     pub(crate) fn beside(path: &Path) -> Result<Self, Failure> {
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        // The mode that a new file has here: the umask is applied to it.
+        // The usual mode of a new file. The umask applies to it.
         let file = tempfile::Builder::new()
             .prefix(".shoal-")
             .permissions(Permissions::from_mode(0o666))
@@ -58,7 +56,7 @@ impl Destination {
         Ok(Self::File { file, path: path.to_owned() })
     }
 
-    /// Gives a file its name. A disk that had room for none of it may say so only here.
+    /// Renames the file into place. A full disk may show only here.
     pub(crate) fn close(self) -> io::Result<()> {
         match self {
             Self::File { file, path } => {
@@ -88,7 +86,7 @@ impl Write for Destination {
     }
 }
 
-/// Why there can be no file at a path. What it is called before it is whole is no matter of the user's.
+/// Explains why the file cannot be created, without mentioning its temporary name.
 fn create_failure(path: &Path, dir: &Path, kind: io::ErrorKind) -> Failure {
     let (file, dir) = (path.display(), dir.display());
     match kind {
@@ -128,7 +126,7 @@ mod tests {
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is left beside");
     }
 
-    // The name of the temporary file was told, and no way out.
+    // Regression: the error named the temporary file and had no hint.
     #[test]
     fn a_directory_that_is_missing_is_told_with_the_path_that_was_asked_for() {
         let path = tempfile::tempdir().unwrap().path().join("gone/f");

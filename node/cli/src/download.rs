@@ -1,4 +1,4 @@
-//! Objects out of the mesh: into files, or to stdout.
+//! Downloads objects to files or to stdout.
 
 use std::fs;
 use std::io::{self, Write};
@@ -12,13 +12,12 @@ use crate::destination::Destination;
 use crate::failure::Failure;
 use crate::{stdout, transfer};
 
-/// That a version was asked for, and several objects.
+/// The usage error for `--version` with several objects.
 pub(crate) fn single_version_error() -> Failure {
     Failure::usage("--version goes with a single object", "fetch the versions one by one")
 }
 
-/// Fetches an object, or a version of it, into a `file`, which is opened
-/// before any byte is fetched; gives its length.
+/// Downloads an object or one of its versions to `destination`, the opened `file`. Returns its length.
 pub(crate) async fn to_file(
     client: &Client,
     name: &ObjectName,
@@ -28,24 +27,23 @@ pub(crate) async fn to_file(
     shared: Option<ProgressBar>,
 ) -> Result<u64, Failure> {
     let fail = |error: io::Error| match error.kind() {
-        // It has become one meanwhile.
+        // The path became a directory meanwhile.
         io::ErrorKind::IsADirectory => path_conflict(file, file),
         _ => Failure::file("write", file, &error),
     };
     let bytes = fetch(client, name, version, shared, |piece| destination.write_all(piece).map_err(fail)).await?;
-    // It may wait for the disk, while others are being fetched.
+    // Closing may block on the disk while other downloads run.
     let closed = tokio::task::spawn_blocking(move || destination.close()).await;
     closed.map_err(io::Error::from).flatten().map_err(fail)?;
     Ok(bytes)
 }
 
-/// Writes an object, or a version of it, to stdout as it comes.
+/// Streams an object or one of its versions to stdout.
 pub(crate) async fn to_stdout(client: &Client, name: &ObjectName, version: Option<&str>) -> Result<u64, Failure> {
     fetch(client, name, version, Some(ProgressBar::hidden()), stdout::bytes).await
 }
 
-/// Hands out the bytes as they come, and gives their number; an error when
-/// they are not those of the object.
+/// Passes each piece to `take` and returns the length. Fails if the bytes do not match the object's hash.
 async fn fetch(
     client: &Client,
     name: &ObjectName,
@@ -65,7 +63,7 @@ async fn fetch(
     if shared.is_none() {
         progress.finish_and_clear();
     }
-    // Of a long object that was appended to nobody knows the hash; its chunks were checked on the way.
+    // A long object that was appended to has no content hash. Its chunks were verified on the way.
     if download.etag.content_hash().is_some_and(|expected| hash.finalize().to_hex().as_str() != expected) {
         let what = format!("the bytes of '{name}' are not those of its ETag {}", download.etag);
         return Err(ClientError::from(Error::BadFrame { what }).into());
@@ -73,21 +71,20 @@ async fn fetch(
     Ok(bytes)
 }
 
-/// A directory that files are written below, and never beside: whatever a
-/// name is, and wherever links in the directory lead.
+/// A download directory. No object name or symbolic link can lead a write outside of it.
 #[derive(Debug)]
 pub(crate) struct DownloadDir {
     root: PathBuf,
 }
 
 impl DownloadDir {
-    /// Makes the directory where there is none.
+    /// Creates the directory if it is missing.
     pub(crate) fn new(dir: &Path) -> Result<Self, Failure> {
         let root = fs::create_dir_all(dir).and_then(|()| dir.canonicalize());
         Ok(Self { root: root.map_err(|error| Failure::file("make the directory", dir, &error))? })
     }
 
-    /// The file at a path below, its directories made.
+    /// Resolves a relative path inside the directory, and creates its parent directories.
     pub(crate) fn file(&self, relative: &str) -> Result<PathBuf, Failure> {
         let path = Path::new(relative);
         let is_plain = path.components().all(|part| matches!(part, Component::Normal(_)));
@@ -105,21 +102,21 @@ impl DownloadDir {
             }
         }
         let place = dir.join(file);
-        // A link is replaced, wherever it leads.
+        // A symbolic link is replaced, wherever it points.
         match fs::symlink_metadata(&place) {
             Ok(meta) if meta.is_dir() => Err(path_conflict(path, &place)),
             _ => Ok(place),
         }
     }
 
-    /// Makes a directory where there is none; whether it is below the root.
+    /// Creates a directory if it is missing. Returns whether it lies inside the root.
     fn enter(&self, dir: &Path) -> io::Result<bool> {
         match fs::symlink_metadata(dir) {
             Ok(meta) if meta.is_symlink() => Ok(dir.canonicalize()?.starts_with(&self.root)),
             Ok(meta) if meta.is_dir() => Ok(true),
             Ok(_) => Err(io::ErrorKind::NotADirectory.into()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => match fs::create_dir(dir) {
-                // Another file of the same directory was faster.
+                // A concurrent download created it first.
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(true),
                 outcome => outcome.map(|()| true),
             },
@@ -135,7 +132,7 @@ impl DownloadDir {
     }
 }
 
-/// A name may be that of an object and of the folder of others, and a path only one of both.
+/// The error for a name that is both an object and a folder. A local path cannot be both.
 fn path_conflict(path: &Path, other: &Path) -> Failure {
     let is = if other.is_dir() { "a directory" } else { "a file" };
     Failure::request(
@@ -148,7 +145,7 @@ fn path_conflict(path: &Path, other: &Path) -> Failure {
 mod tests {
     use super::*;
 
-    // It was only said that something is a directory, or not.
+    // Regression: the error said only "is a directory" or "not a directory".
     #[test]
     fn an_object_that_is_called_like_the_folder_of_others_is_told_as_that() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! How a command fails, and the exit code that says so.
+//! The errors of commands, and their exit codes.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -13,53 +13,52 @@ const REQUEST: u8 = 1;
 const USAGE: u8 = 2;
 /// No peer is reachable, or the mesh is in trouble.
 const MESH: u8 = 3;
-/// Not everything has all of its copies, or they are not whole.
+/// Copies of chunks are missing or corrupt.
 const COPIES: u8 = 4;
-/// 128 and a signal's number, as shells count.
+/// The base of exit codes for signals: shells use 128 plus the signal's number.
 const SIGNALLED: u8 = 128;
 
-/// Why a command ends otherwise than well.
+/// The reason why a command failed, with its exit code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {
-    /// To be told, with a hint that may be empty.
+    /// An error to print, with a hint that may be empty.
     Message { code: u8, message: String, hint: String },
-    /// Everything has been said, or nobody listens.
+    /// An exit code only: the error is already printed, or the reader has gone.
     Silent(u8),
 }
 
 impl Failure {
-    /// What was asked for cannot be done.
+    /// The request cannot be fulfilled: exit code 1.
     pub fn request(message: impl Display, hint: impl Display) -> Self {
         Self::Message { code: REQUEST, message: message.to_string(), hint: hint.to_string() }
     }
 
-    /// The command line makes no sense.
+    /// The command line is invalid: exit code 2.
     pub fn usage(message: impl Display, hint: impl Display) -> Self {
         Self::Message { code: USAGE, message: message.to_string(), hint: hint.to_string() }
     }
 
-    /// There is no mesh to ask, or it cannot answer.
+    /// No peer is reachable, or the mesh cannot answer: exit code 3.
     pub fn mesh(message: impl Display, hint: impl Display) -> Self {
         Self::Message { code: MESH, message: message.to_string(), hint: hint.to_string() }
     }
 
-    /// Copies are missing or bad, which has been said.
+    /// Copies are missing or corrupt: exit code 4. The caller has printed the details.
     pub fn copies() -> Self {
         Self::Silent(COPIES)
     }
 
-    /// A signal ended it.
+    /// A signal ended the command.
     pub fn signalled(signal: i32) -> Self {
         Self::Silent(SIGNALLED.wrapping_add(u8::try_from(signal).unwrap_or(0)))
     }
 
-    /// Something with a file or directory.
+    /// An operation on a file or directory failed: `cannot {doing} '{path}'`.
     pub fn file(doing: &str, path: &std::path::Path, error: &std::io::Error) -> Self {
         Self::request(format!("cannot {doing} '{}': {error}", path.display()), "")
     }
 
-    /// The same, said of one thing among many: its name comes first where it
-    /// is not mentioned.
+    /// Prefixes the message with the item that it concerns, unless it names the item already.
     pub fn about(self, thing: impl Display) -> Self {
         match self {
             Self::Message { code, message, hint } => {
@@ -71,7 +70,7 @@ impl Failure {
         }
     }
 
-    /// The same, with another hint.
+    /// Replaces the hint.
     pub fn hinting(self, hint: impl Display) -> Self {
         match self {
             Self::Message { code, message, .. } => Self::Message { code, message, hint: hint.to_string() },
@@ -79,7 +78,7 @@ impl Failure {
         }
     }
 
-    /// Whether the mesh is at fault rather than what was asked of it.
+    /// Whether the mesh is at fault, and not the request.
     pub fn is_mesh_error(&self) -> bool {
         matches!(self, Self::Message { code: MESH, .. })
     }
@@ -89,11 +88,11 @@ impl Failure {
         matches!(self, Self::Message { code: USAGE, .. })
     }
 
-    /// Says it on stderr, and gives the exit code.
+    /// Prints the error and its hint on stderr, and returns the exit code.
     pub fn report(&self) -> ExitCode {
         match self {
             Self::Message { code, message, hint } => {
-                // Whoever read it may be gone, which changes nothing in the code.
+                // A closed stderr must not change the exit code.
                 let _ = writeln!(std::io::stderr(), "error: {message}");
                 if !hint.is_empty() {
                     let _ = writeln!(std::io::stderr(), "hint: {hint}");

@@ -1,37 +1,38 @@
-//! Sums by folder, out of a listing.
+//! Sums the sizes of a listing by folder.
 
 use serde::Serialize;
 
-/// What is in a folder and in all below it.
+/// The totals of a folder, subfolders included.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct FolderSize {
-    /// With its slash; empty for the whole mesh.
+    /// The folder's name with its trailing slash. Empty for the whole mesh.
     pub(crate) folder: String,
     pub(crate) objects: u64,
     /// The bytes of the objects, each counted once however many copies are kept.
     pub(crate) bytes: u64,
 }
 
-/// Sums up names as they come in byte order: then those of a folder follow
-/// each other, and only the folders around the present one are in memory.
+/// Sums up names that arrive in byte order.
+///
+/// A folder's names are then contiguous, so only the ancestors of the current name are in memory.
 #[derive(Debug)]
 pub(crate) struct FolderSizes {
     depth: usize,
-    /// The folder that is summed up, and in it those that are open, each in the one before.
+    /// The top folder, then the open folders, each inside the one before.
     open: Vec<FolderSize>,
 }
 
 impl FolderSizes {
-    /// Below `top`, which ends in a slash or is empty; folders of at most
-    /// `depth` levels below it have a sum of their own.
+    /// Sums below `top`, which ends in a slash or is empty. Folders down to `depth` levels get
+    /// their own totals.
     pub(crate) fn new(top: &str, depth: usize) -> Self {
         Self { depth, open: vec![FolderSize { folder: top.to_owned(), objects: 0, bytes: 0 }] }
     }
 
-    /// Takes the next object; gives the folders that are complete, the innermost first.
+    /// Adds the next object. Returns the folders that are now complete, innermost first.
     pub(crate) fn add(&mut self, name: &str, bytes: u64) -> Vec<FolderSize> {
         let mut complete = Vec::new();
-        // The first is never complete: it has all there is.
+        // The top folder contains every name, so it stays open.
         while self.open.len() > 1
             && let Some(last) = self.open.pop_if(|last| !name.starts_with(&last.folder))
         {
@@ -51,7 +52,7 @@ impl FolderSizes {
         complete
     }
 
-    /// The folders that are left, the whole one last.
+    /// Returns the remaining folders, the top folder last.
     pub(crate) fn finish(mut self) -> Vec<FolderSize> {
         self.open.reverse();
         self.open

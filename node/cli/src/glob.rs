@@ -4,11 +4,12 @@ use globset::{GlobBuilder, GlobMatcher};
 
 use crate::failure::Failure;
 
-/// What makes a word a pattern.
+/// The characters that make a word a pattern.
 const SPECIAL: [char; 4] = ['*', '?', '[', '{'];
 
-/// A pattern of names, as tables in a query have it: `*` and `?` stay within
-/// a folder, `**` crosses folders, `[a-z]` and `{a,b}` are one of several.
+/// A glob over object names, with the syntax that tables in queries use.
+///
+/// `*` and `?` stay within a folder, `**` crosses folders, and `[a-z]` and `{a,b}` are alternatives.
 #[derive(Debug, Clone)]
 pub(crate) struct Glob {
     text: String,
@@ -16,13 +17,13 @@ pub(crate) struct Glob {
 }
 
 impl Glob {
-    /// Whether a word has anything in it that makes it a pattern.
+    /// Whether `text` contains a glob character.
     pub(crate) fn is_pattern(text: &str) -> bool {
         text.contains(SPECIAL)
     }
 
     /// # Errors
-    /// Wrong usage, when it is not well formed: `a[`.
+    /// A usage error if the pattern is malformed, as `a[` is.
     pub(crate) fn new(text: &str) -> Result<Self, Failure> {
         let glob = GlobBuilder::new(text).literal_separator(true).build().map_err(|error| {
             Failure::usage(format!("'{text}' is not a pattern: {}", error.kind()), "for example 'trips/2026-*.csv'")
@@ -30,8 +31,7 @@ impl Glob {
         Ok(Self { text: text.to_owned(), matcher: glob.compile_matcher() })
     }
 
-    /// Whether it looks like the name of an object that is not there: only
-    /// brackets and braces make it a pattern.
+    /// Whether the pattern could be the name of a missing object: it has brackets or braces, but no wildcard.
     pub(crate) fn may_be_a_name(&self) -> bool {
         !self.text.contains(['*', '?'])
     }
@@ -40,13 +40,13 @@ impl Glob {
         self.matcher.is_match(name)
     }
 
-    /// What every name that matches begins with: so much less is listed.
+    /// The literal prefix of all matches, which narrows the listing.
     pub(crate) fn prefix(&self) -> &str {
         let end = self.text.find(|c| SPECIAL.contains(&c) || c == '\\').unwrap_or(self.text.len());
         &self.text[..end]
     }
 
-    /// The folder, with its slash, that every name that matches is in.
+    /// The folder that contains all matches, with its trailing slash.
     pub(crate) fn folder(&self) -> &str {
         let prefix = self.prefix();
         &prefix[..prefix.rfind('/').map_or(0, |at| at + 1)]

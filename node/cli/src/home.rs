@@ -1,5 +1,4 @@
-//! A peer's directory: its identity, the mesh's secret, its store, and while
-//! it runs, where it can be reached.
+//! A peer's data directory: its identity, the mesh's secret, its store and its addresses.
 //!
 //! ```text
 //!   DIR/identity    the peer's key: 32 bytes, readable by its owner alone
@@ -31,9 +30,9 @@ pub const DIR_VAR: &str = "SHOAL_DIR";
 /// The environment variable that holds the mesh's secret.
 pub const SECRET_VAR: &str = "SHOAL_SECRET";
 
-/// The longest secret or `peer.json` that is read, in bytes.
+/// The size limit of a secret file or `peer.json`, in bytes.
 const FILE_BYTES_MAX: u64 = 64 << 10;
-/// How long a live gateway on this machine may take to take a connection.
+/// How long a gateway on this machine may take to accept a connection.
 const CONNECT_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// The directory of a peer.
@@ -42,7 +41,7 @@ pub struct Home {
     dir: PathBuf,
 }
 
-/// What a running peer says of itself in `peer.json`.
+/// The content of `peer.json`, by which commands find a running peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerFile {
     pub pid: u32,
@@ -55,8 +54,8 @@ pub struct PeerFile {
 }
 
 impl Home {
-    /// `dir`, or else the user's own: `$XDG_DATA_HOME/shoal` or
-    /// `~/.local/share/shoal`.
+    /// Chooses the directory: `dir`, `$SHOAL_DIR`, `$XDG_DATA_HOME/shoal` or
+    /// `~/.local/share/shoal`, in this order.
     pub fn locate(dir: Option<&Path>) -> Result<Self, Failure> {
         let var = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let dir = dir.map(Path::to_path_buf).or_else(|| var(DIR_VAR));
@@ -67,7 +66,7 @@ impl Home {
         })
     }
 
-    /// Makes the directory, for its owner alone.
+    /// Creates the directory, accessible only to its owner.
     pub fn create(&self) -> Result<(), Failure> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).map_err(|error| {
             let failure = match error.kind() {
@@ -82,7 +81,7 @@ impl Home {
         &self.dir
     }
 
-    /// What a command has to be told to look here: ` --dir DIR`, or nothing.
+    /// The option that points a command here: ` --dir DIR`, or nothing for the default directory.
     pub fn dir_option(&self) -> String {
         match Self::locate(None).is_ok_and(|home| home.dir == self.dir) {
             true => String::new(),
@@ -94,7 +93,7 @@ impl Home {
         self.dir.join("spill")
     }
 
-    /// Where programs run.
+    /// The directory in which programs run.
     pub fn programs(&self) -> PathBuf {
         self.dir.join("programs")
     }
@@ -107,15 +106,14 @@ impl Home {
         self.dir.join("log")
     }
 
-    /// The line by which another machine joins at the peer that runs here;
-    /// `None` when it listens nowhere, or there is no secret.
+    /// Makes the invite for the peer that runs here. `None` if it has no address or no secret.
     pub fn invite(&self, peer: &PeerFile) -> Result<Option<String>, Failure> {
         let Some(secret) = self.stored_secret()?.filter(|_| !peer.listen.is_empty()) else { return Ok(None) };
         let invite = Invite { addresses: peer.listen.clone(), secret };
         invite.to_text().map(Some).map_err(|error| Failure::request(error, ""))
     }
 
-    /// The peer's key, drawn at the first start.
+    /// Reads the peer's key, or generates it at the first start.
     pub fn identity(&self) -> Result<[u8; 32], Failure> {
         let path = self.dir.join("identity");
         if let Some(bytes) = read_bounded(&path)? {
@@ -131,15 +129,15 @@ impl Home {
         Ok(identity)
     }
 
-    /// The secret kept here, if one is.
+    /// Reads the stored secret, if there is one.
     pub fn stored_secret(&self) -> Result<Option<String>, Failure> {
         read_secret(&self.secret_file())
     }
 
-    /// The mesh's secret: from the environment, a file that is named, an
-    /// invite, or the directory. It is kept in the directory, so that the next start needs
-    /// nothing. Where there is none a new one is drawn, unless the peer is to
-    /// `join` a mesh: that has one already.
+    /// Finds the mesh's secret in the environment, `file`, the invite or the directory, in this order.
+    ///
+    /// The secret is stored for the next start. If there is none, a new one is generated, unless
+    /// the peer `joins` an existing mesh.
     pub fn secret(&self, file: Option<&Path>, invite: Option<&Invite>, joins: bool) -> Result<String, Failure> {
         let kept = self.stored_secret()?;
         let given = match (std::env::var(SECRET_VAR).ok().filter(|secret| !secret.trim().is_empty()), file) {
@@ -167,7 +165,7 @@ impl Home {
                 Secret::generate(&mut |bytes| generator.fill_bytes(bytes))
             }
         };
-        // One that will be refused is not kept.
+        // Do not store an invalid secret.
         Secret::from_text(&secret)?;
         if kept.as_ref() != Some(&secret) {
             write_private(&self.secret_file(), format!("{secret}\n").as_bytes())?;
@@ -175,13 +173,13 @@ impl Home {
         Ok(secret)
     }
 
-    /// Has the next start find a secret, or draw one, as if there had been none.
+    /// Deletes the stored secret, so that the next start is given one or generates one.
     pub fn forget_secret(&self) {
-        // One that stays is told by whoever refuses it.
+        // If this fails, the mesh that rejects the stale secret will report it.
         let _ = fs::remove_file(self.secret_file());
     }
 
-    /// Keeps the secret that the mesh has now.
+    /// Stores the mesh's current secret.
     pub fn store_secret(&self, secret: &SecretText) -> Result<(), Failure> {
         if self.stored_secret()?.as_deref() == Some(secret.reveal()) {
             return Ok(());
@@ -189,8 +187,8 @@ impl Home {
         write_private(&self.secret_file(), format!("{}\n", secret.reveal()).as_bytes())
     }
 
-    /// Copies of each chunk in its mesh, where a build before has kept them
-    /// here: up to version 6 of the wire protocol, the layout did not say.
+    /// Reads the replication factor from the legacy file `replicas`. Up to wire version 6, the
+    /// layout did not hold it.
     pub fn legacy_replicas(&self) -> Result<Option<u32>, Failure> {
         let path = self.replicas_file();
         let Some(bytes) = read_bounded(&path)? else { return Ok(None) };
@@ -204,7 +202,7 @@ impl Home {
         })
     }
 
-    /// The layout says it from now on.
+    /// Removes the legacy file once the layout holds the replication factor.
     pub fn remove_legacy_replicas(&self) -> Result<(), Failure> {
         let path = self.replicas_file();
         match fs::remove_file(&path) {
@@ -217,28 +215,28 @@ impl Home {
         self.dir.join("replicas")
     }
 
-    /// Says where the running peer is.
+    /// Writes `peer.json`, so that commands can find the running peer.
     pub fn write_peer_file(&self, peer: &PeerFile) -> Result<(), Failure> {
         let text = serde_json::to_vec_pretty(peer)
             .map_err(|error| Failure::request(format!("cannot write peer.json: {error}"), ""))?;
         write_private(&self.peer_file(), &text)
     }
 
-    /// Takes back what this process announced.
+    /// Removes `peer.json` if this process wrote it.
     pub fn remove_peer_file(&self) {
         if self.read_peer_file().is_some_and(|peer| peer.pid == std::process::id()) {
-            // Left behind, the file only names a process that is gone.
+            // A leftover file is harmless: it names a dead process.
             let _ = fs::remove_file(self.peer_file());
         }
     }
 
-    /// What the peer here announced; it may be gone by now.
+    /// Reads `peer.json`. The peer may have exited since it wrote the file.
     pub fn read_peer_file(&self) -> Option<PeerFile> {
         let bytes = read_bounded(&self.peer_file()).ok()??;
         serde_json::from_slice(&bytes).ok()
     }
 
-    /// The peer here, if its gateway takes connections.
+    /// Reads `peer.json` and checks that the peer's gateway accepts connections.
     pub fn running_peer(&self) -> Option<PeerFile> {
         let peer = self.read_peer_file()?;
         let address: SocketAddr = peer.gateway.parse().ok()?;
@@ -257,7 +255,7 @@ fn read_secret(path: &Path) -> Result<Option<String>, Failure> {
     Ok(Some(text.trim().to_owned()).filter(|text| !text.is_empty()))
 }
 
-/// A small file's bytes; `None` when there is none.
+/// Reads a small file. `None` if it does not exist.
 fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -269,7 +267,7 @@ fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
     Ok(Some(bytes))
 }
 
-/// Writes a file that only its owner may read, whole or not at all.
+/// Atomically writes a file that only its owner can read.
 fn write_private(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let fail = |error: std::io::Error| Failure::file("write", path, &error);
     let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
@@ -283,8 +281,8 @@ fn write_private(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
         let _ = fs::remove_file(&temporary);
         fail(error)
     })?;
-    // The name is durable once its directory is; a key that a crash takes
-    // back would make the peer a stranger to its mesh.
+    // Sync the directory to make the rename durable. A peer that lost its key in a crash would be a
+    // stranger to its mesh.
     match path.parent() {
         Some(dir) => File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail),
         None => Ok(()),

@@ -1,4 +1,4 @@
-//! SIGINT and SIGTERM, and of clients SIGHUP: their terminal is gone.
+//! Handles SIGINT and SIGTERM. Clients also handle SIGHUP, which means that their terminal closed.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -8,8 +8,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::failure::Failure;
 
-/// How long a client's own clean-up may take after an interrupt: longer than
-/// a cancel on this machine takes, shorter than a person waits.
+/// The time limit of a client's clean-up after an interrupt. It covers a local cancel, and is short
+/// enough for a person to wait.
 const CLEAN_UP_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// The signals that ask a process to end.
@@ -20,22 +20,22 @@ pub struct Interrupts {
 }
 
 impl Interrupts {
-    /// From now on SIGINT and SIGTERM arrive here rather than end the process.
+    /// Installs handlers, so that SIGINT and SIGTERM arrive here and do not end the process.
     pub fn listen() -> Result<Self, Failure> {
         let (interrupt, terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
         Ok(Self { interrupt, terminate, hangup: None })
     }
 
-    /// And SIGHUP, unless whoever started this wants it to outlive the terminal, as nohup does.
+    /// Also handles SIGHUP, unless the parent process set it to be ignored, as `nohup` does.
     fn listen_at_terminal() -> Result<Self, Failure> {
-        // Where there is nothing to be read of it, it stays as it was.
+        // If the signal's disposition cannot be read, leave it alone.
         let is_ignored = std::fs::read_to_string("/proc/self/status")
             .map_or(true, |status| ignores(&status, SignalKind::hangup().as_raw_value()));
         let hangup = if is_ignored { None } else { Some(listen(SignalKind::hangup())?) };
         Ok(Self { hangup, ..Self::listen()? })
     }
 
-    /// The next signal's number.
+    /// Waits for the next signal and returns its number.
     pub async fn next(&mut self) -> i32 {
         let hung_up = async { self.hangup.as_mut()?.recv().await };
         tokio::select! {
@@ -54,10 +54,10 @@ impl Interrupts {
         });
     }
 
-    /// Ends the process at the next signal, or when the clean-up after the
-    /// first takes too long: a write to a pipe that nobody empties blocks.
+    /// Ends the process at the next signal, or when the clean-up takes too long. A write to a full
+    /// pipe can block it forever.
     pub fn end_soon(mut self, signal: i32) {
-        // Of a terminal that is gone both the shell and the kernel tell.
+        // A closed terminal sends SIGHUP twice: from the shell and from the kernel.
         self.hangup = None;
         tokio::spawn(async move {
             let signal = tokio::time::timeout(CLEAN_UP_TIME_MAX, self.next()).await.unwrap_or(signal);
@@ -70,19 +70,20 @@ fn listen(kind: SignalKind) -> Result<Signal, Failure> {
     signal(kind).map_err(|error| Failure::request(format!("cannot listen for signals: {error}"), ""))
 }
 
-/// Whether a process of which the kernel says this (proc(5), `status`) ignores a signal.
+/// Whether `status`, the text of `/proc/PID/status`, lists `signal` as ignored. See proc(5).
 fn ignores(status: &str, signal: i32) -> bool {
     let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     mask.is_some_and(|mask| mask >> (signal - 1) & 1 == 1)
 }
 
-/// A line on stderr for whoever interrupted, who may be gone with the terminal.
+/// Prints a line on stderr. Unlike `eprintln!`, it does not panic if the terminal has closed.
 pub fn say(text: impl Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// Runs a client's `work` until it is done or a signal comes. Dropping the
-/// work cancels it; `clean_up` says goodbye to whoever must know.
+/// Runs `work` until it finishes or a signal arrives.
+///
+/// On a signal, `work` is dropped, which cancels it, and `clean_up` runs.
 pub async fn interruptible<T>(
     work: impl Future<Output = Result<T, Failure>>,
     clean_up: impl AsyncFnOnce(),
@@ -92,7 +93,7 @@ pub async fn interruptible<T>(
     tokio::spawn(async move {
         let signal = interrupts.next().await;
         interrupts.end_soon(signal);
-        // Nobody listens any more once the work is done.
+        // The receiver is gone once the work is done.
         let _ = told.send(Some(signal));
     });
     let signal = {

@@ -1,4 +1,4 @@
-//! The line by which another machine joins: where the mesh is, and its secret.
+//! Invites: one line with a mesh's addresses and secret, by which another machine joins.
 //!
 //! ```text
 //!   shoal-invite-1-BASE64URL(postcard(addresses, secret), first 4 bytes of its BLAKE3)
@@ -16,26 +16,26 @@ use shoal_net::Secret;
 
 use crate::failure::Failure;
 
-/// How an invite begins.
+/// The prefix of every invite.
 pub const PREFIX: &str = "shoal-invite-1-";
 
-/// No longer line is read, in bytes: 16 addresses of 260 bytes, and a secret.
+/// The longest invite, in bytes. It fits 16 addresses of 260 bytes and a secret.
 pub const TEXT_BYTES_MAX: usize = 8 << 10;
 
-/// Addresses in one invite.
+/// The most addresses in one invite.
 const ADDRESSES_MAX: usize = 16;
 
 const CHECK_BYTES: usize = 4;
 
-/// What another machine needs to join. Whoever has it can.
+/// The addresses and secret of a mesh. Anyone who has them can join.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invite {
-    /// Where peers of the mesh are, as `HOST:PORT`.
+    /// Addresses of the mesh's peers, as `HOST:PORT`.
     pub addresses: Vec<String>,
     pub secret: String,
 }
 
-/// What a file says that holds an invite.
+/// Reads the text of an invite from a file.
 pub fn read_file(path: &Path) -> Result<String, Failure> {
     let file = File::open(path).map_err(|error| {
         Failure::usage(
@@ -57,7 +57,7 @@ impl fmt::Debug for Invite {
 }
 
 impl Invite {
-    /// The line to be pasted.
+    /// Encodes the invite as one line.
     pub fn to_text(&self) -> Result<String, String> {
         let addresses: Vec<String> = self.addresses.iter().take(ADDRESSES_MAX).cloned().collect();
         let mut bytes = postcard::to_stdvec(&Self { addresses, secret: self.secret.clone() })

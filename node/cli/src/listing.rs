@@ -1,4 +1,4 @@
-//! Objects as the mesh lists them: page by page, and as lines.
+//! Lists objects page by page, and prints them.
 
 use clap::Args;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
@@ -9,8 +9,7 @@ use shoal_gateway::view::{ObjectView, VersionView};
 use crate::failure::Failure;
 use crate::{stdout, units};
 
-/// All objects whose names begin with `prefix`, in byte order of the names.
-/// One page of them is in memory at a time.
+/// Streams all objects whose names start with `prefix`, in byte order. Holds one page in memory at a time.
 pub fn objects(client: &Client, prefix: &str) -> impl Stream<Item = Result<ObjectView, Failure>> + use<> {
     let start = Some((client.clone(), prefix.to_owned(), None::<String>));
     let pages = stream::try_unfold(start, |state| async move {
@@ -36,13 +35,13 @@ pub struct ListingStyle {
 }
 
 impl ListingStyle {
-    /// Prints objects as they come: names, one a line, unless something else is asked for.
+    /// Prints objects as they arrive. The default is one name per line.
     pub async fn print(&self, objects: impl Stream<Item = Result<ObjectView, Failure>>) -> Result<(), Failure> {
         let line = |object: &ObjectView| if self.long { long(object) } else { object.name.clone() };
         self.print_each(objects, line).await
     }
 
-    /// Prints the versions of names as they come.
+    /// Prints the versions of each name as they arrive.
     pub async fn print_versions(
         &self,
         names: impl Stream<Item = Result<Vec<VersionView>, Failure>>,
@@ -91,7 +90,7 @@ fn long(object: &ObjectView) -> String {
     )
 }
 
-/// ETags are told by so many characters.
+/// The number of ETag characters shown.
 const ETAG_CHARS: usize = 16;
 
 fn version_line(version: &VersionView) -> String {

@@ -1,4 +1,4 @@
-//! A mesh of peer processes on this machine, for the time of a command.
+//! A mesh of child processes on this machine that lasts for one command.
 
 mod child;
 mod ready;
@@ -14,29 +14,28 @@ use crate::failure::Failure;
 use crate::home::Home;
 use crate::threads::cores;
 
-/// How long the peers may take to be one mesh, and what each adds to it.
+/// The default time limit for forming the mesh: a base, and an addition per peer.
 const READY_TIME: Duration = Duration::from_secs(60);
 const READY_TIME_PER_PEER: Duration = Duration::from_secs(2);
 
-/// What the mesh is to be like.
+/// The configuration of a local mesh.
 #[derive(Debug, Clone)]
 pub struct MeshOptions {
     pub peers: u16,
-    /// The binary of the peers, which may be of another release; this one when `None`.
+    /// The peers' binary, which may be another release. `None` means this binary.
     pub program: Option<PathBuf>,
     /// Where the peers keep their data; a temporary directory when `None`.
     pub dir: Option<PathBuf>,
-    /// Copies of each chunk; as many as the mesh in `dir` has when `None`, and in a new one as usual.
+    /// Copies of each chunk. `None` keeps the number of the mesh in `dir`, or the default for a new mesh.
     pub replicas: Option<u32>,
-    /// Tasks at once on each peer; when `None` the cores are shared out, at least two to each.
+    /// Concurrent tasks on each peer. `None` means [`Self::default_slots`].
     pub slots: Option<u32>,
-    /// The memory of each peer; when `None` the machine's is shared out.
+    /// The memory of each peer. `None` divides the machine's memory equally.
     pub memory_bytes: Option<u64>,
     pub writing: WriteMode,
     /// Whether the peers run programs.
     pub allow_exec: bool,
-    /// How long to wait for the peers to be one mesh; when `None` it grows
-    /// with their number.
+    /// The time limit for forming the mesh. The default grows with the number of peers.
     pub timeout: Option<Duration>,
 }
 
@@ -80,7 +79,7 @@ impl Default for WriteMode {
     }
 }
 
-/// Peers that this process started. Dropped, they are killed.
+/// Peers that this process started. Dropping the mesh kills them.
 pub struct LocalMesh {
     pub children: Vec<Child>,
     place: MeshDir,
@@ -90,7 +89,7 @@ impl LocalMesh {
     /// Starts the peers and waits until they are one mesh.
     pub async fn start(options: &MeshOptions, machine_memory_bytes: u64) -> Result<Self, Failure> {
         let place = MeshDir::new(options.dir.clone())?;
-        // Dropped on any way out, the children are killed.
+        // Dropping the mesh kills the children, on any return path.
         let mut mesh = Self { children: Vec::new(), place };
         mesh.spawn(options, machine_memory_bytes).await?;
         Ok(mesh)
@@ -113,7 +112,7 @@ impl LocalMesh {
         };
         for number in 1..=options.peers {
             let dir = self.place.dir.join(format!("peer-{number}"));
-            // The others need the first one's address.
+            // The other peers join at the first one's address.
             let join = self.children.first().and_then(Child::address);
             self.children.push(Child::spawn(number, &dir, join, &shared)?);
             if number == 1 {
@@ -124,7 +123,7 @@ impl LocalMesh {
         ready::await_one_mesh(&mut self.children, deadline).await
     }
 
-    /// Where the peers' directories are.
+    /// The parent of the peers' data directories.
     pub fn dir(&self) -> &Path {
         &self.place.dir
     }
@@ -134,7 +133,7 @@ impl LocalMesh {
         self.children.iter().filter_map(Child::gateway).collect()
     }
 
-    /// For one of the peers.
+    /// Returns a client of the peer with this index.
     pub fn client(&self, at: usize) -> Result<Client, Failure> {
         match self.gateways().get(at) {
             Some(gateway) => Ok(Client::new(gateway)?),
@@ -142,7 +141,7 @@ impl LocalMesh {
         }
     }
 
-    /// For the last of the peers that live.
+    /// Returns a client of the last peer that is still alive.
     pub fn living_client(&mut self) -> Result<Client, Failure> {
         for child in self.children.iter_mut().rev() {
             if child.poll_exit()?.is_none()
@@ -155,21 +154,21 @@ impl LocalMesh {
         Err(Failure::mesh("all peers are gone", ""))
     }
 
-    /// kill -9 of the peer with that name; whether there was one to kill.
+    /// Kills the named peer with SIGKILL. Returns whether it was alive.
     pub fn kill(&mut self, name: &str) -> bool {
         self.children.iter_mut().any(|child| child.name() == name && child.kill())
     }
 
-    /// Stops all peers in order.
+    /// Stops all peers gracefully.
     pub async fn stop(mut self) {
         child::stop_all(std::mem::take(&mut self.children)).await;
     }
 }
 
-/// Where the peers' directories are.
+/// The parent of the peers' data directories.
 struct MeshDir {
     dir: PathBuf,
-    /// Removed at the end, when nobody asked to keep it.
+    /// Removes the directory on drop, unless the user named one.
     _temporary: Option<TempDir>,
 }
 

@@ -1,19 +1,19 @@
-//! Names of objects, as said on the command line.
+//! Parses object names from the command line.
 
 use shoal_types::{BucketName, ObjectName};
 
 use crate::failure::Failure;
 use crate::selection::folder;
 
-/// The object of a name.
+/// Parses an object name.
 ///
 /// # Errors
-/// Wrong usage, when the word is no name.
+/// A usage error if the word is not a valid name.
 pub(crate) fn parse(word: &str) -> Result<ObjectName, Failure> {
     ObjectName::new(word).map_err(|error| Failure::usage(&error, error.hint()))
 }
 
-/// The same, where a pattern may stand, too.
+/// Parses the name of a source. For a folder, the hint suggests a pattern.
 pub(crate) fn parse_source(word: &str) -> Result<ObjectName, Failure> {
     parse(word).map_err(|failure| match is_folder(word) {
         true => failure.hinting(format!("all that is in it is '{}**'", folder(word))),
@@ -21,7 +21,7 @@ pub(crate) fn parse_source(word: &str) -> Result<ObjectName, Failure> {
     })
 }
 
-/// The same, of what something is to be called.
+/// Parses the name of a destination. For a folder, the hint suggests a trailing slash.
 pub(crate) fn parse_target(word: &str) -> Result<ObjectName, Failure> {
     parse(word).map_err(|failure| match is_folder(word) {
         true => failure.hinting(format!("to have it in there, end that in a slash: {}", folder(word))),
@@ -46,7 +46,7 @@ mod tests {
         }
     }
 
-    /// It was said that a bucket has no bucket, with another exit code by each command.
+    /// Regression: the error said that a bucket has no bucket, and each command had another exit code.
     #[test]
     fn a_bucket_is_no_object_and_what_is_meant_may_be_what_is_in_it() {
         let (code, message, hint) = told(parse_source("b"));

@@ -1,10 +1,10 @@
-//! What is on its way to its owners, in a sentence.
+//! Describes the progress of rebalancing and repair in one sentence.
 
 use shoal_gateway::view::{MeshMovingView, MovingView};
 
 use crate::units;
 
-/// What moves, in numbers: how much of how much, since when, and by whom.
+/// Describes how much data has moved, for how long, how fast, and by how many peers.
 pub(crate) fn describe(mesh: &MeshMovingView, here: Option<&MovingView>) -> String {
     let (all, mut parts) = (&mesh.all, Vec::new());
     if all.copies() > 0 {
@@ -39,7 +39,7 @@ pub(crate) fn describe(mesh: &MeshMovingView, here: Option<&MovingView>) -> Stri
     }
 }
 
-/// Copies brought, of those known to have been missing.
+/// Formats the copies delivered out of those known to be needed: `340 of 1,200`.
 fn copies_progress(moving: &MovingView) -> String {
     let least = if moving.may_grow() { "at least " } else { "" };
     format!("{} of {least}{}", units::count(moving.copies_brought), units::count(moving.copies()))

@@ -1,4 +1,4 @@
-//! Which objects a word on the command line stands for.
+//! Resolves a word on the command line to a set of objects.
 
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_gateway::view::ObjectView;
@@ -9,24 +9,25 @@ use crate::failure::Failure;
 use crate::glob::Glob;
 use crate::{listing, object_name};
 
-/// The objects that are meant.
+/// A set of objects that the user named.
 #[derive(Debug, Clone)]
 pub(crate) enum Selection {
-    /// One, by its name; whether it is there is not known.
+    /// One object by name. It may not exist.
     One(ObjectName),
-    /// Everything in a bucket or path, which ends in a slash; all of the mesh when empty.
+    /// Everything below a prefix that ends in a slash. An empty prefix is the whole mesh.
     Below(String),
-    /// All that match a pattern.
+    /// All objects that match a pattern.
     Matching(Glob),
 }
 
 impl Selection {
-    /// With `recursive`, everything below the bucket or path that is named:
-    /// never `trips/2025-old/x` for `trips/2025`. Else a pattern or a name. A
-    /// word that is the name of an object means that one, whatever characters
-    /// it has: for that, the mesh is asked when it could be a pattern. When
-    /// that object has gone, the same word is a pattern: `exact` says that it
-    /// never is.
+    /// Resolves `text` to a name, a folder or a pattern.
+    ///
+    /// With `recursive` it is a folder: `trips/2025` never includes `trips/2025-old/x`.
+    ///
+    /// Otherwise an existing object of that name wins over a pattern, so a word with glob
+    /// characters costs a request. Once that object is gone, the same word is a pattern. With
+    /// `exact` it never is.
     pub(crate) async fn resolve(client: &Client, text: &str, recursive: bool, exact: bool) -> Result<Self, Failure> {
         if exact {
             return if recursive {
@@ -55,7 +56,7 @@ impl Selection {
         }
     }
 
-    /// Those that are there, in byte order; what is named is looked at.
+    /// Streams the selected objects in byte order. A single name is looked up, and fails if it is missing.
     pub(crate) fn objects(&self, client: &Client) -> BoxStream<'static, Result<ObjectView, Failure>> {
         match self {
             Self::One(name) => {
@@ -71,8 +72,8 @@ impl Selection {
         }
     }
 
-    /// What is left of a selected name below a target: the last segment of
-    /// one that is named, the path below the folder of the others.
+    /// The part of a name that is kept below a destination: the last segment of a single object, or
+    /// else the path below the selected folder.
     pub(crate) fn relative<'a>(&self, name: &'a str) -> &'a str {
         match self {
             Self::One(_) => last_segment(name),
@@ -81,7 +82,7 @@ impl Selection {
         }
     }
 
-    /// That there is nothing of the kind.
+    /// The error for a selection without objects.
     pub(crate) fn not_found(&self) -> Failure {
         let what = match self {
             Self::One(name) => format!("there is no object '{name}'"),
@@ -92,7 +93,7 @@ impl Selection {
     }
 }
 
-/// The prefix of all that is below a bucket or path; empty for everything.
+/// Turns a bucket or path into a prefix with one trailing slash. Empty for the whole mesh.
 pub(crate) fn folder(text: &str) -> String {
     match text.trim_end_matches('/') {
         "" => String::new(),

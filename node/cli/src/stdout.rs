@@ -1,5 +1,4 @@
-//! Data on stdout. A reader that has seen enough (`| head`) ends the command
-//! quietly.
+//! Writes data to stdout. A closed pipe (`| head`) ends the command quietly.
 
 use std::io::{self, Write};
 
@@ -31,18 +30,18 @@ pub fn text(text: &str) -> Result<(), Failure> {
     bytes(text.as_bytes())
 }
 
-/// Writes `bytes`, whatever they are.
+/// Writes raw bytes and flushes.
 pub fn bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     check_write(out.write_all(bytes).and_then(|()| out.flush()))
 }
 
-/// What became of writing to stdout.
+/// Converts the result of a write to stdout.
 pub fn check_write(outcome: io::Result<()>) -> Result<(), Failure> {
     outcome.map_err(failure)
 }
 
-/// The failure for an error on stdout.
+/// Converts an error on stdout. A broken pipe becomes a silent exit with code 0.
 pub fn failure(error: io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::BrokenPipe => Failure::Silent(0),
@@ -50,7 +49,7 @@ pub fn failure(error: io::Error) -> Failure {
     }
 }
 
-/// Rows of text in aligned columns; the last column is left ragged.
+/// Prints rows in aligned columns. The last column is not padded.
 pub fn table(header: &[&str], rows: &[Vec<String>]) -> Result<(), Failure> {
     line(columns(header, rows))
 }

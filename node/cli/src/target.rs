@@ -1,4 +1,4 @@
-//! Which peer a client's command asks.
+//! Finds the peer that a command talks to.
 
 use std::path::PathBuf;
 
@@ -8,11 +8,11 @@ use shoal_gateway::Client;
 use crate::failure::Failure;
 use crate::home::Home;
 
-/// Names the gateway of the peer to ask.
+/// The environment variable that names the peer's gateway.
 const PEER_VAR: &str = "SHOAL_PEER";
 
-/// How a command finds its peer. The environment is read when there is need of
-/// it: what the parser reads from there it repeats in every usage that it shows.
+/// The options that select a peer. They read the environment on use, because clap would repeat
+/// values from there in every usage message.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Target {
     /// The gateway of the peer to ask; by default that of the peer that runs here. [env: SHOAL_PEER]
@@ -25,7 +25,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// The peer to ask; an error when none is named and none runs here.
+    /// Returns a client of the named peer, or of the one that runs here. Fails if there is neither.
     pub fn client(&self) -> Result<Client, Failure> {
         if let Some(client) = self.explicit_client()? {
             return Ok(client);
@@ -40,8 +40,7 @@ impl Target {
         }
     }
 
-    /// The peer to ask, if one is named or runs here. One that is named is
-    /// meant, even when it does not answer.
+    /// Returns a client if a peer is named or runs here. A named peer is used even if it does not answer.
     pub fn client_if_any(&self) -> Result<Option<Client>, Failure> {
         if let Some(client) = self.explicit_client()? {
             return Ok(Some(client));

@@ -1,4 +1,4 @@
-//! Logs, on stderr. `RUST_LOG` says what is logged.
+//! Logging to stderr, filtered by `RUST_LOG`.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use tracing_subscriber::EnvFilter;
 
-/// What a peer logs unless told otherwise: its own doings, others' troubles.
-/// That the other end of a connection was closed first is none.
+/// A peer's default filter: Shoal's own events and other crates' warnings. It hides yamux's
+/// warnings about connections that the other end closed first.
 const PEER_FILTER: &str = "warn,yamux=error,shoal=info";
-/// What a client logs unless told otherwise.
+/// A client's default filter.
 const CLIENT_FILTER: &str = "warn";
 /// Crates with services of the runtime. A filter for `shoal_runtime` covers them.
 const RUNTIME_PARTS: [&str; 2] = ["shoal_cluster", "shoal_objects"];
 
-/// Lines that wait to be written. More are counted, and left out.
+/// The capacity of the log queue. Further lines are dropped and counted.
 const LINES_MAX: usize = 4096;
-/// How long the last lines may take when the process ends.
+/// The time limit for flushing the log at exit.
 const END_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Starts logging for the process.
@@ -41,19 +41,19 @@ pub fn start(peer: bool) {
     }
 }
 
-/// Waits until what was logged is written, as long as that takes a moment.
+/// Flushes the log, waiting at most a second.
 pub fn end() {
     if let Some(lines) = LOG_QUEUE.get() {
         let (done, written) = sync_channel(1);
-        // Nobody may read any more, or not now.
+        // The queue may be full, if stderr is blocked.
         if lines.queue.try_send(Entry::Flush(done)).is_ok() {
             let _: Result<(), RecvTimeoutError> = written.recv_timeout(END_TIME_MAX);
         }
     }
 }
 
-/// Repeats what a filter says of `shoal_runtime` for each of its parts. What the
-/// filter says of a part itself comes later, and so counts.
+/// Copies the filter's directives for `shoal_runtime` to each crate of [`RUNTIME_PARTS`]. A
+/// directive for such a crate itself comes later and wins.
 fn with_runtime_parts(filter: &str) -> String {
     let levels = filter.split(',').filter_map(|directive| directive.strip_prefix("shoal_runtime="));
     let parts = levels.flat_map(|level| RUNTIME_PARTS.map(|part| format!("{part}={level},")));
@@ -64,11 +64,11 @@ fn say(line: String) {
     let _ = writeln!(io::stderr(), "{line}");
 }
 
-/// The log of the process.
+/// The log queue of the process.
 static LOG_QUEUE: OnceLock<LogQueue> = OnceLock::new();
 
-/// Hands lines to a thread that writes them. Whoever logs never waits for a
-/// terminal that is stopped, nor fails with a pipe that nobody reads any more.
+/// Queues log lines for a writer thread. Logging therefore never blocks on a stopped terminal, and
+/// never fails on a closed pipe.
 #[derive(Clone)]
 struct LogQueue {
     queue: SyncSender<Entry>,
@@ -96,7 +96,7 @@ impl LogQueue {
     }
 }
 
-/// Writes lines until the process ends; what cannot be written is lost.
+/// Writes queued lines until the process ends. Lines that cannot be written are lost.
 fn write(lines: &Receiver<Entry>, left_out: &AtomicU64, out: &mut impl Write) {
     for entry in lines {
         match entry {
@@ -139,7 +139,7 @@ mod tests {
         assert_eq!(EnvFilter::new(filter).to_string().matches("shoal_cluster=info").count(), 1);
     }
 
-    /// What nobody reads any more.
+    /// A pipe whose reader has gone.
     struct Broken;
 
     impl Write for Broken {

@@ -1,16 +1,16 @@
-//! The threads of the process.
+//! The async runtime and its threads.
 
 use std::time::Duration;
 
 use crate::failure::Failure;
 
-/// Threads that may block on a disk at once. More only queue at the disk.
+/// The most blocking threads. More would only queue at the disk.
 const BLOCKING_THREADS_MAX: usize = 64;
 
 /// How long an idle blocking thread is kept.
 const BLOCKING_IDLE: Duration = Duration::from_secs(10);
 
-/// The runtime of everything but queries, which have the engine's own.
+/// Builds the runtime for everything except queries, which run on the engine's own.
 pub fn async_runtime() -> Result<tokio::runtime::Runtime, Failure> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(cores().clamp(2, 8))

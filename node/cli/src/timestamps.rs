@@ -1,9 +1,11 @@
-//! Moments, as people write them on the command line.
+//! Parses timestamps and ages from the command line.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// `2026-03-01`, `2026-03-01 14:05`, `2026-03-01T14:05:09Z` (all UTC), or so
-/// long ago: `90s`, `15min`, `12h`, `2d`, `1w`. In ms since the epoch.
+/// Parses a time into milliseconds since the epoch.
+///
+/// It is a UTC timestamp (`2026-03-01`, `2026-03-01 14:05`, `2026-03-01T14:05:09Z`) or an age
+/// (`90s`, `15min`, `12h`, `2d`, `1w`).
 pub(crate) fn parse(text: &str) -> Result<u64, String> {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     parse_at(text, u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
@@ -16,12 +18,12 @@ fn parse_at(text: &str, now_ms: u64) -> Result<u64, String> {
     })
 }
 
-/// `12h` in seconds.
+/// Parses a duration such as `12h` into seconds.
 pub(crate) fn parse_seconds(text: &str) -> Option<u64> {
     age_ms(text.trim()).map(|ms| ms / 1_000)
 }
 
-/// `12h` in ms.
+/// Parses a duration such as `12h` into milliseconds.
 fn age_ms(text: &str) -> Option<u64> {
     let digits = text.find(|c: char| !c.is_ascii_digit())?;
     let (number, unit) = text.split_at(digits);
@@ -36,7 +38,7 @@ fn age_ms(text: &str) -> Option<u64> {
     number.parse::<u64>().ok()?.checked_mul(seconds * 1_000)
 }
 
-/// A date, with or without a time of the day, in ms since the epoch.
+/// Parses a date with an optional time of day into milliseconds since the epoch.
 fn timestamp_ms(text: &str) -> Option<u64> {
     let text = text.trim_end_matches('Z');
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
@@ -61,7 +63,7 @@ fn timestamp_ms(text: &str) -> Option<u64> {
     is_one.then(|| (((days_from_civil(year, month, day) * 24 + hour) * 60 + minute) * 60 + second) * 1000)
 }
 
-/// Numbers of at most four digits between separators.
+/// Splits `text` into numbers of at most four digits.
 fn numbers(text: &str, separator: char) -> Option<Vec<u64>> {
     let is_number = |part: &str| (1..=4).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
     text.split(separator).map(|part| is_number(part).then(|| part.parse().ok()).flatten()).collect()

@@ -1,5 +1,6 @@
-//! Traces: each job that this peer coordinated, sent to an OpenTelemetry
-//! collector. They are off unless the usual variables name one.
+//! Exports a trace of each job that this peer coordinates to an OpenTelemetry collector.
+//!
+//! Tracing is off unless the standard `OTEL_` variables name a collector.
 
 mod otlp;
 
@@ -14,29 +15,29 @@ use tokio::sync::mpsc;
 
 use crate::interrupt::say;
 
-/// Where a collector listens; `/v1/traces` is put behind it.
+/// Names the collector's base URL, to which `/v1/traces` is appended.
 const ENDPOINT_VAR: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
-/// The same for traces alone, with nothing put behind it.
+/// Names the full URL for traces.
 const TRACES_VAR: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
-/// More for the request: `NAME=VALUE,NAME=VALUE`.
+/// Names extra request headers: `NAME=VALUE,NAME=VALUE`.
 const HEADERS_VAR: &str = "OTEL_EXPORTER_OTLP_HEADERS";
 
-/// Jobs that wait to be sent. More are left out: a collector that is slow must
-/// not take the peer's memory.
+/// The most jobs that wait for export. Further ones are dropped, so that a slow collector cannot
+/// exhaust the peer's memory.
 const JOBS_MAX: usize = 64;
-/// How long a collector may take for one.
+/// The time limit for sending one trace.
 const SEND_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// Where traces go.
+/// An OpenTelemetry collector: its URL and request headers.
 pub struct Collector {
     url: Url,
     headers: HeaderMap,
 }
 
 impl Collector {
-    /// What the environment says; `None` where it names no collector. The
-    /// variables may be meant for other programs, so a peer starts without
-    /// traces where it cannot use them, and says why.
+    /// Reads the collector from the environment. `None` if none is configured.
+    ///
+    /// Unusable values give a warning and no error, as the variables may be meant for other programs.
     pub fn from_env() -> Option<Self> {
         let var = |name: &str| std::env::var(name).ok().filter(|value| !value.trim().is_empty());
         Self::from_vars(var).unwrap_or_else(|why| {
@@ -60,7 +61,7 @@ impl Collector {
                 Some((HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value.trim()).ok()?))
             });
             let Some((name, value)) = header else {
-                // What is wrong may be a password.
+                // Do not print the value: it may be a password.
                 return Err(format!("{HEADERS_VAR} is not like NAME=VALUE,NAME=VALUE"));
             };
             headers.insert(name, value);
@@ -68,7 +69,7 @@ impl Collector {
         Ok(Some(Self { url, headers }))
     }
 
-    /// Sends each job of this peer once it has ended.
+    /// Exports each job of this peer when it ends.
     pub fn export_jobs(self, peer: &Peer) {
         let (ended, jobs) = mpsc::channel(JOBS_MAX);
         peer.on_job_end(move |job| {
@@ -86,7 +87,7 @@ impl Collector {
             Err(error) => return tracing::error!(%error, "there will be no traces"),
         };
         while let Some(job) = jobs.recv().await {
-            // It is forgotten by now where very many have ended since.
+            // The peer has forgotten the job if very many have ended since.
             let (Ok(job), Ok(status)) = (peer.job(job).await, peer.status().await) else { continue };
             let names: BTreeMap<_, _> =
                 status.members.into_iter().map(|member| (member.id, member.info.name)).collect();

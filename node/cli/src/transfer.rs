@@ -1,4 +1,4 @@
-//! Bytes between files and the mesh: pieces, progress, temporary files.
+//! Shared parts of uploads and downloads: sources, retries, concurrency and progress bars.
 
 mod concurrency;
 mod source;
@@ -19,10 +19,10 @@ use crate::failure::Failure;
 pub(crate) use concurrency::TransferLimit;
 pub use source::{Source, Upload};
 
-/// As many objects on their way at once as may be asked for.
+/// The largest value of `--jobs`.
 const JOBS_MAX: usize = 64;
 
-/// How many at once, as said on the command line.
+/// Parses `--jobs`.
 pub fn parse_jobs(text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(jobs @ 1..=JOBS_MAX) => Ok(jobs),
@@ -30,12 +30,12 @@ pub fn parse_jobs(text: &str) -> Result<usize, String> {
     }
 }
 
-/// The formats of objects, as said on the command line.
+/// The parser of `--format`.
 pub fn format_parser() -> impl TypedValueParser<Value = Format> {
     PossibleValuesParser::new(Format::ALL.iter().map(|format| format.as_str())).try_map(|text| text.parse::<Format>())
 }
 
-/// The BLAKE3 hash of a file, in hex.
+/// Computes a file's BLAKE3 hash, in hex.
 pub async fn hash_file(path: &Path) -> Result<String, Failure> {
     let read = path.to_owned();
     let hashed = tokio::task::spawn_blocking(move || {
@@ -46,7 +46,7 @@ pub async fn hash_file(path: &Path) -> Result<String, Failure> {
     hashed.await.unwrap_or_else(|error| Err(error.into())).map_err(|error| Failure::file("read", path, &error))
 }
 
-/// The first bytes of a file, so many unless it is shorter.
+/// Reads up to `bytes` bytes from the start of a file.
 pub async fn read_head(path: &Path, bytes: usize) -> Result<Vec<u8>, Failure> {
     let broken = |error: &std::io::Error| Failure::file("read", path, error);
     let mut head = Vec::with_capacity(bytes);
@@ -55,12 +55,13 @@ pub async fn read_head(path: &Path, bytes: usize) -> Result<Vec<u8>, Failure> {
     Ok(head)
 }
 
-/// How often a write of which nobody knows whether it was made is sent again.
+/// The most attempts of a write whose outcome is unknown.
 const TRIES: u32 = 5;
-/// The pause before the second try; each later one is longer by as much.
+/// The pause before the second attempt. Each later pause grows by this much.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Sends a write that has an id until its outcome is known: by the id it is known again.
+/// Resends a write until its outcome is known. The write must carry a request id, by which the peer
+/// recognises it.
 pub async fn retry_until_known<T>(mut send: impl AsyncFnMut() -> Result<T, ClientError>) -> Result<T, ClientError> {
     let may_be_told = |error: &ClientError| error.is_in_doubt() && error.may_be_asked_again();
     let mut doubt = match send().await {
@@ -71,7 +72,7 @@ pub async fn retry_until_known<T>(mut send: impl AsyncFnMut() -> Result<T, Clien
         tokio::time::sleep(PAUSE * tries).await;
         match send().await {
             Err(error) if may_be_told(&error) => doubt = error,
-            // That it cannot be made now says nothing of the time before.
+            // A transient error now says nothing about the earlier attempt.
             Err(error) if error.may_pass() => {}
             known => return known,
         }
@@ -79,7 +80,7 @@ pub async fn retry_until_known<T>(mut send: impl AsyncFnMut() -> Result<T, Clien
     Err(doubt)
 }
 
-/// Removes an object under an id.
+/// Removes an object under a request id, retrying while the outcome is unknown.
 pub async fn remove(
     client: &Client,
     name: &ObjectName,
@@ -90,7 +91,7 @@ pub async fn remove(
     retry_until_known(async || client.remove(name, terms.clone()).await).await
 }
 
-/// A bar on stderr, on a terminal only. Without a total, a count.
+/// A progress bar of bytes on stderr, if that is a terminal. Without a total it is a counter.
 pub fn progress(total: Option<u64>) -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
@@ -102,17 +103,16 @@ pub fn progress(total: Option<u64>) -> ProgressBar {
     apply_style(bar, template)
 }
 
-/// Bytes of bytes, how fast they go, and how long the rest will take; before
-/// that what else is counted.
+/// The template with a known total: the message, bytes done, rate and time left.
 const OF_TOTAL: &str = "{msg} {bytes}/{total_bytes} {wide_bar} {bytes_per_sec} {eta} left";
 
-/// The total becomes known while a bar without one is shown.
+/// Gives a bar its total once that is known.
 pub fn set_total(bar: &ProgressBar, total: u64) {
     bar.set_length(total);
     bar.set_style(style(OF_TOTAL));
 }
 
-/// A count of so many objects on stderr, on a terminal only.
+/// A progress bar of objects on stderr, if that is a terminal.
 pub fn object_progress(total: u64) -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
@@ -120,7 +120,7 @@ pub fn object_progress(total: u64) -> ProgressBar {
     apply_style(ProgressBar::new(total), "{human_pos}/{human_len} objects {wide_bar} {per_sec} {eta} left")
 }
 
-/// A line on stderr that is said again and again, on a terminal only.
+/// A status line with a spinner on stderr, if that is a terminal.
 pub fn status_line() -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
@@ -143,15 +143,15 @@ mod tests {
 
     use super::*;
 
-    /// Once an answer that was certain of itself was taken for one about the
-    /// time before, too: what might have been stored was told not to be.
+    /// Regression: a later definite error was taken for the earlier attempt's outcome, so a write
+    /// that may have been stored was reported as failed.
     #[tokio::test]
     async fn that_a_write_cannot_be_made_now_says_nothing_of_the_time_before() {
         let timeout = Error::Timeout { what: "a put".into(), ms: 1 };
         let no_quorum = Error::NoQuorum { what: "a name".into(), answered: 1, needed: 2 };
         let mut answers = vec![Ok(7), Err(no_quorum.clone().into()), Err(timeout.into())];
         assert_eq!(retry_until_known(async || answers.pop().unwrap()).await, Ok(7));
-        // The first answer is one about all that was ever asked.
+        // A definite error on the first attempt is final.
         let refused = ClientError::from(no_quorum);
         assert_eq!(retry_until_known(async || Err::<(), _>(refused.clone())).await, Err(refused));
     }

@@ -1,6 +1,6 @@
-//! Sizes and times, as people write and read them.
+//! Formats and parses sizes, counts and times for people.
 
-/// `1536` as `1.5 KiB`.
+/// Formats `1536` as `1.5 KiB`.
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if bytes < 1024 {
@@ -15,15 +15,15 @@ pub fn bytes(bytes: u64) -> String {
     format!("{value:.1} {}", UNITS[unit])
 }
 
-/// Seconds as people count them: `45 s`, `12 min`, `3 h`, `9 d`.
+/// Formats seconds in one rough unit: `45 s`, `12 min`, `3 h`, `9 d`.
 pub fn age(seconds: f64) -> String {
     const UNITS: [(f64, &str); 4] = [(86_400.0, "d"), (3_600.0, "h"), (60.0, "min"), (1.0, "s")];
-    // Two of a unit before it is used: 90 s, 119 min.
+    // A unit is used from a value of two on: 90 s, 119 min.
     let (size, unit) = UNITS.into_iter().find(|(size, _)| seconds >= 2.0 * size).unwrap_or((1.0, "s"));
     format!("{:.0} {unit}", (seconds / size).floor())
 }
 
-/// `1536`, `1.5KiB`, `2 GiB`, `64M` as bytes. `K`, `M`, `G`, `T` are powers of 1024.
+/// Parses a size such as `1536`, `1.5KiB`, `2 GiB` or `64M`. `K`, `M`, `G` and `T` are powers of 1024.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
@@ -44,12 +44,12 @@ pub fn parse_bytes(text: &str) -> Result<u64, String> {
     Ok(bytes as u64)
 }
 
-/// `1 member`, `1,234 members`.
+/// Formats a number with its noun: `1 member`, `1,234 members`.
 pub fn counted(number: u64, one: &str, several: &str) -> String {
     format!("{} {}", count(number), if number == 1 { one } else { several })
 }
 
-/// `1234567` as `1,234,567`.
+/// Formats `1234567` as `1,234,567`.
 pub fn count(count: u64) -> String {
     let digits = count.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
@@ -62,7 +62,7 @@ pub fn count(count: u64) -> String {
     text
 }
 
-/// Milliseconds as `12 ms`, `3.4 s`, `2 min 5 s` or `1 h 2 min`.
+/// Formats milliseconds as `12 ms`, `3.4 s`, `2 min 5 s` or `1 h 2 min`.
 pub fn duration(ms: u64) -> String {
     match ms {
         0..1000 => format!("{ms} ms"),
@@ -72,7 +72,7 @@ pub fn duration(ms: u64) -> String {
     }
 }
 
-/// A time in ms since the epoch, in UTC: `2026-03-01 14:05:09`.
+/// Formats milliseconds since the epoch in UTC: `2026-03-01 14:05:09`.
 pub fn time(ms: u64) -> String {
     let seconds = ms / 1000;
     let (year, month, day) = civil_from_days(seconds / 86_400);

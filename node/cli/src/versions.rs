@@ -1,4 +1,4 @@
-//! What names stand for and stood for, name by name.
+//! Lists the current and old versions of objects, name by name.
 
 use std::pin::Pin;
 
@@ -11,8 +11,8 @@ use crate::listing;
 
 type PeekableStream<T> = Pin<Box<Peekable<BoxStream<'static, Result<T, Failure>>>>>;
 
-/// The versions of each name that begins with `prefix`, names in byte order:
-/// what it stands for first, then the latest that it stood for.
+/// Streams the versions of each name that starts with `prefix`. Names come in byte order, and
+/// versions newest first.
 pub(crate) fn by_name(client: &Client, prefix: &str) -> impl Stream<Item = Result<Vec<VersionView>, Failure>> + use<> {
     let now: PeekableStream<ObjectView> = Box::pin(listing::objects(client, prefix).boxed().peekable());
     let former: PeekableStream<VersionView> = Box::pin(former(client, prefix).boxed().peekable());
@@ -37,14 +37,14 @@ pub(crate) fn by_name(client: &Client, prefix: &str) -> impl Stream<Item = Resul
 }
 
 fn newest_first(now: Option<ObjectView>, mut former: Vec<VersionView>) -> Vec<VersionView> {
-    // One that was about to be replaced, and was not.
+    // The history can hold the current version, if its replacement failed.
     former.retain(|version| now.as_ref() != Some(&version.object));
     former.sort_by_key(|version| std::cmp::Reverse((version.replaced_ms, version.object.modified_ms)));
     let now = now.map(|object| VersionView { object, replaced_ms: None, number: None });
     now.into_iter().chain(former).collect()
 }
 
-/// The name of the next one.
+/// Returns the name of the next item without consuming it.
 async fn peek<T>(views: &mut PeekableStream<T>, name: impl Fn(&T) -> String) -> Result<Option<String>, Failure> {
     match views.as_mut().peek().await {
         Some(Ok(view)) => return Ok(Some(name(view))),
@@ -58,7 +58,7 @@ fn has_name<T>(next: &Result<T, Failure>, name: &str, name_of: impl Fn(&T) -> &S
     next.as_ref().is_ok_and(|next| name_of(next) == name)
 }
 
-/// What names stood for, by name, page by page.
+/// Streams the old versions, sorted by name, page by page.
 fn former(client: &Client, prefix: &str) -> impl Stream<Item = Result<VersionView, Failure>> + use<> {
     let start = Some((client.clone(), prefix.to_owned(), None::<VersionView>));
     let pages = stream::try_unfold(start, |state| async move {

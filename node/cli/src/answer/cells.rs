@@ -1,4 +1,4 @@
-//! Single values as text.
+//! Formats single values as text.
 
 use arrow::array::{Array, RecordBatch};
 use arrow::buffer::NullBuffer;
@@ -8,7 +8,7 @@ use arrow::util::display::{ArrayFormatter, FormatOptions};
 
 /// How lists, structs and maps are written.
 pub(crate) struct NestedFormat {
-    /// `None` as people read them, with bare texts.
+    /// `None` selects the form for people, in which strings have no quotes.
     json: Option<EncoderOptions>,
 }
 
@@ -17,13 +17,13 @@ impl NestedFormat {
         Self { json: None }
     }
 
-    /// As JSON, which tells a text from a number, and one value from two.
+    /// Writes nested values as JSON, which distinguishes strings from numbers and delimits values.
     pub(crate) fn as_json() -> Self {
         Self { json: Some(EncoderOptions::default().with_explicit_nulls(true)) }
     }
 }
 
-/// The values of one column of a batch.
+/// Formats the values of one column of a batch.
 pub(crate) struct CellFormatter<'a> {
     nulls: Option<NullBuffer>,
     values: Values<'a>,
@@ -35,7 +35,7 @@ enum Values<'a> {
 }
 
 impl<'a> CellFormatter<'a> {
-    /// Those of each column.
+    /// Creates a formatter for each column of the batch.
     pub(crate) fn for_columns(batch: &'a RecordBatch, nested: &'a NestedFormat) -> Result<Vec<Self>, ArrowError> {
         let columns = batch.columns().iter().zip(batch.schema_ref().fields());
         let cells = columns.map(|(column, field)| {
@@ -50,7 +50,7 @@ impl<'a> CellFormatter<'a> {
         cells.collect()
     }
 
-    /// Puts a value's text behind `text`; `false`, and nothing, for NULL.
+    /// Appends a value to `text`. For NULL, appends nothing and returns `false`.
     pub(crate) fn write(&mut self, row: usize, text: &mut String) -> Result<bool, ArrowError> {
         if self.nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
             return Ok(false);

@@ -1,28 +1,27 @@
-//! Which columns of a table a terminal has room for, and how much of them.
+//! Fits a table into the width of a terminal by truncating and omitting columns.
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// No column is cut to fewer letters than this, unless it has fewer.
+/// No column is truncated to fewer characters than this.
 const CUT_WIDTH_MIN: usize = 12;
 
-/// What stands for what is left out.
+/// Marks omitted text and omitted columns.
 const ELLIPSIS: &str = "…";
 
-/// The columns that are shown.
+/// The columns that are shown, with their widths.
 pub(super) struct ColumnWidths {
-    /// Each with its width; `None` for those that are left out between.
+    /// The index and width of each column. `None` stands for the omitted columns in the middle.
     columns: Vec<Option<(usize, usize)>>,
     left_out: usize,
     is_cut: bool,
 }
 
-/// The letters that a line takes with columns of these widths.
+/// The width of a line with columns of these widths, borders included.
 fn line_width(widths: impl Iterator<Item = usize>) -> usize {
     widths.map(|width| width + 3).sum::<usize>() + 1
 }
 
-/// Fits columns of these widths into so many letters a line: the widest are
-/// cut first, then those in the middle are left out.
+/// Fits the columns into `line` characters. Truncates the widest first, then omits those in the middle.
 pub(super) fn fit_columns(widths: &[usize], line: usize) -> ColumnWidths {
     if line_width(widths.iter().copied()) <= line {
         return ColumnWidths::all(widths);
@@ -33,7 +32,7 @@ pub(super) fn fit_columns(widths: &[usize], line: usize) -> ColumnWidths {
     let most = fits.unwrap_or(CUT_WIDTH_MIN);
     let mut shown: Vec<(usize, usize)> = cut(most).enumerate().collect();
     let mut left_out = 0;
-    // The first column says which row it is, and the last one is often why it was asked for.
+    // Keep both ends: the first column identifies the row, and the last is often the result.
     while fits.is_none() && shown.len() > 2 && line_width(shown.iter().map(|(_, width)| *width).chain([1])) > line {
         shown.remove(shown.len() / 2);
         left_out += 1;
@@ -60,7 +59,7 @@ impl ColumnWidths {
         self.columns.iter().map(|column| column.map_or(1, |(_, width)| width))
     }
 
-    /// What is shown of a row, each cell with its column's width.
+    /// Returns the visible cells of a row, each with its column's width.
     pub(super) fn cells(&self, row: &[String]) -> Vec<(String, usize)> {
         let cell = |column: &Option<(usize, usize)>| match column {
             Some((at, width)) => (cut(&row[*at], *width), *width),
@@ -69,7 +68,7 @@ impl ColumnWidths {
         self.columns.iter().map(cell).collect()
     }
 
-    /// What the reader must know.
+    /// A note for the user on omitted columns or truncated text.
     pub(super) fn note(&self) -> Option<String> {
         match (self.left_out, self.is_cut) {
             (0, false) => None,
@@ -80,7 +79,7 @@ impl ColumnWidths {
     }
 }
 
-/// A text whose lines are no wider than this.
+/// Truncates each line of `text` to `most` terminal columns.
 fn cut(text: &str, most: usize) -> String {
     if text.split('\n').all(|line| line.width() <= most) {
         return text.to_owned();

@@ -1,4 +1,4 @@
-//! Rows as CSV (RFC 4180), so that they are the same when they are read again.
+//! Writes rows as CSV (RFC 4180) that reads back as the same rows.
 
 use std::io::Write;
 
@@ -8,9 +8,10 @@ use arrow::error::ArrowError;
 
 use super::cells::{CellFormatter, NestedFormat};
 
-/// Writes rows between separators. NULL is nothing, and an empty text is `""`,
-/// as Postgres has it; in a table of one column both are `""`, since a blank
-/// line is no row to most readers.
+/// Writes CSV or TSV.
+///
+/// NULL is an empty field and an empty string is `""`, as in Postgres. In a table of one column
+/// both are `""`, because most readers skip blank lines.
 pub(crate) struct CsvWriter {
     separator: char,
     line: String,
@@ -56,7 +57,7 @@ impl CsvWriter {
     }
 }
 
-/// A value, in quotes where a reader might take it for something else.
+/// Appends a value, quoted if a reader could misread it.
 fn push_text(line: &mut String, text: &str) {
     if !needs_quotes(text) {
         line.push_str(text);
@@ -72,7 +73,7 @@ fn push_text(line: &mut String, text: &str) {
     line.push('"');
 }
 
-/// Whichever separator a file has: readers find it by counting.
+/// Every common separator needs quotes, because readers guess the separator by counting.
 fn needs_quotes(text: &str) -> bool {
     let is_special = |byte: u8| matches!(byte, b'"' | b'\n' | b'\r' | b',' | b';' | b'\t' | b'|');
     let at_an_end = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_whitespace);

@@ -1,4 +1,4 @@
-//! Rows as JSON, a line each.
+//! Writes rows as JSON lines.
 
 use std::io::Write;
 
@@ -7,18 +7,18 @@ use arrow::datatypes::{DataType, Float32Type, Float64Type};
 use arrow::error::ArrowError;
 use arrow::json::{LineDelimitedWriter, WriterBuilder};
 
-/// Writes objects; what is NULL is said.
+/// Writes one JSON object per row, with explicit nulls.
 #[derive(Default)]
 pub(crate) struct JsonWriter {
     lines: Vec<u8>,
-    /// Whether there was a number that JSON has not.
+    /// Whether a NaN or an infinity occurred. JSON cannot represent them.
     has_non_finite: bool,
 }
 
 impl JsonWriter {
     pub(crate) fn rows(&mut self, batch: &RecordBatch, out: &mut impl Write) -> Result<(), ArrowError> {
         self.has_non_finite |= batch.columns().iter().any(|column| has_non_finite(column));
-        // The writer would turn an error of the file below into text.
+        // Write to memory first: Arrow's writer would turn an I/O error into text.
         self.lines.clear();
         let lines = std::mem::take(&mut self.lines);
         let mut writer: LineDelimitedWriter<Vec<u8>> = WriterBuilder::new().with_explicit_nulls(true).build(lines);
@@ -28,7 +28,7 @@ impl JsonWriter {
         Ok(out.write_all(&self.lines)?)
     }
 
-    /// What the reader must know.
+    /// A note for the user if numbers were replaced by null.
     pub(crate) fn note(&self) -> Option<String> {
         self.has_non_finite.then(|| "NaN and infinite numbers are null, as JSON has none; CSV and Parquet have".into())
     }

@@ -1,4 +1,4 @@
-//! Rows as a table of a Markdown page.
+//! Writes rows as a Markdown table.
 
 use std::io::Write;
 
@@ -8,7 +8,7 @@ use arrow::error::ArrowError;
 
 use super::cells::{CellFormatter, NestedFormat};
 
-/// The names, and the line below them that makes it a table. Numbers stand right.
+/// Writes the header and the delimiter row. Numeric columns are right-aligned.
 pub(crate) fn header(schema: &Schema, out: &mut impl Write) -> Result<(), ArrowError> {
     for field in schema.fields() {
         write!(out, "| {} ", escape_cell(field.name()))?;
@@ -38,7 +38,7 @@ pub(crate) fn rows(batch: &RecordBatch, out: &mut impl Write) -> Result<(), Arro
     Ok(())
 }
 
-/// A text that ends neither its cell nor its line.
+/// Escapes the characters that would end a cell or a line.
 fn escape_cell(text: &str) -> String {
     text.replace('\\', "\\\\").replace('|', "\\|").replace("\r\n", "<br>").replace(['\n', '\r'], "<br>")
 }

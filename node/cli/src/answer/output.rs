@@ -7,10 +7,10 @@ use super::output_format::Compression;
 use crate::destination::Destination;
 use crate::failure::Failure;
 
-/// Bytes gathered before they are written.
+/// The size of the write buffer.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// Where rows are written: stdout, or a file that gets its name at the end.
+/// The destination of rows: stdout, or a file that is renamed into place at the end.
 pub(crate) enum Output {
     Stdout(BufWriter<StdoutHandle>),
     File(BufWriter<Destination>),
@@ -18,7 +18,7 @@ pub(crate) enum Output {
     Zstd(Box<zstd::Encoder<'static, BufWriter<Destination>>>),
 }
 
-/// Stdout, locked for each write: the lock itself cannot be sent.
+/// Locks stdout for each write, because a held lock is not `Send`.
 pub(crate) struct StdoutHandle;
 
 impl Output {
@@ -38,7 +38,7 @@ impl Output {
         })
     }
 
-    /// Writes what is gathered, and gives a file its name.
+    /// Flushes the buffer and renames a file into place.
     pub(crate) fn close(self) -> io::Result<()> {
         let file = match self {
             Self::Stdout(mut out) => return out.flush(),
@@ -78,7 +78,7 @@ impl StdoutHandle {
 
 impl Write for StdoutHandle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // Stdout gathers lines itself; what comes here is large already.
+        // Flush at once: stdout buffers by line, and these writes are already large.
         let mut out = Self::lock();
         out.write_all(bytes)?;
         out.flush()?;

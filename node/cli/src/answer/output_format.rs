@@ -1,5 +1,4 @@
-//! In which format rows are written, and how they are compressed: as asked
-//! for, or as a file's name says.
+//! Chooses the row format and the compression, from `--format` or the file's extension.
 
 use std::path::Path;
 
@@ -27,7 +26,7 @@ pub enum RowFormat {
     Parquet,
 }
 
-/// The endings that say a format.
+/// The file extensions of each format.
 const EXTENSIONS: &[(RowFormat, &[&str])] = &[
     (RowFormat::Csv, &["csv"]),
     (RowFormat::Tsv, &["tsv", "tab"]),
@@ -38,19 +37,19 @@ const EXTENSIONS: &[(RowFormat, &[&str])] = &[
     (RowFormat::Table, &["txt", "text"]),
 ];
 
-/// Endings of compressed files that are not written.
+/// Extensions of compression formats that cannot be written.
 const OTHER_COMPRESSIONS: &[&str] = &["bz2", "xz", "lz4", "lzma", "br", "sz", "z", "zip", "7z", "rar", "tar", "tgz"];
 
 const EXTENSIONS_HINT: &str = "known endings: .csv, .tsv, .json, .jsonl, .ndjson, .parquet, .arrow, .md, .txt; all but .parquet \
                      and .arrow also with .gz or .zst behind them. Or say it: --format csv";
 
 impl RowFormat {
-    /// Whether it would only garble a terminal.
+    /// Whether the format is binary, and so would garble a terminal.
     pub const fn is_binary(self) -> bool {
         matches!(self, Self::Arrow | Self::Parquet)
     }
 
-    /// Whether an answer can follow another one in it.
+    /// Whether the format is text, so that several answers can follow each other.
     pub const fn is_text(self) -> bool {
         !self.is_binary()
     }
@@ -60,7 +59,7 @@ impl RowFormat {
     }
 }
 
-/// How a file is compressed as a whole.
+/// The compression of a whole file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Compression {
     None,
@@ -78,7 +77,7 @@ impl Compression {
     }
 }
 
-/// How the rows of an answer are written.
+/// The format and compression of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OutputFormat {
     pub format: RowFormat,
@@ -86,11 +85,11 @@ pub struct OutputFormat {
 }
 
 impl OutputFormat {
-    /// As `asked`, or else as the ending of `file` says; a table on stdout.
+    /// Chooses `asked`, or else the format of `file`'s extension. The default for stdout is a table.
     ///
     /// # Errors
-    /// An ending that says nothing is refused, with those that do: rows in a
-    /// format that nobody asked for are found out late.
+    /// Refuses an unknown extension and lists the known ones, because a user would notice a guessed
+    /// format only later.
     pub fn choose(asked: Option<RowFormat>, file: Option<&Path>) -> Result<Self, Failure> {
         let plain = |format| Self { format, compression: Compression::None };
         let Some(file) = file else { return Ok(plain(asked.unwrap_or(RowFormat::Table))) };
@@ -107,7 +106,7 @@ impl OutputFormat {
         }
         let format = match asked.or_else(|| RowFormat::from_extension(inner)) {
             Some(format) => format,
-            // What is there already and is no file, as /dev/stdout or a pipe, has no ending to follow.
+            // A device or pipe, such as /dev/stdout, has no extension to go by.
             None if std::fs::metadata(file).is_ok_and(|meta| !meta.is_file()) => RowFormat::Table,
             None if inner.is_empty() => return Err(refused("its name does not say in which format".into())),
             None => return Err(refused(format!(".{inner} is no format that is known"))),
@@ -119,10 +118,10 @@ impl OutputFormat {
     }
 }
 
-/// A name, and its last ending, which may be empty.
+/// Splits a name into its stem and its last extension, which may be empty.
 fn split_extension(name: &str) -> (&str, &str) {
     match name.rsplit_once('.') {
-        // `.csv` is a hidden file without an ending; `x.csv` behind a `.gz` is not.
+        // `.csv` alone is a hidden file without an extension.
         Some((rest, ending)) if !rest.is_empty() => (rest, ending),
         _ => (name, ""),
     }
@@ -148,7 +147,7 @@ mod tests {
         assert_eq!(of("/dev/null"), Some((RowFormat::Table, Compression::None)));
     }
 
-    // Each was a file with the first 10,000 rows of a drawn table.
+    // Regression: each of these got the first 10,000 rows as a drawn table.
     #[test]
     fn an_ending_that_says_nothing_is_refused_with_those_that_do() {
         for name in ["x", "x.xlsx", "x.gz", "x.csv.bz2", "x.zip", ".csv", "x.parquet.gz"] {

@@ -5,18 +5,18 @@ use std::time::{Duration, Instant};
 use indicatif::{HumanDuration, ProgressBar, ProgressState, ProgressStyle};
 use shoal_gateway::view::EventView;
 
-/// A query shorter than this shows nothing of its way.
+/// A query that takes less time than this shows no progress bar.
 const SHOWN_AFTER: Duration = Duration::from_millis(400);
 
-/// The length of the bar while nobody knows how many tasks there will be: it stays empty.
+/// The bar's length before the number of tasks is known. It keeps the bar empty.
 const UNPLANNED: u64 = u64::MAX;
 
-/// How far a query is: a line on stderr, on a terminal only.
+/// Shows a query's progress on stderr, if that is a terminal.
 pub struct Progress {
     bar: Option<ProgressBar>,
     started: Instant,
     on_terminal: bool,
-    /// Whether rows have come.
+    /// Whether rows have arrived, after which the bar stays hidden.
     is_over: bool,
     tasks: u64,
     done: u64,
@@ -34,7 +34,7 @@ impl Progress {
         Self { bar: None, started: Instant::now(), on_terminal, is_over: false, tasks: 0, done: 0 }
     }
 
-    /// Waits for what comes next, and shows the line meanwhile if that takes long.
+    /// Awaits `next`, and shows the bar if the wait is long.
     pub async fn while_waiting<T>(&mut self, next: impl Future<Output = T>) -> T {
         let mut next = std::pin::pin!(next);
         if self.on_terminal && self.bar.is_none() && !self.is_over {
@@ -54,7 +54,7 @@ impl Progress {
         self.bar = Some(bar);
     }
 
-    /// Takes what happened.
+    /// Updates the bar from a job event.
     pub fn event(&mut self, event: &EventView) {
         match event {
             EventView::Planned { tasks, .. } => (self.tasks, self.done) = (u64::from(*tasks), 0),
@@ -75,7 +75,7 @@ impl Progress {
         }
     }
 
-    /// Takes the line away: rows come.
+    /// Removes the bar before rows are printed.
     pub fn clear(&mut self) {
         self.is_over = true;
         if let Some(bar) = self.bar.take() {
@@ -93,18 +93,18 @@ impl Progress {
 }
 
 fn bar() -> ProgressBar {
-    // The template is a constant of ours; should it ever be wrong, the default will do.
+    // The template is a constant. If it is ever invalid, the default style will do.
     let style = ProgressStyle::with_template("{spinner} {tasks} {wide_bar} {elapsed}{left}")
         .unwrap_or_else(|_| ProgressStyle::default_bar())
         .with_key("tasks", |state: &ProgressState, out: &mut dyn Write| {
-            // A line that cannot be written is drawn again in a moment.
+            // Ignore a failed write: the line is redrawn in a moment.
             let _ = match state.len() {
                 None | Some(UNPLANNED) => write!(out, "planning"),
                 Some(tasks) => write!(out, "{}/{tasks} tasks", state.pos()),
             };
         })
         .with_key("left", |state: &ProgressState, out: &mut dyn Write| {
-            // By the tasks that are done; before the first one is, nothing can be told.
+            // The estimate needs at least one finished task.
             let is_known = state.pos() > 0 && state.len().is_some_and(|tasks| state.pos() < tasks);
             let _ = if is_known { write!(out, ", about {} left", HumanDuration(state.eta())) } else { Ok(()) };
         });

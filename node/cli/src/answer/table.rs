@@ -1,4 +1,4 @@
-//! Rows in boxes, for people.
+//! Draws rows as a boxed table for people.
 
 use std::io::Write;
 
@@ -10,23 +10,22 @@ use unicode_width::UnicodeWidthStr;
 use super::cells::{CellFormatter, NestedFormat};
 use super::column_widths::{ColumnWidths, fit_columns};
 
-/// Rows shown on stdout. More are a matter for --format csv, or a LIMIT.
+/// The most rows shown on stdout. For more, the user chooses --format csv.
 const SHOWN_ROWS_MAX: usize = 10_000;
 
-/// The rows of a table in a file, in bytes in memory: all of them are held.
+/// The most memory for a table that goes to a file. All of its rows are buffered.
 const FILE_BYTES_MAX: usize = 1 << 30;
 
-/// Rows to be drawn. Held until all are there, as the widths of the columns
-/// depend on all of them.
+/// Buffers rows until all have arrived, because the column widths depend on all of them.
 pub(crate) struct Table {
     schema: SchemaRef,
     batches: Vec<RecordBatch>,
     shown: usize,
     all: usize,
     bytes: usize,
-    /// Whether it is a file, which has all rows.
+    /// Whether the table goes to a file, which gets every row.
     is_whole: bool,
-    /// The columns of the terminal that it is shown on, if it is.
+    /// The terminal's width, if the table is shown on one.
     terminal: Option<usize>,
 }
 
@@ -50,7 +49,7 @@ impl Table {
         Ok(())
     }
 
-    /// Draws the table, and gives what the reader must know of what is left out.
+    /// Draws the table. Returns a note for the user if rows, columns or text were omitted.
     pub(crate) fn print(&self, out: &mut impl Write) -> Result<Option<String>, ArrowError> {
         let header: Vec<String> = self.schema.fields().iter().map(|field| escape_controls(field.name())).collect();
         let mut widths: Vec<usize> = header.iter().map(|name| width(name)).collect();
@@ -97,8 +96,7 @@ impl Table {
     }
 }
 
-/// A text as a terminal can show it: what would move its cursor or change its
-/// colours is escaped. Line breaks stay.
+/// Escapes control characters that would move the cursor or change colours. Line breaks stay.
 fn escape_controls(text: &str) -> String {
     if !text.contains(|c: char| c.is_control() && c != '\n') {
         return text.to_owned();
@@ -111,12 +109,12 @@ fn escape_controls(text: &str) -> String {
     escaped.collect()
 }
 
-/// The columns that the longest line of a text takes.
+/// The display width of the longest line of `text`.
 fn width(text: &str) -> usize {
     text.split('\n').map(UnicodeWidthStr::width).max().unwrap_or(0)
 }
 
-/// A row of cells with their widths, in as many lines as the highest of them has.
+/// Writes one row, in as many lines as its tallest cell has.
 fn write_row(row: &[(String, usize)], out: &mut impl Write) -> Result<(), ArrowError> {
     let mut cells: Vec<_> = row.iter().map(|(cell, width)| (cell.split('\n'), *width)).collect();
     let height = row.iter().map(|(cell, _)| cell.split('\n').count()).max().unwrap_or(1);
@@ -137,7 +135,7 @@ mod tests {
     use arrow::array::{ArrayRef, Int64Array, StringArray};
     use std::sync::Arc;
 
-    /// The table, and what is told of it.
+    /// The drawn table and its note.
     fn printed(table: &Table) -> (String, Option<String>) {
         let mut out = Vec::new();
         let note = table.print(&mut out).unwrap();
@@ -182,7 +180,7 @@ mod tests {
         }
     }
 
-    // Its lines were broken by the terminal, and nobody could read it.
+    // Regression: the terminal wrapped the lines, and the table was unreadable.
     #[test]
     fn a_table_that_is_wider_than_the_terminal_is_cut_and_says_so() {
         let texts = Arc::new(StringArray::from(vec!["x".repeat(100)])) as ArrayRef;

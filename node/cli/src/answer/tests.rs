@@ -16,7 +16,7 @@ fn batch() -> RecordBatch {
     .unwrap()
 }
 
-/// What is in the file once these batches are written.
+/// Writes the batches to a file and returns its bytes.
 fn written(name: &str, batches: &[RecordBatch], schema: &SchemaRef) -> Vec<u8> {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(name);
@@ -126,7 +126,7 @@ fn a_markdown_table_is_one_whatever_is_in_it() {
     assert_eq!(String::from_utf8(bytes).unwrap(), "| t |\n| --- |\n| a\\|b<br>c |\n| NULL |\n");
 }
 
-// Of two columns `id`, a reader of JSON keeps one.
+// A JSON reader keeps only one of two columns named `id`.
 #[test]
 fn columns_that_share_a_name_are_told_apart_in_files() {
     let id = |n: i64| Arc::new(Int64Array::from(vec![n])) as ArrayRef;

@@ -1,4 +1,4 @@
-//! Columns of a query may share a name; those of most files cannot.
+//! Renames duplicate columns. A query may have them, but most file formats cannot.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -7,8 +7,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 
-/// The schema with a name of its own for each column: of two `id`, the second
-/// is `id_1`.
+/// Gives each column a unique name: the second `id` becomes `id_1`.
 pub(crate) fn unique_names(schema: &SchemaRef) -> SchemaRef {
     let mut taken: HashSet<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
     if taken.len() == schema.fields().len() {
@@ -27,7 +26,7 @@ pub(crate) fn unique_names(schema: &SchemaRef) -> SchemaRef {
     Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
 }
 
-/// The rows under these names.
+/// Returns the batch with the column names of `schema`.
 pub(crate) fn rename_columns(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
     if batch.schema_ref() == schema {
         return Ok(batch.clone());

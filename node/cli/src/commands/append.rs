@@ -22,12 +22,12 @@ use crate::target::Target;
 use crate::transfer::{self, Source, Upload};
 use crate::{object_name, units};
 
-/// How often an append of files is sent again while the mesh is in trouble.
+/// The most attempts to append files while the mesh is in trouble.
 const TRIES: u32 = 6;
-/// The pause before the second try; each later one is longer by as much.
+/// The pause before the second attempt. Each later pause grows by this much.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How often others may change the end of an object while it is looked at.
+/// The most times that an object's end is read again because others changed it.
 const INSPECTIONS_MAX: u32 = 50;
 
 /// Parses the stored options of a CSV. Returns whether the file has a header, if
@@ -36,7 +36,7 @@ const INSPECTIONS_MAX: u32 = 50;
 /// The options are SQL, so the binary supplies the engine's parser.
 pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
 
-/// Append rows to a table, or lines to a text: all of them, behind all that is there, or none.
+/// Append rows to a table, or lines to a text. Either all of them are appended, or none.
 #[derive(Debug, Args)]
 #[command(
     override_usage = "shoal append [OPTIONS] [FILE]... <NAME>",
@@ -52,11 +52,11 @@ header; a file begins on a line of its own. What comes through a pipe may go on 
 A long object that was appended to has an ETag of the form HASH-N, which is no hash of its content."
 )]
 pub struct AppendArgs {
-    /// Files, or - for stdin, which is taken where there are none; then the object, BUCKET/KEY.
+    /// The files (- or none for stdin), then the object, BUCKET/KEY.
     #[arg(value_name = "FILE", required = true)]
     files_and_name: Vec<PathBuf>,
 
-    /// How the bytes are read as rows, for an object that is not there yet; bytes makes plain bytes of one that is.
+    /// The format of a new object. With 'bytes', an existing object becomes plain bytes.
     #[arg(long, value_parser = transfer::format_parser())]
     format: Option<Format>,
 
@@ -68,7 +68,7 @@ pub struct AppendArgs {
     #[arg(long, value_name = "ETAG")]
     if_match: Option<String>,
 
-    /// The id of an append whose outcome was not heard: under it, it is appended once.
+    /// Repeat an append whose outcome is unknown. Under the same id it is applied once.
     #[arg(long, value_name = "ID")]
     id: Option<RequestId>,
 
@@ -119,7 +119,7 @@ impl AppendArgs {
         }
         let source = |file: &PathBuf| match file.as_os_str() == "-" {
             true => Ok(Source::Stdin),
-            // One that is not there is told before anything is sent.
+            // Report a missing file before anything is sent.
             false => match std::fs::metadata(file) {
                 Ok(_) => Ok(Source::File(file.clone())),
                 Err(error) => Err(Failure::file("read", file, &error)),
@@ -142,7 +142,7 @@ struct Append {
 }
 
 impl Append {
-    /// Sends it, again where the bytes can be had again.
+    /// Sends the append, and retries if all sources can be read again.
     async fn execute(&self) -> Result<ObjectView, Failure> {
         let tries = if self.readings.iter().all(|reading| reading.source().can_be_read_again()) { TRIES } else { 1 };
         let send = async || {
@@ -175,7 +175,7 @@ impl Append {
         loop {
             looks += 1;
             let (rows, seen) = self.inspect().await?;
-            // Where a header or a line break depends on what is there, nobody may change that meanwhile.
+            // If the header or line break depends on the current content, append only to that version.
             let must_stay = can_be_read_again && rows.as_ref().is_some_and(|rows| !rows.ends_cleanly());
             let version = self.version.as_ref().or(seen.as_ref().filter(|_| must_stay));
             let sent = self.send_after(rows, version).await;
@@ -187,7 +187,7 @@ impl Append {
         }
     }
 
-    /// Whether lines come through a pipe, as of a log: they follow whatever is there.
+    /// Whether plain text arrives on stdin, as from a log. It is appended without inspecting the object.
     fn is_stream_of_lines(&self) -> bool {
         let format = self.format.unwrap_or(Format::of_name(self.name.as_str()));
         matches!(format, Format::Text | Format::Bytes)
@@ -199,7 +199,7 @@ impl Append {
         self.client.append(&self.name, self.format, self.id, version, body).await
     }
 
-    /// The rows that are there, if it is an object of rows or lines, and the version that was looked at.
+    /// Reads the head and tail of the object if its format has rows. Also returns the version that was read.
     async fn inspect(&self) -> Result<(Option<ExistingRows>, Option<Etag>), ClientError> {
         let name = self.name.as_str();
         for _ in 0..INSPECTIONS_MAX {
@@ -210,8 +210,8 @@ impl Append {
                     if format != Format::Csv {
                         return Ok((has_rows(format).then(|| ExistingRows::of(name, format, vec![], vec![])), None));
                     }
-                    // Of several that bring a header at the same time one may keep it: it is made first,
-                    // without any bytes, so that there is a version to compare with.
+                    // Concurrent appends may each bring a header, and only one may keep it. Create
+                    // the object empty first, so that there is a version to compare.
                     let id = random::request_id()?;
                     self.client.append(&self.name, self.format, id, None, stream::empty()).await?
                 }
@@ -229,7 +229,7 @@ impl Append {
                     let rows = ExistingRows::of(name, there.format, head, tail);
                     return Ok((Some(rows.read_as(there.read.as_deref(), self.parse_csv_options)?), Some(etag)));
                 }
-                // It is another by now.
+                // The object changed meanwhile.
                 (Err(ClientError::Shoal(Error::Conflict { .. } | Error::NotFound { .. })), _)
                 | (_, Err(ClientError::Shoal(Error::Conflict { .. } | Error::NotFound { .. }))) => {}
                 (Err(error), _) | (_, Err(error)) => return Err(error),
@@ -243,18 +243,19 @@ impl Append {
     }
 }
 
-/// Whether what follows must begin on a line of its own, or in a file of its own.
+/// Whether appended data must start on a new line, or as a new compressed member.
 const fn has_rows(format: Format) -> bool {
     match format {
         Format::Csv | Format::Json | Format::Text | Format::Gzip | Format::Zstd | Format::Bzip2 => true,
-        // These are refused by the peer, or have no rows.
+        // The peer refuses to append to these, or they have no rows.
         Format::Parquet | Format::Avro | Format::Arrow | Format::Bytes => false,
     }
 }
 
-/// Sends an append so often while the mesh is in trouble, or nobody knows
-/// whether it was made; not where nobody can know it any more. Its last error
-/// is in doubt if the outcome is.
+/// Sends an append up to `tries_max` times, while the error is transient or the outcome unknown.
+///
+/// Stops once the outcome can no longer be found out. If any attempt's outcome is unknown, the
+/// returned error is in doubt.
 async fn send_until_known<T>(
     tries_max: u32,
     mut send: impl AsyncFnMut() -> Result<T, ClientError>,
@@ -264,7 +265,7 @@ async fn send_until_known<T>(
         tries += 1;
         let error = match send().await {
             Ok(made) => return Ok(made),
-            // That it was removed since says that it was made.
+            // "Removed since" proves that the append was applied.
             Err(error @ ClientError::Shoal(Error::NotFound { .. })) => return Err(error),
             Err(error) => error,
         };
@@ -274,7 +275,7 @@ async fn send_until_known<T>(
             doubt = Some(error.clone());
         }
         if is_last {
-            // What is wrong now says nothing of the time before.
+            // The latest error says nothing about an earlier attempt.
             return Err(doubt.unwrap_or(error));
         }
         tokio::time::sleep(PAUSE * tries).await;
@@ -290,7 +291,7 @@ mod tests {
 
     use super::*;
 
-    /// What the answers, the first one first, come to, and how many were heard.
+    /// Replays `answers` in order. Returns the result and the number of attempts.
     async fn check(answers: &[Result<u32, Error>]) -> (Result<u32, ClientError>, usize) {
         let mut heard = 0;
         let came = send_until_known(3, async || {
@@ -304,8 +305,7 @@ mod tests {
         Error::Conflict { name: "b/k".into(), found: format!("{}: others", Error::IN_DOUBT) }
     }
 
-    /// It was taken for a refusal: not sent again, and told without its id, so
-    /// that whoever ran it again appended a second time.
+    /// Regression: the doubt was taken for a refusal and reported without the id, so a rerun appended twice.
     #[tokio::test]
     async fn an_append_of_which_a_peer_says_that_it_is_in_doubt_is_sent_again() {
         assert_eq!(check(&[Err(in_doubt()), Ok(7)]).await, (Ok(7), 2));
@@ -313,7 +313,7 @@ mod tests {
         assert!(came.unwrap_err().is_in_doubt() && heard == 3);
     }
 
-    /// It was sent again under its id, which was forgotten: it was made twice.
+    /// Regression: the append was resent under an id that the peer had forgotten, and was applied twice.
     #[tokio::test]
     async fn an_append_that_a_peer_has_lost_sight_of_is_not_sent_again() {
         let lost = Error::Conflict { name: "b/k".into(), found: format!("{}: many others", Error::LOST_SIGHT_OF) };
@@ -321,7 +321,7 @@ mod tests {
         assert_eq!(check(&[Err(in_doubt()), Err(lost.clone())]).await, (Err(lost.into()), 2));
     }
 
-    /// A refusal now was taken for one of the time before.
+    /// Regression: a later refusal was taken for the outcome of the earlier attempt.
     #[tokio::test]
     async fn what_an_append_in_doubt_meets_later_says_nothing_of_the_time_before() {
         let timeout = Error::Timeout { what: "an append".into(), ms: 1 };
@@ -332,7 +332,7 @@ mod tests {
         assert!(came.unwrap_err().is_in_doubt() && heard == 2);
         let (came, _) = check(&[Err(timeout.clone()), Err(no_quorum.clone()), Err(no_quorum.clone())]).await;
         assert!(came.unwrap_err().is_in_doubt());
-        // That it was removed says that it was made.
+        // The removal proves that the append was applied.
         assert_eq!(check(&[Err(timeout), Err(removed.clone())]).await, (Err(removed.into()), 2));
         assert_eq!(check(&[Err(refused.clone())]).await, (Err(refused.into()), 1));
         let (came, heard) = check(&[Err(no_quorum.clone()), Err(no_quorum.clone()), Err(no_quorum)]).await;
@@ -350,7 +350,7 @@ mod tests {
         Line::try_parse_from(line).unwrap().args.sources()
     }
 
-    // The byte became U+FFFD, and what was appended went to an object of that name.
+    // Regression: the byte became U+FFFD, and the data went to an object of that name.
     #[test]
     fn a_name_that_is_not_utf_8_is_refused_and_not_changed() {
         assert_eq!(sources(b"b/x").unwrap().0.as_str(), "b/x");

@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::target::Target;
 use crate::{stdout, timestamps, units};
 
-/// Show and say how the objects of a bucket are kept.
+/// Show and change how the objects of a bucket are kept.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bucket set app --history 30d                what is replaced or removed stays for 30 days
@@ -45,7 +45,7 @@ enum BucketCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// Change that; what is not named stays as it is.
+    /// Change a bucket's settings. Those not given stay as they are.
     Set(SetArgs),
 }
 
@@ -54,7 +54,7 @@ struct SetArgs {
     #[arg(value_name = "BUCKET")]
     name: BucketName,
 
-    /// How long former versions can be read: 12h, 30d, none. They go some time after it is over.
+    /// How long old versions stay readable: 12h, 30d, none. They are deleted some time later.
     #[arg(long, value_name = "TIME", value_parser = parse_history)]
     history: Option<u64>,
 
@@ -110,7 +110,7 @@ impl BucketArgs {
                 let change = BucketChange { history_s: history, replicas: copies, write_copies: synced };
                 let client = target.client()?;
                 show(&client.change_bucket(&name, &change).await?, json)?;
-                // It is set; that there are fewer members is good to know.
+                // The setting is applied either way. The note on too few members is only advice.
                 if let (Some(copies), Ok(status)) = (copies, client.status().await)
                     && let Some(note) = too_few_members_note(copies, &status)
                 {
@@ -122,7 +122,7 @@ impl BucketArgs {
     }
 }
 
-/// What to say where fewer members keep data than there are to be copies.
+/// A note for the user if fewer members hold data than there are copies wanted.
 fn too_few_members_note(copies: u8, status: &StatusView) -> Option<String> {
     let keeping = status.members.iter().filter(|member| member.in_layout && member.weight > 0).count();
     match keeping {

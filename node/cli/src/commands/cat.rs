@@ -24,7 +24,7 @@ one holder can be reached, also where too few peers can to tell what a name stan
 An object of up to 3 KiB has none."
 )]
 pub struct CatArgs {
-    /// Objects, or patterns; what a pattern stands for comes in byte order of the names.
+    /// Objects, or patterns. The matches of a pattern come in byte order of their names.
     #[arg(value_name = "NAME", required_unless_present = "chunk")]
     names: Vec<String>,
 
@@ -36,7 +36,7 @@ pub struct CatArgs {
     #[arg(long)]
     exact: bool,
 
-    /// The version whose ETag begins so, as `shoal ls --versions` shows it; of a single object.
+    /// The version whose ETag starts with this, as `shoal ls --versions` shows it. For a single object.
     #[arg(long, value_name = "ETAG")]
     version: Option<String>,
 
@@ -56,7 +56,7 @@ impl CatArgs {
                 stdout::bytes(&client.chunk(*chunk).await?)?;
             }
             for text in &self.names {
-                // A former version may be of a name that stands for nothing now.
+                // An old version may belong to a name that has been removed.
                 let selection = Selection::resolve(&client, text, false, self.exact || version.is_some()).await?;
                 let mut names = match &selection {
                     Selection::One(name) => stream::iter([Ok(name.clone())]).boxed(),

@@ -20,7 +20,7 @@ told and the others are copied; the exit code is then 1. Between files and the m
 shoal get."
 )]
 pub struct CpArgs {
-    /// The version of SRC whose ETag begins so, as `shoal ls --versions` shows it.
+    /// The version of SRC whose ETag starts with this, as `shoal ls --versions` shows it.
     #[arg(long, value_name = "ETAG")]
     version: Option<String>,
 

@@ -12,7 +12,7 @@ use crate::interrupt::Interrupts;
 use crate::local_mesh::{Child, LocalMesh, MeshOptions};
 use crate::stdout;
 
-/// How often it is looked whether all peers still run.
+/// The interval between checks that all peers still run.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Run several peers on this machine, to try things. They end with this command.
@@ -71,7 +71,7 @@ impl DevArgs {
             timeout: self.timeout.map(Duration::from_secs),
             ..MeshOptions::default()
         };
-        // Dropped on the way out, the peers are killed.
+        // Dropping the mesh kills the peers, on any return path.
         let mut mesh = tokio::select! {
             mesh = LocalMesh::start(&options, machine_memory_bytes) => mesh?,
             signal = interrupts.next() => return Err(Failure::signalled(signal)),

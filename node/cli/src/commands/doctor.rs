@@ -1,4 +1,4 @@
-//! `shoal doctor`: what is wrong with this machine and its place in the mesh.
+//! `shoal doctor`: checks this machine and its links to the mesh.
 
 mod disk;
 mod findings;
@@ -14,10 +14,10 @@ use crate::stdout;
 use crate::target::Target;
 use findings::{Finding, Grade};
 
-/// Files that a peer of a mesh of hundreds may have open.
+/// The limit of open files that a peer needs in a mesh of hundreds.
 const FILES_MIN: u64 = 4_096;
 
-/// Clocks further apart confuse people who compare logs, in ms.
+/// The largest clock skew that is not reported, in ms. More makes logs hard to compare.
 const CLOCK_APART_MS: i64 = 1_000;
 
 /// Check ports, disk, limits, clocks and versions; each finding with its remedy.
@@ -71,7 +71,7 @@ impl DoctorArgs {
     }
 }
 
-/// How many files a process may open.
+/// Checks the limit of open files.
 fn open_files_finding() -> Finding {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     match limit.current {
@@ -86,7 +86,7 @@ fn open_files_finding() -> Finding {
     }
 }
 
-/// What the peer and the others say.
+/// Derives findings from the peer's status and the other members' reports.
 fn mesh_findings(status: &StatusView, examinations: &[ExaminationView]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let this = status.this();
@@ -110,7 +110,7 @@ fn mesh_findings(status: &StatusView, examinations: &[ExaminationView]) -> Vec<F
     findings
 }
 
-/// How many of those who decide are there.
+/// Checks that a majority of the layout's members is alive.
 fn quorum_finding(status: &StatusView, layout: u64) -> Finding {
     let belonging = || status.members.iter().filter(|member| member.in_layout);
     let (all, alive) = (belonging().count(), belonging().filter(|member| member.state == Health::Alive).count());
@@ -121,7 +121,7 @@ fn quorum_finding(status: &StatusView, layout: u64) -> Finding {
     }
 }
 
-/// What one member says.
+/// Checks one member's reachability, clock and version.
 fn member_findings(version: &str, examination: &ExaminationView) -> Vec<Finding> {
     let name = &examination.name;
     if let Some(error) = &examination.error {
@@ -167,7 +167,7 @@ fn member_findings(version: &str, examination: &ExaminationView) -> Vec<Finding>
     findings
 }
 
-/// That nobody can dial this peer, though it listens.
+/// Reports addresses of this peer that no member can reach.
 fn unreachable_by_all(examinations: &[ExaminationView]) -> Option<Finding> {
     let answered: Vec<_> = examinations.iter().filter(|examination| examination.error.is_none()).collect();
     let first = &answered.first()?.unreachable;

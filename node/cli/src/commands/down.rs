@@ -10,10 +10,10 @@ use crate::failure::Failure;
 use crate::home::{DIR_VAR, Home};
 use crate::interrupt::{interruptible, say};
 
-/// Between two looks whether the peer has ended.
+/// The interval between checks that the peer has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// After so long it is told what is waited for.
+/// After this long, the command explains the wait.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 
 /// Stop the peer that runs here. Its data stays, and 'shoal up' starts it again.
@@ -36,7 +36,7 @@ impl DownArgs {
 
     async fn execute(self) -> Result<(), Failure> {
         let home = Home::locate(self.dir.as_deref())?;
-        // Its lock says for certain which process it is; a pid in a file may be another's by now.
+        // The directory's lock identifies the process for certain. A pid in a file may have been reused.
         let Some(pid) = LocalDisk::user(home.dir())? else {
             eprintln!("no peer runs in {}", home.dir().display());
             return Ok(());

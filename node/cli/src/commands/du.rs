@@ -7,7 +7,7 @@ use crate::selection::{self, Selection};
 use crate::target::Target;
 use crate::{batch, listing, stdout, units};
 
-/// Sum up objects by folder: those in it and in all below it.
+/// Sum up objects by folder, subfolders included.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal du                                       each bucket, then the whole

@@ -9,7 +9,7 @@ use crate::selection;
 use crate::target::Target;
 use crate::{timestamps, units};
 
-/// Find objects by name, size and age: those for which all holds that is asked.
+/// Find the objects that meet all given conditions on name, size and age.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal find trips/ --name '*.csv'
@@ -26,11 +26,11 @@ pub struct FindArgs {
     #[arg(long, value_name = "GLOB")]
     name: Option<String>,
 
-    /// Of more bytes than this, for example 64MiB.
+    /// Larger than this, for example 64MiB.
     #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes)]
     larger: Option<u64>,
 
-    /// Of fewer bytes than this.
+    /// Smaller than this.
     #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes)]
     smaller: Option<u64>,
 

@@ -48,7 +48,7 @@ pub struct GetArgs {
     #[arg(long)]
     exact: bool,
 
-    /// The version whose ETag begins so, as `shoal ls --versions` shows it; of a single object.
+    /// The version whose ETag starts with this, as `shoal ls --versions` shows it. For a single object.
     #[arg(long, value_name = "ETAG")]
     version: Option<String>,
 
@@ -65,7 +65,7 @@ impl GetArgs {
         let client = self.target.client()?;
         let work = async {
             let version = self.version.as_deref();
-            // A former version may be of a name that stands for nothing now.
+            // An old version may belong to a name that has been removed.
             let is_exact = self.exact || version.is_some();
             let is_folder = self.recursive || self.name.ends_with('/');
             match (Selection::resolve(&client, &self.name, is_folder, is_exact).await?, self.file) {
@@ -87,7 +87,7 @@ impl GetArgs {
     }
 }
 
-/// The file that an object goes to.
+/// Chooses the local file for an object.
 fn local_path(name: &ObjectName, file: Option<PathBuf>) -> PathBuf {
     let last = selection::last_segment(name.as_str());
     match file {
@@ -118,7 +118,7 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     };
     let expected = tally.expected();
     let counting = async {
-        // Beside, for whoever looks on: a failure to count is met by the listing itself.
+        // Count concurrently, only for the progress bar. The listing itself reports any error.
         if !progress.is_hidden()
             && let Ok((objects, bytes)) = sum(client, several).await
         {
@@ -136,7 +136,7 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     tally.outcome()
 }
 
-/// How many objects, and bytes, are selected.
+/// Counts the selected objects and their bytes.
 async fn sum(client: &Client, several: &Selection) -> Result<(u64, u64), Failure> {
     let add = async |(objects, bytes), object: ObjectView| Ok((objects + 1, bytes + object.bytes));
     several.objects(client).try_fold((0, 0), add).await

@@ -11,13 +11,11 @@ use crate::{stdout, transfer, units};
 
 /// Tell whether everything in the mesh has all of its copies.
 ///
-/// Goes through all names, and asks the owners of every chunk that they refer
-/// to whether they have it: only so is it found what has no copy any more.
-/// It reads no data, and costs one small call for some thousands of chunks at
-/// each member; --quick adds up what the peers count themselves, in a moment,
-/// and cannot see what is lost. Whether the bytes of the copies are still
-/// right, 'shoal scrub' tells. Where a bucket wants more copies than when its
-/// objects were put, a whole look has them made, which takes a few minutes.
+/// Lists all names and asks the owners of every chunk whether they have it. Only this finds chunks
+/// that have no copy left. It reads no data, and costs each member one small call for some
+/// thousands of chunks. --quick adds up the peers' own counts at once, and cannot see lost data.
+/// 'shoal scrub' checks the bytes of the copies. If a bucket now wants more copies than when its
+/// objects were put, a full check has them made, which takes a few minutes.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Exits with 0 when everything is at full replication: all copies are there, as many as there are \

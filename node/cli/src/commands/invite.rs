@@ -37,7 +37,7 @@ impl InviteArgs {
             ));
         }
         stdout::line(home.invite(&peer)?.ok_or_else(nobody)?)?;
-        // The line is good without it too.
+        // This note is optional: the invite is valid without it.
         if let Ok(status) = Client::new(&peer.gateway)?.status().await {
             let runs = match peers_running_programs(&status.members) {
                 Some(peers) => format!("programs ('shoal run') run on {peers}"),

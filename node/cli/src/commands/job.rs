@@ -11,10 +11,10 @@ use crate::interrupt::interruptible;
 use crate::target::Target;
 use crate::{stdout, units};
 
-/// How often a watched job is looked at.
+/// The interval between polls of a watched job.
 const WATCH_EVERY: Duration = Duration::from_millis(300);
 
-/// Characters of a query in a listing.
+/// The most characters of a query that a listing shows.
 const TITLE_CHARS: usize = 60;
 
 /// List, show, watch and cancel jobs.
@@ -142,17 +142,17 @@ fn list(jobs: &[JobView]) -> Result<(), Failure> {
     stdout::table(&["ID", "STATE", "TASKS", "TIME", "SUBMITTED (UTC)", "QUERY"], &rows)
 }
 
-/// What people call the peers, by their ids.
+/// The peers' names, by id.
 struct Names(BTreeMap<String, String>);
 
 impl Names {
-    /// Those that the peer knows; none where it does not say, which the job does not need.
+    /// Asks the peer for its members' names. Empty on an error, as the names are optional.
     async fn of(client: &Client) -> Self {
         let members = client.status().await.map(|status| status.members).unwrap_or_default();
         Self(members.into_iter().map(|member| (member.id, member.name)).collect())
     }
 
-    /// A name, or the beginning of the id of who has gone for good.
+    /// The peer's name, or the start of its id if it has left the mesh.
     fn get<'a>(&'a self, peer: &'a str) -> &'a str {
         self.0.get(peer).map_or_else(|| peer.get(..8).unwrap_or(peer), String::as_str)
     }
@@ -203,7 +203,7 @@ async fn watch(client: &Client, id: &str, json: bool) -> Result<(), Failure> {
                 stdout::line(describe_event(event, &names))?;
             }
         }
-        // Another coordinator may have taken over, with fewer events to tell.
+        // Another coordinator may have taken over, with fewer events.
         seen = seen.max(job.events.len());
         match job.state {
             JobStateView::Planning | JobStateView::Running => tokio::time::sleep(WATCH_EVERY).await,
@@ -217,7 +217,7 @@ async fn watch(client: &Client, id: &str, json: bool) -> Result<(), Failure> {
     }
 }
 
-/// An event as a line.
+/// Formats an event as one line.
 fn describe_event(event: &TimedEvent, names: &Names) -> String {
     let what = match &event.event {
         EventView::Planned { stages, tasks } => {

@@ -20,7 +20,7 @@ pub struct LeaveArgs {
     #[arg(value_name = "MEMBER", default_value = "self")]
     member: String,
 
-    /// It is to stay after all, if it has not gone yet.
+    /// Cancel the leave, if the peer has not gone yet.
     #[arg(long)]
     cancel: bool,
 
@@ -43,12 +43,12 @@ impl LeaveArgs {
             return Ok(());
         };
         let is_self = await_layout::find_member(&before, "self").is_some_and(|member| member.id == id);
-        // One that goes itself says goodbye first, and does not answer after that.
+        // If the peer that is asked leaves, it stops answering instead of reporting that it has left.
         let has_left = |status: &StatusView| !is_self && await_layout::find_layout_member(status, &id).is_none();
         let waiting = async { await_layout::until(&client, has_left).await.map(drop) };
         match waiting.await {
             Ok(()) => {}
-            // It has stopped, having said that it leaves: that is what was wished.
+            // The peer accepted the leave and has stopped, which is the goal.
             Err(Failure::Message { .. })
                 if is_self && client.status().await.is_err_and(|error| await_layout::is_gone(&error)) => {}
             Err(failure) => return Err(failure),

@@ -21,8 +21,9 @@ pub struct LsArgs {
     #[arg(default_value = "")]
     prefix: String,
 
-    /// Also what the names stood for before, the latest first: until when, and the ETag by which
-    /// `shoal get --version` finds it. A bucket has a history if it was given one: shoal bucket.
+    /// Also list old versions, newest first, each with the time of its replacement and its ETag for
+    /// `shoal get --version`. A bucket keeps old versions only if it was given a history: shoal
+    /// bucket.
     #[arg(long)]
     versions: bool,
 
@@ -39,7 +40,7 @@ impl LsArgs {
         let client = target.client()?;
         let glob = Glob::new(&wanted).ok().filter(|_| Glob::is_pattern(&wanted));
         let prefix = glob.as_ref().map_or(wanted.as_str(), Glob::prefix).to_owned();
-        // A name that begins with these very characters is meant too.
+        // A name that starts with the literal text matches too.
         let is_meant =
             move |name: &str| glob.as_ref().is_none_or(|glob| glob.matches(name)) || name.starts_with(&wanted);
         if versions {

@@ -42,8 +42,9 @@ pub struct PutArgs {
     #[arg(value_name = "TARGET")]
     target_name: String,
 
-    /// How the bytes are read as rows, and so where they may be cut. By default CSV, JSON and text are told by the
-    /// name's ending, all else by the first bytes; what they do not tell is stored as plain bytes.
+    /// The format, which decides how rows are read and where chunks are cut. By default the name's
+    /// ending identifies CSV, JSON and text, and the first bytes identify the others. Anything else
+    /// is stored as plain bytes.
     #[arg(long, value_parser = transfer::format_parser())]
     format: Option<Format>,
 
@@ -52,8 +53,8 @@ pub struct PutArgs {
     #[arg(long, value_name = "OPTIONS")]
     read: Option<String>,
 
-    /// Keep the MD5 of the content too, for those who compare it as clients of S3 do. It costs more than all else that
-    /// a put computes; what is stored is named and checked by BLAKE3 either way.
+    /// Also keep the MD5 of the content, which S3 clients compare. It costs more than everything
+    /// else that a put computes. Stored data is named and checked by BLAKE3 either way.
     #[arg(long)]
     md5: bool,
 
@@ -65,16 +66,17 @@ pub struct PutArgs {
     #[arg(long, value_name = "ETAG")]
     if_match: Option<String>,
 
-    /// The id of a put whose outcome was not heard, for a single SOURCE: under it, it is not refused for its own sake.
+    /// Repeat a put of a single SOURCE whose outcome is unknown. Under the same id, its own earlier
+    /// write does not make it fail.
     #[arg(long, value_name = "ID")]
     id: Option<RequestId>,
 
-    /// Leave out files whose objects are there, with all chunks that members say to have, the same size, format and
-    /// BLAKE3 hash, and an MD5 where it is to be kept.
+    /// Skip files that are already stored: with the same size, format and BLAKE3 hash, with all
+    /// chunks present, and with an MD5 if one is to be kept.
     #[arg(long, conflicts_with = "if_match")]
     resume: bool,
 
-    /// Directories with all that is below them, links followed; they are taken so without it too.
+    /// Store directories with everything below them, following links. This is also the default.
     #[arg(short, long)]
     recursive: bool,
 
@@ -135,7 +137,7 @@ impl PutArgs {
         };
         let ended = interruptible(work, told).await;
         progress.finish_and_clear();
-        // Of several, those that failed are not put again one by one.
+        // With several files, suggest --resume instead of each failure's own hint.
         let go_on = |failure: Failure| if can_go_on && !is_alone { failure.hinting(RESUME_HINT) } else { failure };
         if let Err(failure) = ended {
             if failure.is_mesh_error() && !is_alone {
@@ -149,10 +151,10 @@ impl PutArgs {
     }
 }
 
-/// What to do once not all was stored.
+/// The hint after a put that did not store everything.
 const RESUME_HINT: &str = "what was stored stays; run the same again with --resume to go on";
 
-/// How objects are stored.
+/// Stores objects with the options of one `shoal put`.
 struct Uploader {
     client: Client,
     said: Said,
@@ -198,13 +200,12 @@ impl Uploader {
         Ok(ItemOutcome::Processed { bytes: stored.object.bytes, there_bytes: stored.there_bytes })
     }
 
-    /// The length of an object that is there already as a put would make it,
-    /// to its last chunk.
+    /// Returns the object's length if it already equals what this put would store, with all chunks present.
     async fn stored_length(&self, put: &Put) -> Result<Option<u64>, Failure> {
         let (Source::File(path), Some(bytes)) = (&put.source, put.source.known_len()) else { return Ok(None) };
         let there = match self.client.check(&put.name).await {
             Ok(manifest) if manifest.whole == Some(true) => manifest.object,
-            // What is lost is put again.
+            // An object with lost chunks is put again.
             Ok(_) => return Ok(None),
             Err(ClientError::Shoal(Error::NotFound { .. })) => return Ok(None),
             Err(error) => return Err(error.into()),

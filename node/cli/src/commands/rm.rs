@@ -14,7 +14,7 @@ use crate::selection::{self, Selection};
 use crate::target::Target;
 use crate::{object_name, stdout, transfer, units};
 
-/// Removals under way at once, by default.
+/// The default number of concurrent removals.
 const JOBS: usize = 16;
 
 /// Remove objects.
@@ -55,11 +55,12 @@ pub struct RmArgs {
     #[arg(long, conflicts_with_all = ["recursive", "dry_run"])]
     purge: bool,
 
-    /// Only the former version whose ETag begins so; what the name stands for stays.
+    /// Remove only the old version whose ETag starts with this. The current version stays.
     #[arg(long, value_name = "ETAG", conflicts_with_all = ["purge", "recursive", "dry_run"])]
     version: Option<String>,
 
-    /// The id of a removal whose outcome was not heard, for a single NAME: under it, nothing else is removed.
+    /// Repeat a removal of a single NAME whose outcome is unknown. Under the same id, nothing else
+    /// is removed.
     #[arg(long, value_name = "ID", conflicts_with_all = ["recursive", "dry_run", "purge", "version"])]
     id: Option<RequestId>,
 
@@ -110,8 +111,7 @@ impl RmArgs {
         interruptible(work, async || {}).await
     }
 
-    /// Removes what cannot be read afterwards in any way. The names are taken
-    /// as they are: they may stand for nothing now.
+    /// Deletes objects or versions permanently. Names are literal, as they may have no current version.
     async fn purge(&self, client: &Client) -> Result<(), Failure> {
         let names = self.names.iter().map(|name| object_name::parse(name)).collect::<Result<Vec<_>, _>>()?;
         let remove_one = async |name: ObjectName| {
@@ -148,11 +148,11 @@ impl RmArgs {
         let remove_any = async |object: ObjectView| {
             let (name, id) = (ObjectName::new(object.name.as_str())?, random::request_id()?);
             match transfer::remove(client, &name, PutCondition::Always, id).await {
-                // Somebody else was faster.
+                // NotFound means that another client removed it first.
                 Ok(()) | Err(ClientError::Shoal(Error::NotFound { .. })) => {}
                 Err(error) => return Err(removal_failure(error, &name, id).about(&object.name)),
             }
-            // A reader that has seen enough (`| head`) does not end the removing.
+            // A closed stdout (`| head`) does not stop the removal.
             let _ = stdout::line(&object.name);
             Ok(object.bytes)
         };
@@ -170,7 +170,7 @@ impl RmArgs {
     }
 }
 
-/// Of an outcome that is unknown, how to ask for it.
+/// Converts an error. If the outcome is unknown, the hint says how to retry with the same id.
 fn removal_failure(error: ClientError, name: &ObjectName, id: RequestId) -> Failure {
     match error.is_in_doubt() {
         true => {
@@ -180,7 +180,7 @@ fn removal_failure(error: ClientError, name: &ObjectName, id: RequestId) -> Fail
     }
 }
 
-/// Prints what is selected.
+/// Prints the selected objects, for a dry run.
 async fn print(client: &Client, several: &[Selection]) -> Result<(), Failure> {
     let mut tally = BatchTotals::new();
     let line = async |object: ObjectView| stdout::line(&object.name).map(|()| object.bytes);
@@ -201,7 +201,7 @@ async fn print(client: &Client, several: &[Selection]) -> Result<(), Failure> {
     tally.outcome()
 }
 
-/// A selection with nothing in it: the failure of the whole when it is the only one.
+/// Reports a selection without objects. Fails the command if it is the only one.
 fn report_empty_selection(selection: &Selection, all: &[Selection], tally: &mut BatchTotals) -> Result<(), Failure> {
     if all.len() == 1 && tally.done + tally.failed == 0 {
         return Err(selection.not_found());

@@ -10,10 +10,9 @@ use crate::{stdout, transfer, units};
 
 /// Read all copies now, and mend those that have rotted.
 ///
-/// Each peer reads all of its copies within a week by itself. This reads them
-/// at once, beside that: after a disk has given trouble, say, or before one is
-/// taken away. A copy that is not what its name says is set aside, and put back
-/// from another holder. Interrupting the command stops it.
+/// Each peer reads all of its copies once a week by itself. This command also reads them now, for
+/// example after a disk gave trouble or before one is removed. A copy that does not match its hash
+/// is set aside and restored from another holder. Interrupting the command stops the scrub.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Exits with 0 when every copy was read and is whole now, with 4 when copies stay bad, with 3 when
@@ -26,11 +25,11 @@ Examples:
   shoal scrub --all --json | jq '.members[] | select(.bad > 0)'"
 )]
 pub struct ScrubArgs {
-    /// Whose copies: a name, or an id or its beginning; by default the peer that is asked.
+    /// The member to scrub: a name, an id or the start of one; by default the peer that is asked.
     #[arg(value_name = "MEMBER", conflicts_with = "all")]
     member: Option<String>,
 
-    /// Those of all members, all at once: each has its own disk.
+    /// Scrub all members at once: each has its own disk.
     #[arg(long)]
     all: bool,
 
@@ -60,7 +59,7 @@ impl ScrubArgs {
             });
             Ok::<_, Failure>(report.await?)
         };
-        // The peers stop with the connection.
+        // The peers stop scrubbing when the connection closes.
         let report = interruptible(work, async || {}).await;
         bar.finish_and_clear();
         let report = report?;
@@ -77,7 +76,7 @@ impl ScrubArgs {
     }
 }
 
-/// How far all of them are.
+/// Formats the combined progress of all members.
 fn progress<'a>(members: impl Iterator<Item = &'a MemberScrubView>) -> String {
     let (mut bytes, mut held, mut rate, mut bad, mut count) = (0u64, 0u64, 0u64, 0u64, 0u64);
     for member in members {
@@ -111,7 +110,7 @@ fn row(member: &MemberScrubView) -> Vec<String> {
     ]
 }
 
-/// What came of it, in a sentence.
+/// Summarises the result in one sentence.
 fn verdict(report: &ScrubView) -> String {
     let read = format!("{} copies read ({})", units::count(report.copies), units::bytes(report.bytes));
     let (bad, mended) = (units::count(report.bad), units::count(report.mended));

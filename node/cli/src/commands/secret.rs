@@ -9,7 +9,7 @@ use crate::interrupt::{interruptible, say};
 use crate::stdout;
 use crate::target::Target;
 
-/// Between two looks whether all members know the new secret.
+/// The interval between checks that all members know the new secret.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Print the mesh's secret, or change it: whoever has it can join.
@@ -32,8 +32,8 @@ enum SecretCommand {
     Rotate(RotateArgs),
 }
 
-/// Change the secret while the mesh runs. Links stay, jobs go on; the one before admits too until every
-/// member knows the new one, and nobody afterwards.
+/// Change the secret while the mesh runs. Links stay and jobs go on. The old secret is accepted
+/// until every member knows the new one.
 #[derive(Debug, Args)]
 #[command(after_help = "Members that are away learn of it when they come back, or are left out once they are
 dropped from the layout; they then join again with the new secret.

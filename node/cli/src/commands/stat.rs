@@ -17,7 +17,7 @@ pub struct StatArgs {
     #[arg(value_name = "NAME")]
     name: String,
 
-    /// The version whose ETag begins so, as `shoal ls --versions` shows it.
+    /// The version whose ETag starts with this, as `shoal ls --versions` shows it.
     #[arg(long, value_name = "ETAG")]
     version: Option<String>,
 

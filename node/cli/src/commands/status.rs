@@ -45,7 +45,7 @@ impl StatusArgs {
                         clear()?;
                         print(&status)?;
                     }
-                    // It may come back.
+                    // Keep watching: the peer may come back.
                     Err(error) => eprintln!("{error}"),
                 }
                 tokio::time::sleep(Duration::from_secs(seconds.into())).await;
@@ -55,7 +55,7 @@ impl StatusArgs {
     }
 }
 
-/// Begins a new page on a terminal; a file gets one page after the other.
+/// Clears the screen of a terminal. In a file, the pages follow each other.
 fn clear() -> Result<(), Failure> {
     if std::io::stdout().is_terminal() { stdout::text("\x1b[H\x1b[2J") } else { Ok(()) }
 }
@@ -89,7 +89,8 @@ fn print(status: &StatusView) -> Result<(), Failure> {
     status.notices.iter().try_for_each(|notice| stdout::line(format_args!("! {notice}")))
 }
 
-/// `version 5, 3 members, 3 copies of each chunk`; fewer where nobody is there to hold them.
+/// Formats `version 5, 3 members, 3 copies of each chunk`. Says so if there are too few members for
+/// the copies.
 fn describe_layout(layout: &LayoutView) -> String {
     let members = units::counted(layout.members.len() as u64, "member", "members");
     let holders = layout.members.iter().filter(|member| member.weight > 0).count() as u64;
@@ -102,9 +103,9 @@ fn describe_layout(layout: &LayoutView) -> String {
     format!("version {}, {members}, {copies}{moving}", layout.version)
 }
 
-/// `all peers`, or the names of some; `None` where no peer runs programs.
+/// Names the peers that run programs, or says `all peers`. `None` if none does.
 pub(super) fn peers_running_programs(members: &[MemberView]) -> Option<String> {
-    /// More are counted.
+    /// Above this many, the peers are counted instead of named.
     const NAMED_MAX: usize = 8;
     let names: Vec<&str> =
         members.iter().filter(|member| member.runs_programs).map(|member| member.name.as_str()).collect();
@@ -127,7 +128,7 @@ fn row(member: &MemberView) -> Vec<String> {
         member.zone.clone(),
         member.weight.to_string(),
         if member.version.is_empty() { "-".into() } else { member.version.clone() },
-        // One on another machine is of no use here.
+        // A gateway on another machine is unreachable from here.
         member.gateway.clone().filter(|_| member.pid.is_some()).unwrap_or_else(|| "-".into()),
         member.addresses.first().cloned().unwrap_or_else(|| "-".into()),
     ]

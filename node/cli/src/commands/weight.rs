@@ -46,7 +46,7 @@ impl WeightArgs {
             let holders = layout.members.iter().filter(|member| member.weight > 0).count();
             (holders, layout.replicas as usize)
         });
-        // There is no choice of whom to give a copy to.
+        // With no more members than copies, weights cannot change the shares.
         let why = match holders {
             _ if self.weight == 0 || holders > copies => "",
             1 => ": nobody else holds any",

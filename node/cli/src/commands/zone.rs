@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::stdout;
 use crate::target::Target;
 
-/// Say with which others a member may fail together.
+/// Set a member's zone: the group of members that may fail together.
 #[derive(Debug, Args)]
 #[command(after_help = "Replicas go to different zones while there are enough.
 

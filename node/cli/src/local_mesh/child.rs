@@ -14,14 +14,13 @@ use super::WriteMode;
 use crate::failure::Failure;
 use crate::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
 
-/// How long a child may take to stop before it is killed: longer than it
-/// takes itself at most.
+/// How long a child may take to stop before it is killed. It exceeds the peer's own time limit.
 const STOP_TIME_MAX: Duration = Duration::from_secs(20);
 
-/// Bytes of a log that are shown when a start fails.
+/// The size of the log tail that is shown when a start fails.
 const LOG_TAIL_BYTES: u64 = 2 << 10;
 
-/// What all children share.
+/// The options that all children share.
 pub(crate) struct Options {
     pub(crate) program: Option<PathBuf>,
     pub(crate) secret_file: PathBuf,
@@ -43,7 +42,7 @@ pub struct Child {
 }
 
 impl Child {
-    /// Starts peer `number`; it joins the mesh at `join`, or begins one.
+    /// Starts peer `number`. It joins the mesh at `join`, or forms a new one.
     pub(crate) fn spawn(number: u16, dir: &Path, join: Option<String>, options: &Options) -> Result<Self, Failure> {
         let name = format!("peer-{number}");
         fs::create_dir_all(dir).map_err(|error| Failure::file("make the directory", dir, &error))?;
@@ -85,10 +84,10 @@ impl Child {
             Some(address) => command.args(["--join", &address]),
             None => command.arg("--new"),
         };
-        // Whatever is set for this process is not meant for each of its peers.
+        // These variables configure this process and must not reach its peers.
         command.env_remove(DIR_VAR).env_remove(SECRET_VAR).env_remove("SHOAL_PEER");
-        // A group of its own: a Ctrl-C at the terminal is for this process,
-        // which then stops the peers in order.
+        // A separate process group keeps Ctrl-C from the child. This process gets it and stops the
+        // peers gracefully.
         command.process_group(0).kill_on_drop(true);
         command.stdin(Stdio::null()).stdout(open()?).stderr(open()?);
         let process = command.spawn().map_err(|error| {
@@ -113,13 +112,12 @@ impl Child {
         self.announced.as_ref().map(|peer| peer.gateway.clone())
     }
 
-    /// Where other peers reach it.
+    /// The address at which other peers reach the child.
     pub fn address(&self) -> Option<String> {
         self.announced.as_ref().and_then(|peer| peer.listen.first().cloned())
     }
 
-    /// Whether it has said where it is; looks once. What an earlier process
-    /// left there does not count.
+    /// Checks once whether the child has written `peer.json`. A file of an earlier process does not count.
     pub fn has_announced(&mut self) -> bool {
         if self.announced.is_none() {
             self.announced = self.home.read_peer_file().filter(|peer| Some(peer.pid) == self.process.id());
@@ -131,7 +129,7 @@ impl Child {
         self.dead
     }
 
-    /// How it ended, told once.
+    /// Returns the exit status on the first call after the child has exited, and `None` otherwise.
     pub fn poll_exit(&mut self) -> Result<Option<String>, Failure> {
         if self.dead {
             return Ok(None);
@@ -144,12 +142,12 @@ impl Child {
         Ok(status.map(|status| status.to_string()))
     }
 
-    /// kill -9; whether there was anything to kill.
+    /// Sends SIGKILL. Returns whether the child was alive.
     pub fn kill(&mut self) -> bool {
         !self.dead && self.process.start_kill().is_ok()
     }
 
-    /// The end of its log.
+    /// Reads the end of the child's log.
     pub fn log_tail(&self) -> String {
         let read = || -> std::io::Result<Vec<u8>> {
             let mut file = File::open(&self.log)?;
@@ -165,10 +163,10 @@ impl Child {
         }
     }
 
-    /// Asks it to stop, waits, and kills it when that takes too long.
+    /// Sends SIGTERM and waits. Kills the child after [`STOP_TIME_MAX`].
     async fn stop(mut self) {
         if let Some(pid) = self.process.id().and_then(|pid| Pid::from_raw(pid.cast_signed())) {
-            // It may have ended just now; then there is nobody to tell.
+            // The process may have just exited.
             let _ = kill_process(pid, Signal::TERM);
         }
         match tokio::time::timeout(STOP_TIME_MAX, self.process.wait()).await {
@@ -176,7 +174,7 @@ impl Child {
             Ok(Err(error)) => eprintln!("warning: cannot wait for {}: {error}", self.name),
             Err(_) => {
                 eprintln!("warning: {} did not stop in time and is killed", self.name);
-                // Dropping it kills it too, should this fail.
+                // If this fails, dropping the child kills it.
                 let _ = self.process.kill().await;
             }
         }

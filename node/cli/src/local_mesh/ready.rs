@@ -1,4 +1,4 @@
-//! Waiting until the peers are one mesh.
+//! Waits until the children form one mesh.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 use super::child::Child;
 use crate::failure::Failure;
 
-/// How often it is looked again.
+/// The interval between checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Waits until every peer has said where it is.
+/// Waits until every child has written its addresses to `peer.json`.
 pub(crate) async fn await_addresses(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
     loop {
         let missing = children.iter_mut().position(|child| !child.has_announced());
@@ -27,7 +27,7 @@ pub(crate) async fn await_addresses(children: &mut [Child], deadline: Instant) -
     }
 }
 
-/// Waits until the first peer sees all of them alive, in a layout that is settled.
+/// Waits until the first peer sees all peers alive in a settled layout.
 pub(crate) async fn await_one_mesh(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
     let Some(gateway) = children.first().and_then(Child::gateway) else { return Ok(()) };
     let client = Client::new(&gateway)?;
@@ -38,7 +38,7 @@ pub(crate) async fn await_one_mesh(children: &mut [Child], deadline: Instant) ->
             Ok(Ok(status)) if is_one_mesh(&status, children.len()) => return Ok(()),
             Ok(Ok(status)) => seen = describe_status(&status),
             Ok(Err(error)) => seen = error.to_string(),
-            // The deadline has come; what it said last is told.
+            // The deadline has passed: report the last status seen.
             Err(_) => {}
         }
         if Instant::now() >= deadline {
@@ -50,7 +50,7 @@ pub(crate) async fn await_one_mesh(children: &mut [Child], deadline: Instant) ->
     }
 }
 
-/// Whether so many members are alive, all of them in a layout that is not joint.
+/// Whether `peers` members are alive and in a layout that is not joint.
 fn is_one_mesh(status: &StatusView, peers: usize) -> bool {
     let settled = status.layout.as_ref().is_some_and(|layout| !layout.joint);
     let there = status.members.iter().filter(|member| member.state == Health::Alive && member.in_layout).count();
@@ -77,9 +77,9 @@ fn check_alive(children: &mut [Child]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A failure that shows the log of the peer in question, and after it of the others.
+/// Builds a failure with the log tail of child `first`, followed by those of others.
 fn failure(message: String, children: &[Child], first: usize) -> Failure {
-    /// Logs shown: enough to see a difference between peers.
+    /// The most logs shown: enough to compare peers.
     const LOGS_MAX: usize = 3;
     let others = children.iter().enumerate().filter(|(number, _)| *number != first).map(|(_, child)| child);
     let shown = children.get(first).into_iter().chain(others).take(LOGS_MAX);

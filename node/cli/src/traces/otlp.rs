@@ -1,5 +1,4 @@
-//! A job in the JSON encoding of OTLP: a span for the job, below it one for each
-//! stage, and below these one for each attempt at a task.
+//! Encodes a job as an OTLP trace in JSON: spans for the job, its stages and their task attempts.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ const SERVER: u8 = 2;
 const INTERNAL: u8 = 1;
 const FAILED: u8 = 2;
 
-/// An attempt at a task, as the job's events tell it.
+/// One attempt at a task, reconstructed from the job's events.
 struct Attempt {
     peer: PeerId,
     begun_ms: u64,
@@ -20,8 +19,7 @@ struct Attempt {
     error: Option<String>,
 }
 
-/// The trace of a job that has ended. Its ids follow from the job's, so that a
-/// job which is sent twice is one trace.
+/// Encodes the trace of a finished job. Its ids derive from the job's id, so a job sent twice is one trace.
 pub(super) fn trace(job: &JobSummary, names: &BTreeMap<PeerId, String>) -> Value {
     let name = |peer: &PeerId| names.get(peer).cloned().unwrap_or_else(|| peer.short().to_string());
     let id = |part: &str, bytes: usize| {
@@ -92,7 +90,7 @@ fn attempts(job: &JobSummary) -> BTreeMap<OutputId, Attempt> {
             }
             JobEvent::Finished { output, rows, elapsed_ms, .. } => {
                 if let Some(attempt) = all.get_mut(output) {
-                    // Before it ran, it waited for a slot.
+                    // Leave out the time that the task waited for a slot.
                     attempt.begun_ms = attempt.begun_ms.max(at_ms.saturating_sub(*elapsed_ms));
                     (attempt.ended_ms, attempt.rows) = (Some(*at_ms), Some(*rows));
                 }
@@ -115,7 +113,7 @@ fn attempts(job: &JobSummary) -> BTreeMap<OutputId, Attempt> {
     all
 }
 
-/// Whole numbers of 64 bits are text in this encoding.
+/// OTLP's JSON encodes 64-bit integers as strings.
 fn nanoseconds(ms: u64) -> String {
     (u128::from(ms) * 1_000_000).to_string()
 }

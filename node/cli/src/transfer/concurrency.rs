@@ -1,43 +1,41 @@
-//! How many objects are on their way at once.
+//! Limits the number of concurrent transfers.
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Of small objects many are under way: each is over in a few round trips and
-/// syncs, which the others share.
+/// The most concurrent small objects. Each takes only a few round trips and syncs, and they share the syncs.
 const SMALL_AT_ONCE: usize = 64;
 
-/// A large one costs a peer some chunks of memory, and a few of them keep disks
-/// and lines busy.
+/// The most concurrent large objects. Each costs a peer a few chunks of memory, and a few saturate
+/// disks and network.
 const LARGE_AT_ONCE: usize = 8;
 
-/// What is small: its bytes take less time than to ask for them.
+/// The largest small object. Up to this size, the request takes longer than the bytes.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 
-/// Room for objects on their way, of which each takes its part.
+/// A weighted semaphore for transfers.
 pub(crate) struct TransferLimit {
     places: Semaphore,
     at_once: usize,
-    /// What a large one takes; a small one takes one place.
+    /// The permits that a large object takes. A small one takes one.
     large: u32,
 }
 
 impl TransferLimit {
-    /// For as many as are asked for; else for a few large ones or many small ones.
+    /// Allows `jobs` transfers. The default allows a few large objects or many small ones.
     pub(crate) fn new(jobs: Option<usize>) -> Self {
         let (at_once, large) = jobs.map_or((SMALL_AT_ONCE, SMALL_AT_ONCE / LARGE_AT_ONCE), |jobs| (jobs, 1));
         Self { places: Semaphore::new(at_once), at_once, large: large as u32 }
     }
 
-    /// At most so many have room.
+    /// The upper bound of concurrent transfers.
     pub(crate) fn at_once(&self) -> usize {
         self.at_once
     }
 
-    /// Waits for room for an object of so many bytes, however many if nobody
-    /// knows. Whoever waits first is first.
+    /// Waits for the permits of an object, first come first served. An unknown size counts as large.
     pub(crate) async fn take(&self, bytes: Option<u64>) -> Option<SemaphorePermit<'_>> {
         let is_small = bytes.is_some_and(|bytes| bytes <= SMALL_BYTES_MAX);
-        // It is never closed.
+        // The semaphore is never closed.
         self.places.acquire_many(if is_small { 1 } else { self.large }).await.ok()
     }
 }

@@ -1,4 +1,4 @@
-//! Where the bytes of a put or an append come from.
+//! The sources of a put or an append: files and stdin.
 
 use std::fs::{File, Metadata};
 use std::os::fd::AsFd;
@@ -24,7 +24,7 @@ pub enum Source {
 }
 
 impl Source {
-    /// Its length, where that is known before it is read.
+    /// The length, if it is known before reading.
     pub fn known_len(&self) -> Option<u64> {
         match self {
             Self::Stdin => None,
@@ -32,14 +32,14 @@ impl Source {
         }
     }
 
-    /// Whether its bytes can be had a second time: a pipe gives them once.
+    /// Whether the source can be read twice. A pipe cannot.
     pub fn can_be_read_again(&self) -> bool {
         self.known_len().is_some()
     }
 
     fn open(&self) -> std::io::Result<File> {
         match self {
-            // Read as a file: through a descriptor of its own, without a second buffer.
+            // Duplicate the descriptor to read stdin as a file, without its buffer.
             Self::Stdin => std::io::stdin().as_fd().try_clone_to_owned().map(File::from),
             Self::File(path) => File::open(path),
         }
@@ -59,15 +59,15 @@ impl std::fmt::Display for Source {
     }
 }
 
-/// One content of a source, which may have to be sent more than once. A file
-/// that changes meanwhile is an error: what was read is neither what it was
-/// before nor what it is now.
+/// A source that may be sent more than once, with the same bytes each time.
+///
+/// A file that changes meanwhile is an error, because the bytes read would mix two versions.
 #[derive(Debug, Clone)]
 pub struct Upload {
     source: Source,
-    /// The file as it was when it was first opened; of what is no file, nothing.
+    /// The file's stamp when it was first opened. `None` for a pipe or a device.
     first: Arc<OnceLock<Option<FileStamp>>>,
-    /// Whether it was found to be another when it was to be sent again.
+    /// Whether a resend found the file changed.
     has_changed: Arc<AtomicBool>,
 }
 
@@ -80,17 +80,17 @@ impl Upload {
         &self.source
     }
 
-    /// Whether what was sent before can be sent no more, as the file has changed.
+    /// Whether the file changed after the first send, so that the same bytes cannot be sent again.
     pub fn has_changed(&self) -> bool {
         self.has_changed.load(Ordering::Relaxed)
     }
 
-    /// The bytes, piece by piece; the same each time. An error names the source.
+    /// Streams the bytes, which are the same on every call. Errors name the source.
     pub async fn open(&self, progress: ProgressBar) -> Result<BoxStream<'static, Result<Bytes>>> {
         let source = self.source.clone();
         let opened = tokio::task::spawn_blocking(move || source.open()).await.map_err(std::io::Error::from).flatten();
         let file = opened.map_err(|error| self.source.read_error(&error))?;
-        // A second descriptor, to look at the file once all of it was read.
+        // A second descriptor, to check the file after the last read.
         let open = file.try_clone().map_err(|error| self.source.read_error(&error))?;
         let is_first = self.first.get().is_none();
         self.check(&open, is_first)?;
@@ -102,7 +102,7 @@ impl Upload {
         Ok(pieces.chain(end).boxed())
     }
 
-    /// That the open file is still what it was when it was first opened.
+    /// Checks that the file is unchanged since it was first opened.
     fn check(&self, open: &File, is_first: bool) -> Result<()> {
         let now = FileStamp::of(open).map_err(|error| self.source.read_error(&error))?;
         if *self.first.get_or_init(|| now) == now {
@@ -114,20 +114,20 @@ impl Upload {
     }
 }
 
-/// What of a file is another once somebody has written to it.
+/// The metadata that changes when a file is written or replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct FileStamp {
     device: u64,
     inode: u64,
     bytes: u64,
-    /// In seconds and nanoseconds.
+    /// The mtime, in seconds and nanoseconds.
     modified: (i64, i64),
-    /// The same, and nobody can set it back.
+    /// The ctime, which cannot be set back.
     changed: (i64, i64),
 }
 
 impl FileStamp {
-    /// `None` for what is no file: a pipe, a device.
+    /// Returns `None` for a pipe or a device.
     fn of(file: &File) -> std::io::Result<Option<Self>> {
         let meta = file.metadata()?;
         Ok(meta.is_file().then(|| Self {
@@ -185,22 +185,21 @@ mod tests {
         assert!(!reading.has_changed());
     }
 
-    /// How a read ends of a file of three pieces that is changed after the first.
+    /// Reads a file of three pieces, and changes it after the first piece.
     async fn read_while(change: impl FnOnce(&Path)) -> Result<usize> {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("f");
         std::fs::write(&path, vec![1; 3 * PIECE_BYTES]).unwrap();
         let mut pieces = open(Source::File(path.clone())).await.unwrap();
         let first = pieces.next().await.unwrap().unwrap();
-        // Times of files are as coarse as the kernel's clock ticks.
+        // File times are only as fine as the kernel's clock tick.
         std::thread::sleep(std::time::Duration::from_millis(20));
         change(&path);
         let rest: Vec<Bytes> = pieces.try_collect().await?;
         Ok(first.len() + rest.concat().len())
     }
 
-    /// It was stored as a mixture of what it was and what it became, and the
-    /// put went well.
+    /// Regression: the put succeeded and stored a mixture of both versions.
     #[tokio::test]
     async fn a_file_that_changes_while_it_is_read_breaks_off() {
         assert_eq!(read_while(|_| ()).await, Ok(3 * PIECE_BYTES));
@@ -209,7 +208,7 @@ mod tests {
         let grown = read_while(|path| {
             std::fs::OpenOptions::new().append(true).open(path).unwrap().write_all(b"more").unwrap();
         });
-        // Whoever sets the time of the last write back is told by the other one.
+        // The ctime exposes a writer that sets the mtime back.
         let disguised = read_while(|path| {
             let written = std::fs::metadata(path).unwrap().modified().unwrap();
             std::fs::write(path, vec![2; 3 * PIECE_BYTES]).unwrap();
@@ -221,7 +220,7 @@ mod tests {
         }
     }
 
-    /// Under one id other bytes were sent than the first time.
+    /// Regression: a retry sent different bytes under the same id.
     #[tokio::test]
     async fn a_file_that_is_another_is_not_sent_again() {
         let dir = tempfile::tempdir().unwrap();

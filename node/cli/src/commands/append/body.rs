@@ -1,4 +1,4 @@
-//! What is sent: the sources one after the other, each as it follows what is before it.
+//! The body of an append: the sources in order, each spliced onto the data before it.
 
 use std::collections::VecDeque;
 
@@ -11,7 +11,7 @@ use super::splice::ExistingRows;
 use crate::compression::HEAD_BYTES;
 use crate::transfer::{Source, Upload};
 
-/// The bytes of all sources; as they are where `rows` says nothing of what is there.
+/// Streams the bytes of all sources. They pass unchanged if `rows` is `None`.
 pub(super) fn body(
     readings: Vec<Upload>,
     rows: Option<ExistingRows>,
@@ -48,7 +48,7 @@ impl Body {
                 let joint = rows.join(&source.to_string(), &head, source == Source::Stdin)?;
                 let line_break = joint.breaks_line.then(|| Ok(Bytes::from_static(b"\n")));
                 let head = Some(head.slice(joint.skipped..)).filter(|head| !head.is_empty());
-                // Where nothing of it is left, nothing is to stand on a line of its own.
+                // Add no line break if the source had only a header.
                 let before = line_break.filter(|_| head.is_some()).into_iter().chain(head.map(Ok));
                 pieces = stream::iter(before.collect::<Vec<_>>()).chain(pieces).boxed();
             }
@@ -57,7 +57,7 @@ impl Body {
     }
 }
 
-/// The first bytes of a source, at least [`HEAD_BYTES`] if it has as many.
+/// Reads at least [`HEAD_BYTES`] of a source, or all of a shorter one.
 async fn head(pieces: &mut BoxStream<'static, Result<Bytes>>) -> Result<Bytes> {
     let mut head = BytesMut::new();
     while head.len() < HEAD_BYTES {

@@ -1,20 +1,21 @@
-//! One record of a CSV, to compare columns by.
+//! Parses single CSV records, to compare columns and to detect torn rows.
+//!
+//! `csv-core` does not fit here: it accepts misplaced and unclosed quotes silently, and skips blank lines.
 
-/// The first record of some bytes.
+/// A parsed CSV record.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Record {
     pub(super) cells: Vec<String>,
-    /// The byte behind it and its line break.
+    /// The offset just past the record and its line break.
     pub(super) end: usize,
-    /// Whether it has a line break.
+    /// Whether the record ends in a line break.
     pub(super) is_ended: bool,
-    /// Whether it has quotes where a record that begins here could have none,
-    /// or an open one: it is a part of one.
+    /// Whether the record has a misplaced or unclosed quote, and so is a fragment of a record.
     pub(super) is_torn: bool,
 }
 
 impl Record {
-    /// Whether both have the same names, however they are written.
+    /// Whether both records have the same column names, ignoring case, quotes and surrounding spaces.
     pub(super) fn is_same_header(&self, other: &Self) -> bool {
         let same = |(one, other): (&String, &String)| one.trim().eq_ignore_ascii_case(other.trim());
         let is_named = self.cells.iter().any(|cell| !is_number(cell) && !cell.trim().is_empty());
@@ -22,7 +23,7 @@ impl Record {
     }
 }
 
-/// The first record in `bytes`. A quote opens only behind a separator.
+/// Parses the first record in `bytes`. A quote opens only at the start of a cell.
 pub(super) fn parse_record(bytes: &[u8], separator: u8) -> Record {
     let mut found = Record { cells: Vec::new(), end: bytes.len(), is_ended: false, is_torn: false };
     let (mut cell, mut is_quoted, mut was_quoted) = (Vec::new(), false, false);
@@ -59,9 +60,10 @@ pub(super) fn parse_record(bytes: &[u8], separator: u8) -> Record {
     found
 }
 
-/// The last record of bytes that are the end of a CSV, or all of it (`is_whole`).
-/// In the middle of a text in quotes a line break is no end: where reading from
-/// the first line on leads to records that are none, it began within such a text.
+/// Parses the last record of a CSV's tail, or of the whole file if `is_whole`.
+///
+/// A tail may start inside a quoted cell, where a line break ends no record. If parsing from the
+/// first line break gives torn records, it restarts after the first closing quote.
 pub(super) fn last_record(bytes: &[u8], separator: u8, is_whole: bool) -> Record {
     let behind = |found: Option<usize>| found.map_or(bytes.len(), |at| at + 1);
     let line = behind(bytes.iter().position(|byte| *byte == b'\n'));
@@ -83,13 +85,13 @@ pub(super) fn last_record(bytes: &[u8], separator: u8, is_whole: bool) -> Record
     if is_last { found } else { from(starts[1]).1 }
 }
 
-/// What separates the cells of a CSV: tabs by its name, or else what its first line has most of.
+/// Guesses the separator: a tab for `.tsv`, or else the one that is most frequent in the first line.
 pub(super) fn guess_separator(name: &str, head: &[u8]) -> u8 {
     if name.to_ascii_lowercase().ends_with(".tsv") {
         return b'\t';
     }
     let found = [b',', b';', b'\t', b'|'].map(|separator| (parse_record(head, separator).cells.len(), separator));
-    // Of equals the first one.
+    // On a tie, the first candidate wins.
     found.into_iter().rev().max_by_key(|(cells, _)| *cells).map_or(b',', |(_, separator)| separator)
 }
 
@@ -119,7 +121,7 @@ mod tests {
         let last = |bytes: &str, is_whole| last_record(bytes.as_bytes(), b',', is_whole);
         assert_eq!(last("a,b\n1,\"x\ny,z", true).cells, ["1", "x\ny,z"]);
         assert!(last("a,b\n1,\"x\ny,z", true).is_torn);
-        // It begins in a text that has a line break.
+        // This tail starts inside a quoted cell that has a line break.
         assert_eq!(last("one\ntwo, three\",4\n5,\"six\nseven\"", false).cells, ["5", "six\nseven"]);
     }
 

@@ -1,5 +1,4 @@
-//! How the rows of a file follow those of an object: without a second header,
-//! and each on a line of its own.
+//! Splices a file's rows onto an object: drops a repeated header and adds a missing line break.
 
 use shoal_types::{Error, Format, Result};
 
@@ -10,35 +9,35 @@ use crate::compression::{HEAD_BYTES, decompress_head, detect_format};
 const AS_IS_HINT: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
                      whatever they are";
 
-/// What is between an object and a source that follows.
+/// The adjustments between an object and the source that follows it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Splice {
-    /// Bytes at the source's beginning that are left out: a byte-order mark, a header.
+    /// Leading bytes of the source to skip: a byte-order mark and a header.
     pub(super) skipped: usize,
-    /// Whether a line break is missing before it.
+    /// Whether to insert a line break before the source.
     pub(super) breaks_line: bool,
 }
 
-/// The rows that are there so far.
+/// The start and end of the rows that the object has so far.
 #[derive(Debug, Clone)]
 pub(super) struct ExistingRows {
     name: String,
     format: Format,
-    /// How they begin, and how they end.
+    /// The first and the last bytes, up to [`HEAD_BYTES`] each.
     head: Vec<u8>,
     tail: Vec<u8>,
 }
 
 impl ExistingRows {
-    /// Those of the object `name`, which begins and ends so.
+    /// Describes the object `name` by its first and last bytes.
     pub(super) fn of(name: &str, format: Format, head: Vec<u8>, tail: Vec<u8>) -> Self {
         Self { name: name.to_owned(), format, head, tail }
     }
 
-    /// The same rows, read with options that the object was put with.
+    /// Applies the read options that were stored with the object.
     ///
     /// # Errors
-    /// [`Error::Invalid`] where a file of the same kind brings lines that are no rows.
+    /// [`Error::Invalid`] if the options skip leading lines, which an appended file would also have.
     pub(super) fn read_as(mut self, reading: Option<&str>, parse_csv_options: CsvOptionsParser) -> Result<Self> {
         let Some(reading) = reading.filter(|_| self.format == Format::Csv) else { return Ok(self) };
         match parse_csv_options(reading)? {
@@ -46,7 +45,7 @@ impl ExistingRows {
                 format!("'{}' is read without its first {lines} lines, which another file would bring too", self.name),
                 "append the rows alone: tail -n +N FILE | shoal append --as-is NAME",
             )),
-            // No line names columns: each is a row.
+            // Without a header, every line is a row.
             (Some(false), _) => {
                 self.format = Format::Text;
                 Ok(self)
@@ -55,8 +54,8 @@ impl ExistingRows {
         }
     }
 
-    /// Whether what follows depends on nothing that others may change by
-    /// appending rows: there is a header, and the last row is ended.
+    /// Whether the object has a header and ends in a line break. Concurrent appends then cannot
+    /// affect the splice.
     pub(super) fn ends_cleanly(&self) -> bool {
         !self.head.is_empty() && !self.lacks_final_newline()
     }
@@ -65,7 +64,7 @@ impl ExistingRows {
         self.tail.last().is_some_and(|last| !matches!(last, b'\n' | b'\r'))
     }
 
-    /// Takes what follows.
+    /// Records appended bytes.
     pub(super) fn push(&mut self, bytes: &[u8]) {
         if self.head.len() < HEAD_BYTES {
             self.head.extend_from_slice(&bytes[..bytes.len().min(HEAD_BYTES - self.head.len())]);
@@ -74,12 +73,12 @@ impl ExistingRows {
         self.tail.drain(..self.tail.len().saturating_sub(HEAD_BYTES));
     }
 
-    /// How a source that begins with `head` follows. What comes through a pipe
-    /// (`is_stream`) may go on in the middle of a row, and does so where it can
-    /// be nothing else.
+    /// Decides how to splice a source that starts with `head`.
+    ///
+    /// A pipe (`is_stream`) may continue a row. It is taken to do so if it cannot start a new one.
     ///
     /// # Errors
-    /// [`Error::Invalid`] where its rows are others.
+    /// [`Error::Invalid`] if the source has other columns or another format.
     pub(super) fn join(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
         let found = detect_format(head);
         if self.is_compressed() {
@@ -109,7 +108,7 @@ impl ExistingRows {
         matches!(self.format, Format::Gzip | Format::Zstd | Format::Bzip2)
     }
 
-    /// A compressed file grows by compressed files, in which no header can be left out.
+    /// Only compressed files can follow a compressed object, and their headers cannot be dropped.
     fn join_compressed(&self, source: &str, head: &[u8], found: Option<Format>, is_stream: bool) -> Result<Splice> {
         if is_stream || head.is_empty() {
             return Ok(Splice::default());
@@ -142,12 +141,12 @@ impl ExistingRows {
             return Ok(Splice { skipped: mark + theirs.end, breaks_line: self.lacks_final_newline() });
         }
         let is_row = theirs.cells.len() == ours.cells.len();
-        // A small object is known as a whole; of a long one the end.
+        // The tail of a small object is the whole object.
         let last = last_record(&self.tail, separator, self.head.len() == self.tail.len() && self.head == self.tail);
         if is_stream && (self.lacks_final_newline() || last.is_torn) {
-            // The two halves of a row have one cell more between them than it has; two rows have twice as many.
+            // The two halves of a torn row have one cell more than a row. Two whole rows have twice as many.
             let is_ended = last.cells.len() == ours.cells.len() && !last.is_torn;
-            // Where the header itself may be torn, the next row says how many columns there are.
+            // If the header itself may be torn, the next row gives the number of columns.
             let next = parse_record(&head[mark + theirs.end..], separator);
             let is_alike = ours.is_ended || !next.is_ended || next.cells.len() == ours.cells.len();
             let breaks_line = ours.cells.len() > 1 && is_ended && is_row && !theirs.is_torn && is_alike;
@@ -190,15 +189,14 @@ impl ExistingRows {
     }
 }
 
-/// The length of a byte-order mark, which only the beginning of a file may have.
+/// The length of a leading byte-order mark. Only the start of a file may have one.
 fn bom_bytes(bytes: &[u8]) -> usize {
     if bytes.starts_with("\u{feff}".as_bytes()) { "\u{feff}".len() } else { 0 }
 }
 
-/// Whether a first record names columns rather than being a row: one of its
-/// cells is the name of a column, or stands as text above numbers.
+/// Whether the first record looks like a header: a cell names a column, or is text above numbers.
 fn looks_like_header(ours: &Record, theirs: &Record, mut rest: &[u8], separator: u8) -> bool {
-    /// Rows that are looked at.
+    /// The most rows that are sampled.
     const ROWS_MAX: usize = 20;
     let is_word = |cell: &str| {
         let missing = ["", "na", "n/a", "null", "none", "nan", "-", "inf"];
@@ -233,7 +231,7 @@ mod tests {
         rows
     }
 
-    /// What an object becomes by a file, or by what comes through a pipe.
+    /// The object's content after appending a file or a pipe.
     fn joined(name: &str, content: &str, more: &str, is_stream: bool) -> Option<String> {
         let joint = rows(name, content).join("'more'", more.as_bytes(), is_stream).ok()?;
         Some(format!("{content}{}{}", if joint.breaks_line { "\n" } else { "" }, &more[joint.skipped..]))
@@ -243,7 +241,7 @@ mod tests {
         assert_eq!(joined("b/x.csv", content, more, is_stream).as_deref(), expected, "{content:?} {more:?}");
     }
 
-    // The header stood among the rows, and two rows became one.
+    // Regression: the header landed among the rows, and two rows merged.
     #[test]
     fn a_csv_is_appended_without_its_header_and_on_a_line_of_its_own() {
         for is_stream in [false, true] {
@@ -277,7 +275,7 @@ mod tests {
         }
     }
 
-    // A property of any table, by a generator that gives the same ones each time.
+    // A property test over tables from a seeded generator.
     #[test]
     fn wherever_a_stream_is_torn_it_is_whole_again() {
         let mut state = 0x2545_f491_4f6c_dd1d_u64;
@@ -297,7 +295,7 @@ mod tests {
                 table += &(cells.join(",") + "\n");
             }
             for at in 1..table.len() {
-                // A text above numbers might be a header, which is refused.
+                // Text above numbers may be a header, and is then refused.
                 if let Some(joined) = joined("b/x.csv", &table[..at], &table[at..], true) {
                     assert_eq!(joined, table, "torn at {at}");
                 }

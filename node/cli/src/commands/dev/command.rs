@@ -1,4 +1,4 @@
-//! The command that `shoal dev` runs beside its peers.
+//! Runs the user's command beside the peers of `shoal dev`.
 
 use std::io::IsTerminal;
 use std::os::unix::process::ExitStatusExt;
@@ -11,7 +11,7 @@ use tokio::signal::unix::SignalKind;
 use crate::failure::Failure;
 use crate::interrupt::Interrupts;
 
-/// Runs the command to its end. Its exit code becomes the failure's.
+/// Runs the command to its end. A non-zero exit code is passed on as a failure.
 pub(crate) async fn run(
     program: &str,
     args: &[String],
@@ -25,7 +25,7 @@ pub(crate) async fn run(
         .kill_on_drop(true)
         .spawn()
         .map_err(|error| Failure::Message {
-            // As shells say it.
+            // The exit codes that shells use.
             code: if error.kind() == std::io::ErrorKind::NotFound { 127 } else { 126 },
             message: format!("cannot run '{program}': {error}"),
             hint: String::new(),
@@ -41,8 +41,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Passes a signal on. A Ctrl-C at the terminal has reached the command
-/// already, as it is in the terminal's foreground group.
+/// Forwards a signal to the command. A Ctrl-C at a terminal is not forwarded: the command is in the
+/// foreground process group and got it too.
 fn forward(signal: i32, child: Option<u32>) {
     let interrupt = signal == SignalKind::interrupt().as_raw_value();
     if interrupt && std::io::stdin().is_terminal() {
@@ -50,7 +50,7 @@ fn forward(signal: i32, child: Option<u32>) {
     }
     let signal = if interrupt { Signal::INT } else { Signal::TERM };
     if let Some(pid) = child.and_then(|pid| Pid::from_raw(pid.cast_signed())) {
-        // It may have ended just now; then there is nobody to tell.
+        // The process may have just exited.
         let _ = kill_process(pid, signal);
     }
 }

@@ -1,4 +1,4 @@
-//! How much room there is, and how fast the disk is.
+//! Checks the disk's free space and speed.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -8,19 +8,19 @@ use std::time::{Duration, Instant};
 use super::findings::{Finding, Grade};
 use crate::units;
 
-/// With less room a peer soon refuses data.
+/// With less free space than this, a peer soon refuses data.
 const FREE_MIN: u64 = 5 << 30;
 
-/// Syncs that are timed; of each some hundred bytes.
+/// The number of timed syncs, of a few hundred bytes each.
 const SYNCS: usize = 11;
 
-/// A sync that takes longer slows every name and layout.
+/// A slower sync delays every change of a name or of the layout.
 const SYNC_SLOW: Duration = Duration::from_millis(50);
 
-/// Bytes written to see how fast that goes.
+/// The bytes written to measure throughput.
 const WRITE_TEST_BYTES: usize = 64 << 20;
 
-/// A disk that writes fewer bytes a second is slower than a common network.
+/// A disk with fewer bytes per second is slower than a common network.
 const WRITE_SLOW: f64 = 100e6;
 
 pub(super) fn check(dir: &Path) -> Vec<Finding> {
@@ -59,8 +59,7 @@ fn free_space_finding(dir: &Path) -> Finding {
     }
 }
 
-/// How long a sync of some hundred bytes takes, as a rule, and bytes per
-/// second of a file that is written and synced.
+/// Measures the median time of a small sync, and the bytes per second of a synced write.
 fn speed(dir: &Path) -> io::Result<(Duration, f64)> {
     let mut file: File = tempfile::tempfile_in(dir)?;
     let mut syncs = Vec::with_capacity(SYNCS);

@@ -2,20 +2,20 @@ use std::fmt;
 
 use serde::Serialize;
 
-/// How bad it is.
+/// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Grade {
     Fine,
-    /// It works, and may bite later.
+    /// Works now, but may cause trouble later.
     Odd,
     Wrong,
 }
 
-/// Something that was looked at, what it is like, and what to do about it.
+/// The result of one check, with its remedy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Finding {
-    /// What it is about, in a word.
+    /// The subject of the check, in one word.
     pub(super) about: &'static str,
     pub(super) grade: Grade,
     pub(super) what: String,

@@ -1,14 +1,14 @@
-//! How the mesh is, in plain words.
+//! The sentences of the health report.
 
 use shoal_gateway::view::{DiskView, HealthView, MemberHealthView};
 use shoal_types::Health;
 
 use crate::{rebalance_status, units};
 
-/// Names of lost objects that are told one by one; all that are known are in the JSON.
+/// The most lost objects that are listed by name. The JSON has all that are known.
 const LOST_NAMES_SHOWN: usize = 10;
 
-/// The answer, first of all.
+/// The overall verdict, which is the report's first line.
 pub(super) fn verdict(health: &HealthView) -> String {
     if health.chunks_lost > 0 {
         let (chunks, objects) = (units::count(health.chunks_lost), units::count(health.objects_lost));
@@ -34,7 +34,7 @@ pub(super) fn verdict(health: &HealthView) -> String {
     "Not everything is at full replication: see below.".into()
 }
 
-/// Nothing is missing, and yet there is less than is wanted.
+/// The verdict when no copy is missing, but there are too few members for the copies wanted.
 fn too_few_members(health: &HealthView) -> String {
     let members = units::counted(health.members.len() as u64, "member", "members");
     let (what, there, wanted) = match health.copies_beyond_members {
@@ -48,7 +48,7 @@ fn too_few_members(health: &HealthView) -> String {
     format!("All is there that {members} can hold: {what}{there} of {wanted} copies wanted. Add members for the rest.")
 }
 
-/// `12 chunks, in 36 copies as wanted, 5 members`.
+/// Formats `12 chunks, in 36 copies as wanted, 5 members`.
 fn copies(health: &HealthView) -> String {
     let at_most = if health.exact { "" } else { "at most " };
     let chunks = units::counted(health.chunks, "chunk", "chunks");
@@ -57,7 +57,7 @@ fn copies(health: &HealthView) -> String {
     format!("{at_most}{chunks}, in {copies} as wanted, {members}")
 }
 
-/// What was counted, and what goes on.
+/// Lines on the counts, on missing and lost data, and on data that is moving.
 pub(super) fn details(health: &HealthView) -> Vec<String> {
     let mut lines = Vec::new();
     if !health.quick {
@@ -95,7 +95,7 @@ pub(super) fn details(health: &HealthView) -> Vec<String> {
     lines
 }
 
-/// What is wrong with members, and what to do about it.
+/// Lines on the members' problems, with their remedies.
 pub(super) fn notices(health: &HealthView) -> Vec<String> {
     let mut notices = Vec::new();
     let there = health.members.iter().filter(|member| !member.away).count();
@@ -199,7 +199,7 @@ mod tests {
         assert!(verdict(&least).ends_with(": 1 chunk, in 1 copy as wanted, 1 member."), "{}", verdict(&least));
     }
 
-    /// Three copies were told to be there as wanted where two members had two.
+    /// Regression: two copies on two members were reported as the three that were wanted.
     #[test]
     fn fewer_copies_than_wanted_are_told_though_nothing_is_missing() {
         let mut two = health(vec![member("a", DiskView::Fine), member("b", DiskView::Fine)]);

@@ -1,4 +1,4 @@
-//! Which files a put stores, and under which names.
+//! Plans a put: lists its files and gives each an object name.
 
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
@@ -10,16 +10,16 @@ use crate::failure::Failure;
 use crate::object_name;
 use crate::transfer::Source;
 
-/// Files that one put may store: more than that is a matter of several.
+/// The most files in one put.
 const FILES_MAX: usize = 1_000_000;
-/// Directories below each other.
+/// The deepest nesting of directories.
 const DEPTH_MAX: usize = 64;
 
-/// What a put will do.
+/// The objects that a put will store, and the files that it refuses.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     pub(super) puts: Vec<Put>,
-    /// What cannot be stored, or not be read.
+    /// Failures of files that cannot be read or stored.
     pub(super) refused: Vec<Failure>,
 }
 
@@ -30,10 +30,10 @@ pub(super) struct Put {
     pub(super) name: ObjectName,
 }
 
-/// Which source becomes which object.
+/// Maps each source file to an object name.
 ///
 /// # Errors
-/// What makes no sense as a whole; of a single source, whatever is wrong with it.
+/// Fails if the command as a whole is invalid, or if its only source is.
 pub(super) fn plan(sources: &[PathBuf], target: &str) -> Result<Plan, Failure> {
     let mut plan = Plan::default();
     for source in sources {
@@ -63,7 +63,7 @@ pub(super) fn plan(sources: &[PathBuf], target: &str) -> Result<Plan, Failure> {
 }
 
 impl Plan {
-    /// A source, and all that is below it.
+    /// Adds a source and, for a directory, all files below it.
     fn add(&mut self, source: &Path, target: &str) -> Result<(), Failure> {
         let prefix = target.strip_suffix('/');
         if source.as_os_str() == "-" {
@@ -89,9 +89,9 @@ impl Plan {
         Ok(())
     }
 
-    /// The files below a directory; links are followed.
+    /// Adds the files below a directory, following links.
     fn walk(&mut self, root: &Path, meta: &Metadata, prefix: &str) -> Result<(), Failure> {
-        // Each with itself and the directories around it, the outermost first.
+        // Each directory comes with the identities of its ancestors and itself, outermost first.
         let mut waiting = vec![(root.to_path_buf(), vec![identity(meta)])];
         while let Some((dir, around)) = waiting.pop() {
             let unreadable = |error: &std::io::Error| Failure::file("read", &dir, error);
@@ -131,8 +131,7 @@ impl Plan {
     }
 }
 
-/// What is around the files in a directory, itself included. One that a link
-/// leads back to would be read for ever.
+/// Adds a directory to its chain of ancestors. Refuses a cycle of links and nesting beyond [`DEPTH_MAX`].
 fn enter(path: &Path, meta: &Metadata, around: &[Identity]) -> Result<Vec<Identity>, Failure> {
     let this = identity(meta);
     if let Some(at) = around.iter().rev().position(|dir| *dir == this) {
@@ -204,8 +203,7 @@ mod tests {
         assert_eq!(plan.refused.len(), 2, "{:?}", plan.refused);
     }
 
-    // Below the 64th directory nothing was stored, with a warning that it was no
-    // file, and the put counted as one that went well.
+    // Regression: files deeper than 64 directories were skipped with a warning, and the put succeeded.
     #[test]
     fn what_is_too_deep_to_be_stored_is_a_failure() {
         let dir = tempfile::tempdir().unwrap();
@@ -227,7 +225,7 @@ mod tests {
         assert!(message.contains("/no/such"), "{message}");
     }
 
-    // Nothing was stored, though the help says that the others are.
+    // Regression: one missing file kept the others from being stored.
     #[test]
     fn of_several_a_missing_one_does_not_keep_the_others() {
         let dir = tempfile::tempdir().unwrap();
@@ -237,12 +235,12 @@ mod tests {
         assert_eq!((plan.puts.len(), plan.puts[0].name.as_str()), (1, "b/h.txt"));
         let [Failure::Message { message, code: 1, .. }] = &plan.refused[..] else { panic!("{:?}", plan.refused) };
         assert!(message.contains("'/no/such'"), "{message}");
-        // What makes no sense as a whole stores nothing.
+        // An invalid command stores nothing.
         assert!(names(&[file.clone(), "/no/such".into()], "b/k").is_err());
         assert!(names(&[file, "-".into()], "b/").is_err());
     }
 
-    // Three files became 99 objects: the links were followed until the system gave up.
+    // Regression: a cycle of links turned three files into 99 objects.
     #[test]
     fn a_link_that_leads_back_is_not_followed() {
         let dir = tempfile::tempdir().unwrap();
