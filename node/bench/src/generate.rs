@@ -31,7 +31,7 @@ struct TpchArgs {
     #[arg(long, default_value_t = 0.1, value_parser = parse_scale)]
     sf: f64,
 
-    /// Rows of a row group: fewer make more chunks, so more tasks.
+    /// Rows per row group. Fewer rows make more chunks, and so more tasks.
     #[arg(long, default_value_t = tpch_data::ROW_GROUP_ROWS, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     row_group_rows: usize,
 
@@ -39,7 +39,7 @@ struct TpchArgs {
     dir: PathBuf,
 }
 
-/// A scale factor: above nothing, and such that the data fits a large disk.
+/// Parses a scale factor. It must be positive, and small enough that the data fits a large disk.
 pub fn parse_scale(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(scale) if scale > 0.0 && scale <= 10_000.0 => Ok(scale),

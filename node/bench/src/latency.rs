@@ -50,7 +50,7 @@ struct Row {
     query: &'static str,
     mesh: Latency,
     versus: Option<Latency>,
-    /// The mesh's median over the other's: below 1 the mesh is faster.
+    /// The mesh's median divided by the other mesh's. Below 1, this mesh is faster.
     ratio: Option<f64>,
 }
 
@@ -60,14 +60,14 @@ struct Latency {
     p99_ms: f64,
 }
 
-/// Names and statements. `{n}` is another number in each run, so that no plan is used twice.
+/// The queries, with their names. `{n}` changes in each run, so that no plan is reused.
 const QUERIES: [(&str, &str); 3] = [
     ("repeated", "SELECT n_regionkey, count(*) FROM nation GROUP BY 1"),
     ("new constant", "SELECT count(*) FROM nation WHERE n_nationkey < {n}"),
     ("no table", "SELECT {n}"),
 ];
 
-/// Runs on one mesh before it is the other's turn. The first turn is not counted.
+/// The number of runs on one mesh before the other takes its turn. The first turn is a warm-up.
 const TURN_RUNS: u32 = 50;
 
 impl LatencyArgs {
@@ -132,7 +132,7 @@ impl Report {
     }
 }
 
-/// A client of the mesh, once that has the table `nation`.
+/// Puts the table `nation` into the mesh, and returns a client.
 async fn put_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
     let client = mesh.client(0)?;
     let body = Upload::new(Source::File(table.to_owned())).open(progress(None)).await?;
@@ -140,7 +140,7 @@ async fn put_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
     Ok(client)
 }
 
-/// The time until the whole answer has come.
+/// Runs a query and returns the time until its answer is complete.
 async fn time_query(client: &Client, sql: String) -> Result<Duration, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query::new(sql)).await?;

@@ -29,7 +29,7 @@ use shoal_cli::interrupt::interruptible;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_host::{memory_bytes, slots};
 
-/// Measure a mesh of peers on this machine against something on the same data in the same run.
+/// Measure a mesh on this machine against a baseline, on the same data and in the same run.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench tpch --sf 1 --versus datafusion
@@ -88,14 +88,13 @@ pub async fn start_mesh(options: &MeshOptions) -> Result<LocalMesh, Failure> {
     LocalMesh::start(&MeshOptions { slots: options.slots.or(fitting), ..options.clone() }, memory_bytes()).await
 }
 
-/// The smallest of the sorted times that `percent` of them do not exceed
-/// (nearest rank); `None` when there are none.
+/// The nearest-rank percentile of sorted times. `None` if there are none.
 fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied()
 }
 
-/// The middle of the times, in seconds. There is at least one.
+/// The median of the times, or NaN if there are none.
 fn median(mut times: Vec<f64>) -> f64 {
     times.sort_by(f64::total_cmp);
     times.get(times.len() / 2).copied().unwrap_or(f64::NAN)

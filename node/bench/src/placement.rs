@@ -14,12 +14,12 @@ use shoal_cli::stdout;
   shoal bench placement
   shoal bench placement --peers 10,100 --zones 3 --json")]
 pub(super) struct PlacementArgs {
-    /// Among how many peers.
+    /// The numbers of peers to measure.
     #[arg(long, value_delimiter = ',', default_value = "10,100,1000",
         value_parser = clap::value_parser!(u16).range(4..=4_096))]
     peers: Vec<u16>,
 
-    /// How many zones they are in, at most.
+    /// The most zones that the peers are spread over.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=4_096))]
     zones: u16,
 

@@ -1,21 +1,20 @@
-//! What the system says of the peers' processes.
+//! Reads the peers' memory use and I/O from `/proc`.
 
 use std::fs;
 
 use shoal_cli::local_mesh::LocalMesh;
 
-/// Bytes that the peers' writes have made dirty, those of killed peers left
-/// out; `None` where the system does not say so of every one.
+/// The bytes that the living peers' writes have dirtied. `None` unless the system reports it for all of them.
 pub(super) fn written_bytes(mesh: &LocalMesh) -> Option<u64> {
     pids(mesh).map(|pid| value(&fs::read_to_string(format!("/proc/{pid}/io")).ok()?, "write_bytes:")).sum()
 }
 
-/// Bytes in memory of each peer.
+/// The resident bytes of each peer.
 pub(super) fn resident_bytes(mesh: &LocalMesh) -> Vec<u64> {
     memory(mesh, "VmRSS:")
 }
 
-/// The most bytes that any peer has had in memory.
+/// The highest peak of resident bytes among the peers.
 pub(super) fn peak_bytes(mesh: &LocalMesh) -> u64 {
     memory(mesh, "VmHWM:").into_iter().max().unwrap_or(0)
 }
@@ -29,7 +28,7 @@ fn pids(mesh: &LocalMesh) -> impl Iterator<Item = u32> {
     mesh.children.iter().filter_map(|child| child.pid())
 }
 
-/// The number behind `field` at the beginning of a line.
+/// Parses the number after `field` at the start of a line.
 fn value(text: &str, field: &str) -> Option<u64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(field))?;
     rest.split_whitespace().next()?.parse().ok()

@@ -21,7 +21,7 @@ use tokio::process::Command;
 use super::median;
 use crate::sample_text;
 
-/// A word count by the tools of the shell: as a job, and as a pipeline. And tiny Python functions a second.
+/// A word count with shell tools, as a job and as a local pipeline. Also tiny Python functions per second.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench programs --mb 256
@@ -35,7 +35,7 @@ pub(super) struct ProgramsArgs {
     #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
     peers: u16,
 
-    /// Runs, of which the median counts, after one that does not.
+    /// Counted runs, after one that is not counted; the median is shown.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
     runs: u16,
 
@@ -59,15 +59,15 @@ struct Report {
     runs: u16,
     mesh_seconds: f64,
     pipeline_seconds: f64,
-    /// Mesh over pipeline: below 1 the mesh is faster.
+    /// The mesh's time divided by the pipeline's. Below 1, the mesh is faster.
     ratio: f64,
-    /// Whether both counted the same.
+    /// Whether both gave the same counts.
     equal: bool,
-    /// Calls of a Python function that does nothing, from one client.
+    /// Calls per second of a trivial Python function, from one client.
     functions_per_second: Option<f64>,
 }
 
-/// Letters alone, so that both sort and split alike whatever the text.
+/// Keeps ASCII letters only, so that both sides split and sort any text alike.
 const WORDS: &str = "LC_ALL=C tr -cs '[:alpha:]' '\\n'";
 const COUNTS: &str = "LC_ALL=C uniq -c";
 
@@ -150,7 +150,7 @@ impl ProgramsArgs {
     }
 }
 
-/// The lines that the job prints, sorted.
+/// Runs the word count as a job, and returns its sorted lines.
 async fn count_on_mesh(client: &Client) -> Result<Vec<String>, Failure> {
     let request = RunRequest {
         map: WORDS.into(),
@@ -187,7 +187,7 @@ async fn measure_functions(python: &Path, gateway: &str) -> Result<f64, Failure>
     printed.trim().parse().map_err(|_| Failure::request(format!("no figure, but '{printed}'"), ""))
 }
 
-/// What a command prints; what it says of errors goes to the terminal.
+/// Runs a command and returns its stdout. Its stderr goes to the terminal.
 async fn output(command: &mut Command) -> Result<Vec<u8>, Failure> {
     let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true).output().await;
     let output = output.map_err(|error| Failure::usage(format!("cannot start a command: {error}"), ""))?;
@@ -197,8 +197,8 @@ async fn output(command: &mut Command) -> Result<Vec<u8>, Failure> {
     }
 }
 
-/// Counts and their words. `tr` prints an empty line where its input begins
-/// with something else than a letter, and there are several inputs on a mesh.
+/// Sorts the lines of counts and drops the count of empty words. `tr` prints an empty line for each
+/// input that starts with a non-letter, and a mesh has several inputs.
 fn sort_counts(lines: &[u8]) -> Vec<String> {
     let lines = String::from_utf8_lossy(lines);
     let has_word = |line: &&str| line.split_whitespace().nth(1).is_some();

@@ -1,26 +1,25 @@
-//! Text to count words in: files of a directory, as plain UTF-8.
+//! Collects sample text for word counts from the UTF-8 files of a directory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-/// Directories with text in them on common systems, in the order in which
-/// they are tried.
+/// Directories that hold text on common systems, in the order in which they are tried.
 const TEXT_DIRS: [&str; 4] = ["/usr/share/common-licenses", "/usr/share/perl", "/usr/share/doc", "/usr/share"];
 
-/// Files longer than this are left out: more likely data than prose.
+/// Longer files are skipped, as they are more likely data than prose.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// Files looked at.
+/// The most files that are read.
 const FILES_MAX: usize = 20_000;
 
-/// Directories below each other.
+/// The deepest nesting of directories.
 const DEPTH_MAX: usize = 8;
 
-/// Text of about `wanted` bytes out of the files below `dir`, over and over
-/// where there is less. `dir` defaults to text that is on every machine.
-/// Gives the text and where it came from.
+/// Collects about `wanted` bytes from the files below `dir`, repeating them if there are fewer.
+///
+/// `dir` defaults to a system directory. Returns the text and the directory that it came from.
 pub fn collect(dir: Option<&Path>, wanted: usize) -> anyhow::Result<(Vec<u8>, PathBuf)> {
     let candidates: Vec<PathBuf> = match dir {
         Some(dir) => vec![dir.to_owned()],
@@ -49,7 +48,7 @@ pub fn collect(dir: Option<&Path>, wanted: usize) -> anyhow::Result<(Vec<u8>, Pa
         let more = once.min(wanted - text.len());
         text.extend_from_within(..more);
     }
-    // Whole lines, and whole characters with them.
+    // Cut at a line break, which is also a character boundary.
     if let Some(end) = text.iter().rposition(|byte| *byte == b'\n') {
         text.truncate(end + 1);
     }
@@ -65,7 +64,7 @@ fn gather(dir: &Path, wanted: usize, depth: usize, files: &mut usize, text: &mut
         }
         let Ok(kind) = entry.file_type() else { continue };
         if kind.is_dir() && depth > 0 {
-            // One that may not be read is passed over.
+            // Skip an unreadable directory.
             let _ = gather(&entry.path(), wanted, depth - 1, files, text);
         } else if kind.is_file() && entry.metadata().is_ok_and(|meta| meta.len() <= FILE_BYTES_MAX) {
             *files += 1;

@@ -25,7 +25,7 @@ use super::median;
 use super::processes::peak_bytes;
 use super::versus::HINT;
 
-/// A sort as TeraSort has it: lines of 100 bytes with random keys, on the mesh and by `sort` or DuckDB.
+/// A TeraSort: lines of 100 bytes with random keys, sorted by the mesh and by `sort` or DuckDB.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench sort --mb 1000
@@ -78,12 +78,12 @@ struct Report {
     cores: usize,
     runs: u16,
     task_memory_bytes: u64,
-    /// The most memory that a peer has used.
+    /// The highest peak memory among the peers.
     peak_bytes: u64,
     versus: &'static str,
     mesh_seconds: f64,
     sort_seconds: f64,
-    /// Mesh over the other: below 1 the mesh is faster.
+    /// The mesh's time divided by the baseline's. Below 1, the mesh is faster.
     ratio: f64,
 }
 
@@ -149,7 +149,7 @@ impl SortArgs {
     }
 }
 
-/// Ten random letters, the number of the line, and filling.
+/// Writes lines of ten random letters, the line's number and padding.
 fn write_lines(path: &Path, lines: u64) -> std::io::Result<()> {
     let mut file = BufWriter::with_capacity(1 << 20, File::create(path)?);
     let filling = ".".repeat(53);
@@ -162,7 +162,7 @@ fn write_lines(path: &Path, lines: u64) -> std::io::Result<()> {
     file.flush()
 }
 
-/// The seconds until all rows have come, which are checked on their way.
+/// Sorts on the mesh and checks the rows as they arrive. Returns the seconds taken.
 async fn sort_on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f64, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query { task_memory_bytes: task_memory, ..Query::new(SQL) }).await?;
@@ -185,7 +185,7 @@ async fn sort_on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f
     Err(Failure::mesh("the answer ended before it was whole", ""))
 }
 
-/// The last line, if all are in order behind the one before.
+/// Checks that the batch is sorted and follows `last`. Returns its last line.
 fn check_order(batch: &RecordBatch, last: String) -> Result<String, Failure> {
     let lines = cast(batch.column(0), &DataType::Utf8View).map_err(|error| Failure::request(error, ""))?;
     let lines = lines.as_string_view();
@@ -209,7 +209,7 @@ fn duckdb(python: &Path, path: &Path, dir: &Path, memory: u64) -> Command {
     duckdb
 }
 
-/// The seconds that a command takes; `hint` says where it comes from.
+/// Runs a command and returns the seconds taken. `hint` says how to install it.
 async fn time_command(command: &mut Command, hint: &str) -> Result<f64, Failure> {
     let name = command.as_std().get_program().display().to_string();
     let started = Instant::now();

@@ -20,13 +20,13 @@ use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::WriteMode;
 use shoal_cli::{stdout, units};
 
-/// Objects on their way at once, and files copied at once beside them: as many as `shoal put` sends.
+/// Concurrent large transfers, and concurrent file copies in the baseline.
 const LARGE_AT_ONCE: usize = 4;
 
-/// Copies of each chunk that are measured, where there are that many peers.
+/// The replication factors to measure, on meshes with enough peers.
 const REPLICAS: [u16; 2] = [1, REPLICAS_MOST];
 
-/// The most copies of a chunk, and peers of a mesh that does not sync.
+/// The highest replication factor, and the most peers in an unsynced or direct mesh.
 const REPLICAS_MOST: u16 = 3;
 
 /// The mesh as a store: MB/s, operations and names per second, beside the disk, hashes and network under it.
@@ -58,11 +58,12 @@ With more than 3 peers one is killed at the end, and it is told when 3 copies of
 first half of them nobody disturbs; during the other half small objects are put and got, and how long 99 % of these \
 took at most is told as a ratio to the same after the repair.")]
 pub(super) struct StoreArgs {
-    /// On which disk: a directory is made in there, and removed again [default: the system's temporary one].
+    /// The disk to measure: a temporary directory is made in DIR [default: the system's temporary directory].
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
-    /// Of the large objects together, rounded down to whole ones of 16 MiB. The disk holds up to R + 5 times that.
+    /// The total size of the large objects, rounded down to a multiple of 16 MiB. The run needs up
+    /// to R + 5 times that on disk.
     #[arg(long, default_value = "1GiB", value_parser = units::parse_bytes)]
     bytes: u64,
 
@@ -78,12 +79,12 @@ pub(super) struct StoreArgs {
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     names: u32,
 
-    /// Meshes of so many peers, on this machine.
+    /// The sizes of the meshes, on this machine.
     #[arg(long, value_delimiter = ',', default_value = "1,3,4", value_parser = clap::value_parser!(u16).range(1..=16))]
     peers: Vec<u16>,
 
-    /// Whether peers sync to disk before they acknowledge. Users' peers always do; without, it shows what it costs.
-    /// With 'direct' they are synced, and started with 'up --direct-io'.
+    /// Whether peers sync to disk before they acknowledge. Real peers always do; 'off' shows what
+    /// that costs. With 'direct' they sync and are started with 'up --direct-io'.
     #[arg(long, value_delimiter = ',', value_enum, default_value = "on,direct,off")]
     sync: Vec<SyncMode>,
 
@@ -105,7 +106,7 @@ impl SyncMode {
     }
 }
 
-/// A mesh that is measured.
+/// The configuration of one measured mesh.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct MeshConfig {
     peers: u16,
@@ -113,7 +114,7 @@ struct MeshConfig {
     writing: WriteMode,
 }
 
-/// What each mesh is asked to do.
+/// The load that each mesh gets.
 #[derive(Debug, Clone, Copy)]
 struct Load {
     time: Duration,
@@ -126,7 +127,7 @@ impl StoreArgs {
         let objects = usize::try_from(self.bytes / OBJECT_BYTES).unwrap_or(usize::MAX).max(1);
         let load = Load { time: Duration::from_secs(self.seconds.into()), jobs: self.jobs, names: self.names };
         eprintln!("making {objects} files of {}", units::bytes(OBJECT_BYTES));
-        // Outlives every mesh in it; dropped on any way out, it is removed.
+        // The directory outlives every mesh in it. Dropping it removes it, on any return path.
         let scratch = Scratch::make(self.dir.as_deref(), objects).await?;
         eprintln!("the machine");
         let machine = Machine::measure(&scratch, load.time).await?;
@@ -145,8 +146,8 @@ impl StoreArgs {
     }
 }
 
-/// First those that write as peers do unless they are told otherwise; of the
-/// others, which are for comparison, no peer dies.
+/// Lists the meshes to measure, those with default writes first. The others are only for
+/// comparison, and are too small for the test that kills a peer.
 fn meshes(peers: &[u16], sync: &[SyncMode]) -> Vec<MeshConfig> {
     let of = |mode: SyncMode| {
         let peers = peers.iter().filter(move |peers| mode == SyncMode::On || **peers <= REPLICAS_MOST);

@@ -52,10 +52,10 @@ struct Report {
     runs: u16,
     mesh_mb_per_second: f64,
     loop_mb_per_second: f64,
-    /// Mesh over loop: above 1 the mesh is faster.
+    /// The mesh's MB/s divided by the loop's. Above 1, the mesh is faster.
     ratio: f64,
     distinct_words: usize,
-    /// Whether both counted the same.
+    /// Whether both gave the same counts.
     equal: bool,
 }
 
@@ -129,7 +129,7 @@ impl TextArgs {
     }
 }
 
-/// Distinct words, and all of them.
+/// Counts words on the mesh. Returns the numbers of distinct words and of all words.
 async fn count_on_mesh(client: &Client) -> Result<(usize, i64), Failure> {
     let mut rows = client.sql(&Query::new(SQL)).await?;
     let (mut reader, mut distinct, mut total) = (AnswerReader::new(), 0, 0);
@@ -149,7 +149,7 @@ async fn count_on_mesh(client: &Client) -> Result<(usize, i64), Failure> {
     Err(Failure::mesh("the answer ended before it was whole", ""))
 }
 
-/// What one would write without a mesh: the same words, in one thread.
+/// The baseline: counts the same words with a hash map in one thread.
 fn count(text: &str) -> (usize, i64) {
     let mut counts: HashMap<String, i64> = HashMap::new();
     let mut total = 0;

@@ -75,9 +75,9 @@ impl TpcdsArgs {
         Ok(Report::new(self.sf, self.peers, self.runs, peak_bytes(mesh), rows))
     }
 
-    /// Has DuckDB make tables and queries.
+    /// Generates the tables and queries with DuckDB.
     async fn generate(&self, dir: &Path) -> Result<(), Failure> {
-        // Under another name until it is whole, should this be interrupted.
+        // Generate under a temporary name, in case this is interrupted.
         let making = dir.with_file_name(format!("making-tpcds-sf{}", self.sf));
         let _ = std::fs::remove_dir_all(&making);
         std::fs::create_dir_all(&making).map_err(|error| Failure::file("make the directory", &making, &error))?;
@@ -92,7 +92,7 @@ impl TpcdsArgs {
     }
 }
 
-/// What is in a folder, by name.
+/// Lists a directory, sorted by name.
 fn files(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let entries = std::fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut files: Vec<PathBuf> = entries.map_err(|error| Failure::file("read", dir, &error))?;

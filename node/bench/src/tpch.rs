@@ -84,7 +84,7 @@ impl TpchArgs {
     }
 }
 
-/// A table's file, made if it is not there from an earlier run.
+/// Returns a table's file, and generates it unless an earlier run did.
 pub(super) async fn generate(table: &'static str, sf: f64, dir: &Path) -> Result<PathBuf, Failure> {
     let path = dir.join(format!("{table}.parquet"));
     if path.exists() {
@@ -92,7 +92,7 @@ pub(super) async fn generate(table: &'static str, sf: f64, dir: &Path) -> Result
     }
     let dir = dir.to_owned();
     let made = tokio::task::spawn_blocking(move || -> anyhow::Result<PathBuf> {
-        // Under another name until it is whole, should this be interrupted.
+        // Generate under a temporary name, in case this is interrupted.
         let making = dir.join(format!("making-{table}"));
         std::fs::create_dir_all(&making)?;
         let made = tpch_data::write(table, sf, &making, tpch_data::ROW_GROUP_ROWS)?;

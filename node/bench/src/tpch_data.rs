@@ -1,4 +1,4 @@
-//! TPC-H data, made on the spot (TPC Benchmark H, by the crate `tpchgen`).
+//! Generates TPC-H tables as Parquet files, with the crate `tpchgen`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -16,15 +16,15 @@ use tpchgen_arrow::{
     CustomerArrow, LineItemArrow, NationArrow, OrderArrow, PartArrow, PartSuppArrow, RegionArrow, SupplierArrow,
 };
 
-/// Rows of a row group: about 8 MiB of `lineitem`, so that a table has
-/// several chunks long before it is large.
+/// Rows per row group: about 8 MiB of `lineitem`, so that even a small table has several chunks.
 pub const ROW_GROUP_ROWS: usize = 250_000;
 
 /// The tables, the smallest first.
 pub const TABLES: [&str; 8] = ["region", "nation", "supplier", "customer", "part", "partsupp", "orders", "lineitem"];
 
-/// Writes a table as one Parquet file, at scale factor `sf` (1 is about 1 GB of
-/// text in all tables together), in row groups of `rows`. Gives the path.
+/// Writes a table as one Parquet file with row groups of `rows`, and returns its path.
+///
+/// Scale factor 1 is about 1 GB of text in all tables together.
 pub fn write(table: &str, sf: f64, dir: &Path, rows: usize) -> anyhow::Result<PathBuf> {
     let path = dir.join(format!("{table}.parquet"));
     match table {

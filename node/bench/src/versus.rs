@@ -1,4 +1,4 @@
-//! Queries on a mesh and by another engine, in turn, on the same files.
+//! Runs queries alternately on a mesh and on a baseline engine, over the same files.
 
 mod python;
 
@@ -33,7 +33,7 @@ pub(super) enum Versus {
     Polars,
 }
 
-/// The other engine, with the same tables.
+/// The baseline engine, with the same tables as the mesh.
 enum BaselineEngine {
     DataFusion(PlainSession),
     Python(Box<PythonEngine>),
@@ -53,7 +53,7 @@ pub(super) struct Report {
     peers: u16,
     cores: usize,
     runs: u16,
-    /// The most memory that a peer has used.
+    /// The highest peak memory among the peers.
     peak_bytes: u64,
     queries: Vec<Row>,
     mesh_seconds: f64,
@@ -69,17 +69,18 @@ pub(super) struct Row {
     ratio: f64,
     stages: usize,
     tasks: u32,
-    /// Whether both gave the same rows: to the last bit as DataFusion, as many with the same sums as others.
+    /// Whether the results agree: bit for bit with DataFusion, and by row count and column sums
+    /// with the others.
     equal: bool,
 }
 
-/// The table that a Parquet file is, by its name.
+/// The table name of a Parquet file: its stem.
 fn table_of(file: &Path) -> &str {
     file.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
 }
 
 impl Comparison {
-    /// Puts the files into the mesh, and names them to the other engine.
+    /// Puts the files into the mesh, and registers them with the baseline engine.
     pub(super) async fn start(
         client: Client,
         versus: Versus,
@@ -112,7 +113,7 @@ impl Comparison {
             let (versus_seconds, same) = self.other.run(sql, &batches).await?;
             equal &= same;
             shape = (stages, tasks);
-            // The first run reads files and footers for the first time.
+            // The first run is a warm-up: it reads files and footers cold.
             if run > 0 {
                 ours.push(mesh_seconds);
                 theirs.push(versus_seconds);
@@ -136,7 +137,7 @@ async fn datafusion(files: &[PathBuf]) -> Result<PlainSession, Failure> {
 }
 
 impl BaselineEngine {
-    /// The seconds that it takes, and whether its rows are these.
+    /// Runs a query. Returns the seconds taken, and whether the result matches `ours`.
     async fn run(&mut self, sql: &str, ours: &[RecordBatch]) -> Result<(f64, bool), Failure> {
         match self {
             Self::DataFusion(plain) => {
@@ -154,7 +155,7 @@ impl BaselineEngine {
     }
 }
 
-/// Rows, stages and tasks.
+/// Runs a query on the mesh. Returns its rows and its numbers of stages and tasks.
 async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
     let mut rows = client.sql(&Query::new(sql)).await?;
     let (mut reader, mut batches) = (AnswerReader::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! Weighted rendezvous hashing, and what it is compared with.
+//! The placement algorithms under comparison: weighted rendezvous hashing and a hash ring.
 
 use shoal_placement::{Group, PlacementKey};
 use shoal_types::{Member, PeerId};
@@ -6,18 +6,18 @@ use shoal_types::{Member, PeerId};
 /// The default weight of a member.
 pub(super) const DEFAULT_WEIGHT: u32 = 100;
 
-/// Virtual nodes on the ring for a member of the usual weight.
+/// The ring's virtual nodes for a member of the default weight.
 const VIRTUAL_NODES: u32 = 256;
 
-/// What is compared.
+/// A placement algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Algorithm {
-    /// Weighted rendezvous over zones: the one in use.
+    /// Weighted rendezvous hashing over zones, which Shoal uses.
     Rendezvous,
     Ring,
 }
 
-/// A way to place keys, prepared for some members.
+/// An algorithm, prepared for a set of members.
 pub(super) enum Candidate {
     Rendezvous(Group),
     Ring(Ring),
@@ -58,13 +58,13 @@ impl Candidate {
     }
 }
 
-/// Consistent hashing (Karger et al., 1997): each member has as many points on a ring as
-/// its weight says. The next points after a key are its owners.
+/// Consistent hashing (Karger et al., 1997). Each member has points on a ring in proportion to its
+/// weight. The points that follow a key are its owners.
 pub(super) struct Ring {
-    /// Each with the number of its zone.
+    /// Each member, with the index of its zone.
     members: Vec<(PeerId, usize)>,
     zones: usize,
-    /// Places, each with the index of a member, in order.
+    /// The ring's positions in order, each with the index of its member.
     points: Vec<(u64, u32)>,
 }
 
@@ -104,7 +104,7 @@ impl Ring {
     }
 }
 
-/// A word drawn from bytes.
+/// Hashes bytes to a `u64`.
 pub(super) fn hash_u64(bytes: &[u8]) -> u64 {
     blake3::hash(bytes).as_bytes().first_chunk().copied().map_or(0, u64::from_le_bytes)
 }

@@ -1,4 +1,4 @@
-//! The figures that matter, measured on each candidate.
+//! Measures the balance, data movement and speed of a placement algorithm.
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
@@ -9,11 +9,11 @@ use shoal_types::{Member, PeerId};
 
 use super::candidates::{Algorithm, Candidate, DEFAULT_WEIGHT, hash_u64};
 
-/// Lookups that are timed in one go; the fastest of [`TIMED_ROUNDS`] counts.
+/// The lookups in one timed round. The fastest of [`TIMED_ROUNDS`] rounds counts.
 const TIMED_LOOKUPS: usize = 1_000;
 const TIMED_ROUNDS: usize = 50;
 
-/// What is placed on whom.
+/// The size of the simulated mesh and of its data.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Workload {
     pub(super) peers: usize,
@@ -22,29 +22,29 @@ pub(super) struct Workload {
     pub(super) keys: u64,
 }
 
-/// One candidate among so many peers.
+/// The results of one algorithm at one number of peers.
 #[derive(Debug, Serialize)]
 pub(super) struct Row {
     pub(super) candidate: String,
     pub(super) peers: usize,
     pub(super) keys: u64,
-    /// The largest share over the mean. 1 is the least possible.
+    /// The largest share divided by the mean. The optimum is 1.
     pub(super) largest_over_mean: f64,
-    /// Copies made when a member joins, over those that it holds then. 1 is the least possible.
+    /// Copies made when a member joins, divided by the copies that it then holds. The optimum is 1.
     pub(super) moved_by_join: f64,
-    /// Copies made when a member leaves, over those that it held. 1 is the least possible.
+    /// Copies made when a member leaves, divided by the copies that it held. The optimum is 1.
     pub(super) moved_by_leave: f64,
-    /// What a member of double weight holds, over the mean of the others. 2 is wanted.
+    /// The share of a member of double weight, divided by the others' mean. The optimum is 2.
     pub(super) double_weight: f64,
-    /// Copies in the same zone as another of the same key although there are zones enough.
+    /// Copies that share a zone with another copy of their key, although there are enough zones.
     pub(super) same_zone: u64,
     pub(super) lookup_us: f64,
-    /// Time to prepare for a look-up when members have changed.
+    /// The time to rebuild the lookup structure after the members change.
     pub(super) prepare_ms: f64,
     pub(super) memory_bytes: usize,
 }
 
-/// `count` members of the usual weight, spread over `zones` zones.
+/// Makes `count` members of the default weight, spread over `zones` zones.
 pub(super) fn members(count: usize, zones: usize) -> Vec<Member> {
     let one = |n: usize| Member {
         id: PeerId::from_bytes(*blake3::hash(&(n as u64).to_le_bytes()).as_bytes()),
@@ -61,7 +61,7 @@ pub(super) fn measure(kind: Algorithm, setting: Workload) -> Row {
     let Workload { peers, zones, replicas, keys } = setting;
     let more = members(peers + 1, zones);
     let all = &more[..peers];
-    // The one that leaves, or is heavier, is not the one that joins.
+    // The member that leaves or gains weight is not the one that joins.
     let (mut heavier, heavy) = (all.to_vec(), peers / 2);
     heavier[heavy].weight *= 2;
     let fewer: Vec<Member> = all.iter().filter(|member| member.id != all[heavy].id).cloned().collect();
@@ -90,10 +90,10 @@ pub(super) fn measure(kind: Algorithm, setting: Workload) -> Row {
     }
 }
 
-/// Where all keys are. There are at least as many members as replicas.
+/// The owners of all keys. Requires at least as many members as replicas.
 struct Assignment {
     replicas: usize,
-    /// Those of each key, one key after the other.
+    /// The owners of each key, concatenated.
     owners: Vec<PeerId>,
     shares: BTreeMap<PeerId, u64>,
 }
@@ -113,13 +113,13 @@ impl Assignment {
         self.shares.get(&peer).copied().unwrap_or(0)
     }
 
-    /// Copies that are where there was none before.
+    /// Counts the copies on peers that did not own their key in `before`.
     fn not_in(&self, before: &Self) -> usize {
         let keys = self.owners.chunks(self.replicas).zip(before.owners.chunks(self.replicas));
         keys.map(|(has, had)| has.iter().filter(|owner| !had.contains(owner)).count()).sum()
     }
 
-    /// Copies short of `wanted` zones for each key.
+    /// Sums, over all keys, the zones by which a key's owners fall short of `wanted`.
     fn same_zone(&self, members: &[Member], wanted: usize) -> u64 {
         let zones: BTreeMap<PeerId, &str> = members.iter().map(|member| (member.id, member.zone.as_str())).collect();
         let of_key = |owners: &[PeerId]| {

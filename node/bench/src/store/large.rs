@@ -1,4 +1,4 @@
-//! Objects of 16 MiB, put from files and got again.
+//! Puts and gets objects of 16 MiB.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use shoal_types::ObjectName;
 use super::LARGE_AT_ONCE;
 use super::scratch::{OBJECT_BYTES, Scratch};
 
-/// Puts every file of `scratch`, the peers asked in turn. Gives the time that it took.
+/// Puts every file of `scratch` through the peers in turn. Returns the time taken.
 pub(super) async fn put(clients: &[Client], scratch: &Scratch) -> Result<Duration, Failure> {
     let started = Instant::now();
     stream::iter(assign_objects(clients, scratch)?)
@@ -29,8 +29,8 @@ pub(super) async fn put(clients: &[Client], scratch: &Scratch) -> Result<Duratio
     Ok(started.elapsed())
 }
 
-/// Gets every object again, of the same peer that it was put through. The
-/// bytes are counted and dropped. Gives the time that it took.
+/// Gets every object through the peer that it was put through, and discards the bytes. Returns the
+/// time taken.
 pub(super) async fn get(clients: &[Client], scratch: &Scratch) -> Result<Duration, Failure> {
     let started = Instant::now();
     stream::iter(assign_objects(clients, scratch)?)
@@ -51,7 +51,7 @@ pub(super) async fn get(clients: &[Client], scratch: &Scratch) -> Result<Duratio
     Ok(started.elapsed())
 }
 
-/// Which peer is asked for which object, made of which file.
+/// Assigns each file an object name and a peer.
 fn assign_objects<'a>(
     clients: &'a [Client],
     scratch: &'a Scratch,

@@ -1,4 +1,4 @@
-//! A listing of many names.
+//! Measures a listing of many names.
 
 use std::time::{Duration, Instant};
 
@@ -13,12 +13,10 @@ use super::small;
 
 const PREFIX: &str = "names/";
 
-/// Puts on their way at once while the names are made, which is not measured:
-/// enough that many share a sync.
+/// Concurrent puts while the names are created, which is not timed. There are enough that many share a sync.
 const PUTS_AT_ONCE: usize = 64;
 
-/// Makes `count` names with 1 KiB each, and gives the time that a listing of
-/// them through one peer takes, page by page.
+/// Creates `count` objects of 1 KiB, and times a paged listing of them through one peer.
 pub(super) async fn list(clients: &[Client], count: u32) -> Result<Duration, Failure> {
     let Some(first) = clients.first() else { return Err(Failure::mesh("there is no peer to ask", "")) };
     stream::iter(clients.iter().cycle().zip(0..count))

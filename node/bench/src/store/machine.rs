@@ -1,4 +1,4 @@
-//! What the machine can do without a mesh.
+//! Measures the machine without a mesh: disk, hashing and loopback.
 
 pub(super) mod copy_baseline;
 mod disk;
@@ -16,38 +16,36 @@ use super::LARGE_AT_ONCE;
 use super::scratch::{Scratch, blocking};
 use super::throughput::Throughput;
 
-/// For how long each hash, and the stream over loopback, is run.
+/// The duration of the hash and loopback measurements.
 const MEMORY_TIME: Duration = Duration::from_millis(500);
 
-/// The bounds that a mesh on this machine is held against.
+/// The machine's baselines, against which meshes are compared.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "what", rename = "machine")]
 pub(super) struct Machine {
     pub(super) cores: usize,
-    /// Of the large objects together.
+    /// The total size of the large objects.
     pub(super) bytes: u64,
-    /// Files copied or read, and objects put or got, at a time.
+    /// The number of concurrent copies, reads, puts or gets.
     pub(super) at_once: usize,
-    /// Files of 16 MiB copied, each synced, and their directory at the end.
+    /// Copying files of 16 MiB, with a sync of each file and a final one of their directory.
     pub(super) copy_mb_per_second: f64,
-    /// The copies read, each from its beginning to its end, out of the page cache.
+    /// Reading the copies sequentially from the page cache.
     pub(super) read_mb_per_second: f64,
-    /// The same copying over TCP streams of loopback, with BLAKE3: what
-    /// a put of one copy cannot do without.
+    /// Copying over loopback TCP with BLAKE3: the least work of a put with one copy.
     pub(super) checked_copy_mb_per_second: f64,
-    /// The same reading with BLAKE3, and over TCP streams: what a get cannot
-    /// do without.
+    /// Reading with BLAKE3 over loopback TCP: the least work of a get.
     pub(super) checked_read_mb_per_second: f64,
     /// On one core.
     pub(super) blake3_mb_per_second: f64,
     /// One TCP stream.
     pub(super) loopback_mb_per_second: f64,
-    /// 4 KiB written over each other and synced (fdatasync), one after the other.
+    /// Overwriting 4 KiB and calling fdatasync, in a loop.
     pub(super) sync: Option<Throughput>,
 }
 
 impl Machine {
-    /// Leaves nothing behind in `scratch`.
+    /// Measures the baselines. Leaves no files behind in `scratch`.
     pub(super) async fn measure(scratch: &Scratch, time: Duration) -> Result<Self, Failure> {
         let (dir, files, bytes) = (scratch.path().to_path_buf(), scratch.files().to_vec(), scratch.bytes());
         blocking(move || {

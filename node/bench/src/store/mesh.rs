@@ -1,4 +1,4 @@
-//! What one mesh does as a store.
+//! Measures one mesh as an object store.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use super::throughput::{Throughput, repeat};
 use super::{Load, MeshConfig, large, list_names, mb_per_second, scrub};
 use crate::processes;
 
-/// The figures of a mesh; `null` is what was not or could not be measured.
+/// The results of one mesh. `null` means not measured.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "what", rename = "mesh")]
 pub(super) struct MeshRow {
@@ -27,45 +27,45 @@ pub(super) struct MeshRow {
     pub(super) replicas: u16,
     /// Whether its peers synced what they acknowledged.
     pub(super) synced: bool,
-    /// Whether large chunks went past the page cache.
+    /// Whether large chunks bypassed the page cache.
     pub(super) direct: bool,
     pub(super) jobs: u16,
-    /// What the machine does as [`Machine`] has it, measured just before and just after the put.
+    /// The copy baselines of [`Machine`], measured again just before and just after the puts.
     pub(super) copy_mb_per_second: f64,
     pub(super) checked_copy_mb_per_second: f64,
-    /// Objects of 16 MiB, the peers asked in turn; the ratio is to that synced copy.
+    /// Puts of 16 MiB, through the peers in turn. The ratio is to the synced copy above.
     pub(super) put_mb_per_second: f64,
     pub(super) put_ratio: f64,
-    /// To that checked copy.
+    /// The ratio to the hashed copy above.
     pub(super) put_checked_ratio: f64,
-    /// The ratios are to the machine's read, and to its checked read.
+    /// Gets. The ratios are to the machine's plain read and to its hashed read.
     pub(super) get_mb_per_second: f64,
     pub(super) get_ratio: f64,
     pub(super) get_checked_ratio: f64,
     /// Whether every peer has a copy of everything.
     pub(super) get_is_local: bool,
-    /// On all disks together, for each byte of the large objects.
+    /// Bytes written to all disks per byte of the large objects.
     pub(super) written_bytes_per_byte: Option<f64>,
     /// Objects of 1 KiB, each under a new name.
     pub(super) small_put: Option<Throughput>,
     pub(super) small_get: Option<Throughput>,
-    /// On all disks together, for each of those puts.
+    /// Bytes written to all disks per small put.
     pub(super) written_bytes_per_small_put: Option<f64>,
-    /// Compare-and-set, each job on a name of its own, and all on one.
+    /// Compare-and-set, first with one name per job, then with all jobs on one name.
     pub(super) swap: Option<Throughput>,
     pub(super) swap_contended: Option<Throughput>,
     pub(super) names: u32,
     pub(super) names_per_second: f64,
-    /// Of each peer at the end.
+    /// Each peer's resident memory at the end.
     pub(super) resident_bytes: Vec<u64>,
-    /// All copies read and checked, out of the page cache, by all peers at once.
+    /// A scrub of all copies by all peers at once, from the page cache.
     pub(super) scrub_mb_per_second: Option<f64>,
-    /// After the death of a peer.
+    /// The repair after a peer is killed.
     pub(super) repair: Option<Repair>,
 }
 
 impl MeshRow {
-    /// Starts a mesh within `scratch`, measures, and takes it away again.
+    /// Starts a mesh in `scratch`, measures it and removes it.
     pub(super) async fn measure(
         scratch: &Scratch,
         machine: &Machine,
@@ -126,7 +126,7 @@ impl MeshRow {
         progress("names");
         let list_time = list_names::list(&clients, load.names).await?;
         let resident_bytes = processes::resident_bytes(mesh);
-        // With fewer peers left than copies are wanted, they are never all there.
+        // Repair can finish only if enough peers remain for all copies.
         let repair = if replicas > 1 && peers > replicas {
             progress("a peer dies");
             repair::measure_repair(mesh, load).await?
@@ -166,18 +166,18 @@ impl MeshRow {
     }
 }
 
-/// What was written in between; `None` where it is not known, or not counted:
-/// some file systems write nothing that the system ascribes to a process.
+/// The bytes written between two readings. `None` if unknown or zero: some file systems charge no
+/// writes to a process.
 fn written_between(before: Option<u64>, after: Option<u64>) -> Option<f64> {
     after?.checked_sub(before?).filter(|bytes| *bytes > 0).map(|bytes| bytes as f64)
 }
 
-/// Which job asks which peer.
+/// Assigns the jobs to the peers in turn.
 fn jobs(clients: &[Client], load: Load) -> impl Iterator<Item = (u16, Client)> {
     (0..load.jobs).zip(clients.iter().cycle().cloned())
 }
 
-/// Also gives what was put.
+/// Measures small puts. Also returns the names that were put.
 async fn small_puts(clients: &[Client], load: Load) -> Result<(Option<Throughput>, Vec<ObjectName>), Failure> {
     let put = |(job, client)| Put { client, prefix: format!("small/{job}"), names: Vec::new() };
     let (pace, jobs) = repeat(jobs(clients, load).map(put).collect(), load.time).await?;
@@ -189,13 +189,13 @@ async fn small_gets(clients: &[Client], load: Load, names: Vec<ObjectName>) -> R
         return Ok(None);
     }
     let names: Arc<[ObjectName]> = names.into();
-    // Spread over the names, so that no two jobs want the same one at a time.
+    // Spread the jobs over the names, so that no two get the same one at once.
     let apart = names.len() / usize::from(load.jobs);
     let get = |(job, client)| Get { client, names: names.clone(), at: usize::from(job) * apart };
     Ok(repeat(jobs(clients, load).map(get).collect(), load.time).await?.0)
 }
 
-/// On the name that each job is given; it is made first.
+/// Measures compare-and-set on the name that each job is given. Creates the names first.
 async fn swaps(clients: &[Client], load: Load, name_of: impl Fn(u16) -> String) -> Result<Option<Throughput>, Failure> {
     let mut swaps = Vec::new();
     for (job, client) in jobs(clients, load) {

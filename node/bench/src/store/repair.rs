@@ -1,5 +1,4 @@
-//! How soon all copies are there again after a peer has died, and what those
-//! who put and get meanwhile notice of it.
+//! Measures the repair after a peer's death, and its effect on concurrent puts and gets.
 //!
 //! ```text
 //!   kill ─▶ noticed ─▶ first copy ─▶ half of them ─▶ all ─▶ the same without repair
@@ -22,30 +21,30 @@ use super::small::{Get, Put};
 use super::throughput::{Counts, Throughput, repeat_and_count};
 use super::{Load, mb_per_second};
 
-/// How often it is looked again.
+/// The interval between checks of the repair's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// When it is given up.
+/// The time limit of a repair.
 const REPAIR_TIME_MAX: Duration = Duration::from_secs(900);
 
-/// For how long puts are measured, then gets, in turn.
+/// The duration of each alternating phase of puts and gets.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// Without repair so many rounds are measured at least.
+/// The fewest rounds that are measured after the repair.
 const CALM_ROUNDS_MIN: u32 = 4;
 
-/// What became of the copies that a killed peer had.
+/// The results of repairing a killed peer's copies.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Repair {
-    /// From the death until all copies were there again, a part of it under load.
+    /// The time from the kill until all copies were restored, partly under load.
     pub(super) seconds: f64,
-    /// From the death until the first one was made: so long it took to be noticed.
+    /// The time from the kill until the first new copy: the detection time.
     pub(super) noticed_seconds: f64,
     pub(super) bytes: u64,
-    /// While nobody waited for anything, and while small objects were put and got.
+    /// The repair rate without load, and under small puts and gets.
     pub(super) quiet_mb_per_second: Option<f64>,
     pub(super) loaded_mb_per_second: Option<f64>,
-    /// During repair, and afterwards without the dead peer.
+    /// Small puts and gets during the repair, and after it.
     pub(super) put: Option<Throughput>,
     pub(super) get: Option<Throughput>,
     pub(super) calm_put: Option<Throughput>,
@@ -53,7 +52,7 @@ pub(super) struct Repair {
 }
 
 impl Repair {
-    /// p99 of puts during repair, over that without.
+    /// The p99 of puts during the repair, divided by the p99 after it.
     pub(super) fn put_p99_ratio(&self) -> Option<f64> {
         Some(self.put.as_ref()?.p99_ms / self.calm_put.as_ref()?.p99_ms)
     }
@@ -63,8 +62,8 @@ impl Repair {
     }
 }
 
-/// Kills the last peer, and watches the others until they hold as many bytes
-/// of chunks as all did before; `None` when that takes too long.
+/// Kills the last peer, and waits until the others hold as many chunk bytes as all did before.
+/// `None` after [`REPAIR_TIME_MAX`].
 pub(super) async fn measure_repair(mesh: &mut LocalMesh, load: Load) -> Result<Option<Repair>, Failure> {
     let gateways = mesh.gateways();
     let clients = gateways.iter().map(|gateway| Client::new(gateway)).collect::<Result<Vec<_>, _>>()?;
@@ -125,13 +124,13 @@ pub(super) async fn measure_repair(mesh: &mut LocalMesh, load: Load) -> Result<O
     }))
 }
 
-/// Bytes of chunks that these peers have together.
+/// The total chunk bytes on these peers.
 async fn stored_bytes(clients: &[Client]) -> Result<u64, Failure> {
     let told = try_join_all(clients.iter().map(Client::status)).await?;
     Ok(told.iter().map(|status| status.chunk_bytes).sum())
 }
 
-/// Small puts and gets, in turn, and how long they were repeated.
+/// Alternating small puts and gets, with the time spent on each.
 #[derive(Default)]
 struct ForegroundLoad {
     puts: Counts,

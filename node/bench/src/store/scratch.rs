@@ -1,4 +1,4 @@
-//! A directory for one run, with the files that are copied and put.
+//! The temporary directory of one run, with its source files.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -8,14 +8,14 @@ use std::time::Duration;
 use shoal_cli::failure::Failure;
 use tempfile::TempDir;
 
-/// Of each large object: one chunk.
+/// The size of each large object: one chunk.
 pub(super) const OBJECT_BYTES: u64 = 16 << 20;
 
-/// How often, and after which pauses, the directory is removed once more.
+/// The most attempts to remove the directory, and the pause between them.
 const REMOVALS_MAX: u32 = 20;
 const REMOVAL_PAUSE: Duration = Duration::from_millis(50);
 
-/// Holds all that a run writes. Dropped, it is removed.
+/// Holds everything that a run writes. Dropping it removes the directory.
 pub(super) struct Scratch {
     dir: Option<TempDir>,
     path: PathBuf,
@@ -23,9 +23,10 @@ pub(super) struct Scratch {
 }
 
 impl Scratch {
-    /// Makes a directory in `parent` and in it `files` files, no two alike,
-    /// so that no store keeps one for another. They are synced: what is
-    /// measured next must not wait for their bytes.
+    /// Creates a directory in `parent` with `files` source files.
+    ///
+    /// The files differ, so that a store cannot deduplicate them. They are synced, so that the next
+    /// measurement does not wait for them.
     pub(super) async fn make(parent: Option<&Path>, files: usize) -> Result<Self, Failure> {
         let parent = parent.map_or_else(std::env::temp_dir, Path::to_path_buf);
         let fail = |error: &io::Error| Failure::file("make a directory in", &parent, error);
@@ -47,7 +48,7 @@ impl Scratch {
         &self.files
     }
 
-    /// Of all files together.
+    /// The total size of the files.
     pub(super) fn bytes(&self) -> u64 {
         self.files.len() as u64 * OBJECT_BYTES
     }
@@ -57,8 +58,7 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         let Some(dir) = self.dir.take() else { return };
         let path = dir.keep();
-        // Peers that were just killed, and threads of ours that nobody waits
-        // for, may still make a file in it.
+        // Peers that were just killed, and our own detached threads, may still create files here.
         for _ in 0..REMOVALS_MAX {
             match fs::remove_dir_all(&path) {
                 Ok(()) => return,
@@ -70,7 +70,7 @@ impl Drop for Scratch {
     }
 }
 
-/// Writes a file of bytes that follow from `number` and do not repeat.
+/// Writes a file of pseudo-random bytes, seeded by `number`.
 fn fill(path: &Path, number: u64) -> Result<(), Failure> {
     let mut piece = vec![0; 1 << 20];
     let mut source = blake3::Hasher::new().update(&number.to_le_bytes()).finalize_xof();
@@ -85,7 +85,7 @@ fn fill(path: &Path, number: u64) -> Result<(), Failure> {
     write().map_err(|error| Failure::file("write", path, &error))
 }
 
-/// Runs what blocks on a thread of its own.
+/// Runs blocking work on the blocking pool.
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {

@@ -1,12 +1,11 @@
-//! How fast the peers read and check all that they hold.
+//! Measures how fast the peers read and verify all their chunks.
 
 use std::time::Instant;
 
 use shoal_cli::failure::Failure;
 use shoal_gateway::Client;
 
-/// MB/s of all peers together, each as fast as it can; `None` where there was
-/// nothing to read.
+/// The combined MB/s of an unthrottled scrub on all peers. `None` if there was nothing to read.
 pub(super) async fn mb_per_second(clients: &[Client]) -> Result<Option<f64>, Failure> {
     let Some(first) = clients.first() else { return Ok(None) };
     let started = Instant::now();

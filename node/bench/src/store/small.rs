@@ -16,9 +16,9 @@ const OBJECT_BYTES: usize = 1 << 10;
 /// Puts new names, one after the other.
 pub(super) struct Put {
     pub(super) client: Client,
-    /// What its names begin with; no other job's do.
+    /// The prefix of this job's names, which no other job uses.
     pub(super) prefix: String,
-    /// What it has put.
+    /// The names put so far.
     pub(super) names: Vec<ObjectName>,
 }
 
@@ -31,12 +31,12 @@ impl Job for Put {
     }
 }
 
-/// Gets objects that are there, one after the other, over and over.
+/// Gets existing objects in a cycle.
 pub(super) struct Get {
     pub(super) client: Client,
     /// At least one.
     pub(super) names: Arc<[ObjectName]>,
-    /// Where it is in them.
+    /// The position in `names`.
     pub(super) at: usize,
 }
 
@@ -59,9 +59,9 @@ impl Job for Get {
 pub(super) struct Swap {
     pub(super) client: Client,
     pub(super) name: ObjectName,
-    /// Told from every other job's, so that no two versions are alike.
+    /// A number unique to this job, so that no two versions have the same content.
     pub(super) job: u64,
-    /// The version seen last; `None` when it must be looked for.
+    /// The version seen last. `None` if it must be read again.
     pub(super) seen: Option<Etag>,
     pub(super) swaps: u64,
 }
@@ -83,7 +83,7 @@ impl Job for Swap {
     }
 }
 
-/// `None` when others were faster, or so many that the peer gave up.
+/// Returns `None` if another job won, or if contention made the peer give up.
 fn none_if_contended<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Failure> {
     match outcome {
         Ok(value) => Ok(Some(value)),

@@ -1,4 +1,4 @@
-//! The figures as tables.
+//! Prints the results as tables.
 
 use shoal_cli::failure::Failure;
 use shoal_cli::{stdout, units};
@@ -8,7 +8,7 @@ use super::mesh::MeshRow;
 use super::repair::Repair;
 use super::throughput::Throughput;
 
-/// What was not measured.
+/// The cell of a value that was not measured.
 const NONE: &str = "-";
 
 pub(super) fn print(machine: &Machine, meshes: &[MeshRow]) -> Result<(), Failure> {
@@ -56,7 +56,7 @@ pub(super) fn print(machine: &Machine, meshes: &[MeshRow]) -> Result<(), Failure
     stdout::table(&header, &rows)
 }
 
-/// What a line is called, its unit, and the figure.
+/// A table row: its label, its unit, and the function that gets its value.
 type Line = (&'static str, &'static str, fn(&MeshRow) -> Option<f64>);
 
 const LINES: [Line; 32] = [
@@ -96,7 +96,7 @@ const LINES: [Line; 32] = [
     ("while repairing, get 1 KiB, p99", "ratio", |mesh| mesh.repair.as_ref().and_then(Repair::get_p99_ratio)),
 ];
 
-/// Three digits that count.
+/// Formats a value with about three significant digits.
 fn figure(value: Option<f64>) -> String {
     match value {
         None => NONE.into(),

@@ -1,4 +1,4 @@
-//! Operations repeated for a time by several jobs at once.
+//! Measures the throughput and latency of an operation that several jobs repeat concurrently.
 
 use std::time::{Duration, Instant};
 
@@ -8,10 +8,10 @@ use tokio::task::JoinSet;
 
 use crate::percentile;
 
-/// How long after the time of a measure an operation is still tried again.
+/// How long a refused operation is still retried after the measuring time is over.
 const OVERTIME_MAX: Duration = Duration::from_secs(60);
 
-/// One of those who repeat an operation, one after the other.
+/// A worker that repeats an operation sequentially.
 pub(super) trait Job: Send + 'static {
     /// Tries the operation once.
     fn attempt(&mut self) -> impl Future<Output = Result<Attempt, Failure>> + Send;
@@ -20,28 +20,28 @@ pub(super) trait Job: Send + 'static {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attempt {
     Done,
-    /// Somebody else was faster: the operation begins again, and its time runs on.
+    /// Another job won. The operation is retried, and its clock keeps running.
     Refused,
 }
 
-/// How fast operations came to their end.
+/// The throughput and latency of completed operations.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Throughput {
     pub(super) operations: u64,
     pub(super) per_second: f64,
-    /// From the first attempt to the end, in ms: of half of the operations no more than this, and of 99 %.
+    /// The median and 99th percentile latency, from the first attempt to completion.
     pub(super) p50_ms: f64,
     pub(super) p99_ms: f64,
-    /// Attempts that came to nothing, for each operation.
+    /// Refused attempts per completed operation.
     pub(super) refused_per_operation: f64,
-    /// Operations that were given up, as they were refused again and again.
+    /// Operations that were abandoned after repeated refusals.
     pub(super) unfinished: u64,
 }
 
-/// What became of attempts.
+/// The raw outcomes of attempts.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
-    /// How long each operation took that came to its end.
+    /// The latency of each completed operation.
     pub(super) times: Vec<Duration>,
     pub(super) refused: u64,
     pub(super) unfinished: u64,
@@ -56,7 +56,7 @@ impl Counts {
 }
 
 impl Throughput {
-    /// Of what happened within `elapsed`; `None` when no operation came to its end.
+    /// Summarises `counts` over `elapsed`. `None` if no operation completed.
     pub(super) fn of(counts: Counts, elapsed: Duration) -> Option<Self> {
         let Counts { mut times, refused, unfinished } = counts;
         times.sort_unstable();
@@ -72,22 +72,22 @@ impl Throughput {
     }
 }
 
-/// Has each of the jobs repeat its operation for `time`, and once at least.
-/// What is under way then may end, and counts: else only those who are lucky
-/// with a contended operation would be told of. Gives the jobs back. An error
-/// of one of them is that of all.
+/// Runs each job's operation repeatedly for `time`, and at least once. Returns the jobs too.
+///
+/// Operations in flight at the end finish and count. Otherwise only the lucky ones of a contended
+/// operation would be reported. One job's error fails all.
 pub(super) async fn repeat<J: Job>(jobs: Vec<J>, time: Duration) -> Result<(Option<Throughput>, Vec<J>), Failure> {
     let (counts, elapsed, jobs) = repeat_and_count(jobs, time).await?;
     Ok((Throughput::of(counts, elapsed), jobs))
 }
 
-/// As [`repeat`]; gives what was counted, and in what time.
+/// Like [`repeat`], but returns the raw counts and the elapsed time.
 pub(super) async fn repeat_and_count<J: Job>(
     jobs: Vec<J>,
     time: Duration,
 ) -> Result<(Counts, Duration, Vec<J>), Failure> {
     let started = Instant::now();
-    // Dropped on the way out, all jobs end.
+    // Dropping the set aborts all jobs, on any return path.
     let mut running: JoinSet<_> = jobs.into_iter().map(|job| work(job, started, time)).collect();
     let (mut jobs, mut sum) = (Vec::new(), Counts::default());
     while let Some(ended) = running.join_next().await {
@@ -148,7 +148,7 @@ mod tests {
         assert_eq!(Throughput::of(Counts { refused: 3, ..Counts::default() }, Duration::from_secs(1)), None);
     }
 
-    /// Done every other time.
+    /// Succeeds on every second attempt.
     struct EveryOther(u64);
 
     impl Job for EveryOther {

@@ -1,4 +1,4 @@
-//! An engine from Python beside a mesh, in a process of its own.
+//! Runs DuckDB or Polars in a Python process, as a baseline.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -13,21 +13,21 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
 const PROGRAM: &str = include_str!("run_queries.py");
 
-/// Sums differ by no more than this part, and this for each row: averages are
-/// floats, whose last digits depend on how they are computed.
+/// The tolerance for column sums: this fraction of the sum, or this much per row. Averages are
+/// floats, whose last digits depend on the order of computation.
 const DIFFERENCE_MAX: f64 = 1e-6;
 
-/// An engine that has the tables, and answers one query after the other.
+/// A Python process that has the tables and answers queries one at a time.
 pub(super) struct PythonEngine {
     queries: ChildStdin,
     answers: Lines<BufReader<ChildStdout>>,
-    /// Its package.
+    /// The engine's Python package.
     name: &'static str,
-    /// Ends with this value.
+    /// Dropping this kills the process.
     _process: Child,
 }
 
-/// What it says of an answer.
+/// The engine's summary of a result: time, row count and column sums.
 #[derive(Debug, Deserialize)]
 pub(super) struct ResultSummary {
     pub(super) seconds: f64,
@@ -36,7 +36,7 @@ pub(super) struct ResultSummary {
 }
 
 impl PythonEngine {
-    /// Starts the package of that name by a Python that has it.
+    /// Starts the engine `name` with a Python that has its package.
     pub(super) fn start(name: &'static str, python: &Path, files: &[PathBuf]) -> Result<Self, Failure> {
         let mut process = Command::new(python)
             .args(["-c", PROGRAM, name])
@@ -62,11 +62,11 @@ impl PythonEngine {
     }
 }
 
-/// Where the packages come from.
+/// The hint on installing the packages.
 pub(in super::super) const HINT: &str = "name a Python that has it: python3 -m venv v && v/bin/pip install duckdb pyarrow polars, then --python v/bin/python";
 
 impl ResultSummary {
-    /// Whether these are as many rows with the same sums of numbers.
+    /// Whether `batches` have the same row count and the same sums of numeric columns.
     pub(super) fn matches(&self, batches: &[RecordBatch]) -> bool {
         let rows: usize = batches.iter().map(RecordBatch::num_rows).sum();
         let same = |(at, theirs): (usize, &Option<f64>)| {

@@ -1,4 +1,4 @@
-//! What is copied without a mesh, right beside what one is put.
+//! Measures plain file copies just before and just after a mesh's puts.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,11 +10,11 @@ use super::super::scratch::{Scratch, blocking};
 use super::super::{LARGE_AT_ONCE, mb_per_second};
 use super::disk;
 
-/// Copies of the files of a [`Scratch`], made before and after something else.
+/// Timed copies of the files of a [`Scratch`].
 ///
-/// A system may give out memory quickly that was in use just before, and slowly
-/// what was not: copies that are removed again make the next ones fast. So none
-/// is, and what is measured in between has no better and no worse memory.
+/// A system may hand out recently used memory faster than other memory, so deleting copies would
+/// speed up the next ones. All copies are therefore kept, and the puts in between get no better and
+/// no worse memory.
 pub(in super::super) struct CopyBaseline {
     dir: PathBuf,
     bytes: u64,
@@ -24,12 +24,12 @@ pub(in super::super) struct CopyBaseline {
 }
 
 impl CopyBaseline {
-    /// In a directory that is made, and is for the caller to remove.
+    /// Copies will go into `dir`, which is created. The caller removes it.
     pub(in super::super) fn new(dir: PathBuf, scratch: &Scratch) -> Self {
         Self { dir, bytes: scratch.bytes(), rounds: 0, copy: Duration::ZERO, checked_copy: Duration::ZERO }
     }
 
-    /// Copies all files, and copies them checked, which of the two first in turn.
+    /// Copies all files twice, plainly and hashed. The order alternates between rounds.
     pub(in super::super) async fn round(&mut self, scratch: &Scratch) -> Result<(), Failure> {
         let (files, dir) = (scratch.files().to_vec(), self.dir.clone());
         let round = self.rounds;

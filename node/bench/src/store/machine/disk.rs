@@ -1,4 +1,4 @@
-//! Files written, read and synced without a store.
+//! Measures plain file copies, reads and syncs.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -12,13 +12,13 @@ use shoal_cli::failure::Failure;
 use super::super::throughput::{Counts, Throughput};
 use super::hashed_copy;
 
-/// Read or written at a time.
+/// The size of one read or write.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// What is synced again and again: a page.
+/// The size of the write before each timed sync: one page.
 const SYNCED_BYTES: usize = 4 << 10;
 
-/// How long all files took.
+/// The total times for all files.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Times {
     pub(super) copy: Duration,
@@ -27,9 +27,8 @@ pub(super) struct Times {
     pub(super) checked_read: Duration,
 }
 
-/// How long it takes to copy the files within `dir`, each synced, and to read
-/// the copies; these are removed. Then the same once more, checked and over a
-/// socket.
+/// Times synced copies of the files within `dir`, and reads of the copies. Does both plainly and
+/// hashed over a socket, and removes the copies.
 pub(super) fn copy_and_read(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Times, Failure> {
     let copies = dir.join("copies");
     let measured = (|| {
@@ -48,12 +47,12 @@ pub(super) fn copy_and_read(dir: &Path, files: &[PathBuf], at_once: usize) -> Re
     measured.map_err(|error| Failure::file("copy files to", &copies, &error))
 }
 
-/// How long it takes to copy the files into `dir`, which is made, each synced.
+/// Creates `dir` and times synced copies of the files into it.
 pub(super) fn copy_into(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Duration, Failure> {
     time_copies(dir, files, at_once, copy).map_err(|error| Failure::file("copy files to", dir, &error))
 }
 
-/// The same, checked and over a socket.
+/// Like [`copy_into`], but hashed and over a socket.
 pub(super) fn checked_copy_into(dir: &Path, files: &[PathBuf], at_once: usize) -> Result<Duration, Failure> {
     time_copies(dir, files, at_once, hashed_copy::copy).map_err(|error| Failure::file("copy files to", dir, &error))
 }
@@ -84,12 +83,12 @@ fn for_each_file(files: &[PathBuf], at_once: usize, work: impl Fn(&Path) -> io::
         let threads: Vec<_> = (0..at_once).map(|_| scope.spawn(take)).collect();
         let ended =
             threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err(io::Error::other("panicked"))));
-        // All are waited for, whatever the first says.
+        // Join all threads, even if the first failed.
         ended.collect::<Vec<_>>().into_iter().collect()
     })
 }
 
-/// Through memory, as a store must: the system could else share the blocks.
+/// Copies through a buffer, as a store must. `fs::copy` could share blocks instead.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let (mut from, mut to) = (File::open(from)?, File::create(to)?);
     let mut piece = vec![0; PIECE_BYTES];
@@ -108,14 +107,14 @@ fn read(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// How fast a page is written and synced, over and over for `time`.
+/// Writes and syncs one page repeatedly for `time`.
 pub(super) fn syncs(dir: &Path, time: Duration) -> Result<Option<Throughput>, Failure> {
     let path = dir.join("synced");
     let measured = (|| {
         let file = File::create(&path)?;
         let mut page = [0; SYNCED_BYTES];
         file.write_all_at(&page, 0)?;
-        // From now on the file's length stays, as that of a store's registers mostly does.
+        // The file's length is now fixed, as that of the store's register file mostly is.
         file.sync_all()?;
         let (started, mut times) = (Instant::now(), Vec::new());
         while times.is_empty() || started.elapsed() < time {

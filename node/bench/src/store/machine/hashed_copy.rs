@@ -1,16 +1,14 @@
-//! What a peer cannot do without, done without a peer: bytes that cross a
-//! socket, and are hashed on the way to or from a file.
+//! The least work of a put or get, without a peer: a file's bytes cross a socket and are hashed.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
 
-/// Read or written at a time.
+/// The size of one read or write.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// Sends a file over loopback to a file that is synced, its BLAKE3
-/// computed on the way: what a put of one copy comes to.
+/// Sends a file over loopback, hashes it with BLAKE3, and writes and syncs it, as a put of one copy must.
 pub(super) fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let send = |mut stream: TcpStream| {
         let (mut from, mut piece) = (File::open(from)?, vec![0; PIECE_BYTES]);
@@ -38,8 +36,7 @@ pub(super) fn copy(from: &Path, to: &Path) -> io::Result<()> {
     })
 }
 
-/// Reads a file whole, checks its BLAKE3, and sends it over loopback to
-/// somebody who drops it: what a get comes to.
+/// Reads a whole file, hashes it with BLAKE3 and sends it over loopback, as a get must.
 pub(super) fn read(path: &Path) -> io::Result<()> {
     let send = |mut stream: TcpStream| {
         let bytes = std::fs::read(path)?;
@@ -53,7 +50,7 @@ pub(super) fn read(path: &Path) -> io::Result<()> {
     })
 }
 
-/// A connection of this process to itself, with a thread of its own for who sends.
+/// Connects `send`, on its own thread, to `receive` over loopback TCP.
 fn over_loopback(
     send: impl FnOnce(TcpStream) -> io::Result<()> + Send,
     receive: impl FnOnce(TcpStream) -> io::Result<()>,
@@ -62,7 +59,7 @@ fn over_loopback(
     let sender = TcpStream::connect(listener.local_addr()?)?;
     let (receiver, _) = listener.accept()?;
     std::thread::scope(|scope| {
-        // The connection ends with the sender, and with it the receiving.
+        // The connection closes when the sender returns, which ends the receiver.
         let sending = scope.spawn(|| send(sender));
         let received = receive(receiver);
         let sent = sending.join().unwrap_or_else(|_| Err(io::Error::other("the sender panicked")));

@@ -1,17 +1,17 @@
-//! The hash that every put and get computes, alone over a buffer.
+//! Measures BLAKE3, which every put and get computes.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-/// Hashed at a time: more than the caches of a core hold.
+/// The size of the buffer, which exceeds a core's caches.
 const BUFFER_BYTES: usize = 16 << 20;
 
-/// Handed to the hash at a time.
+/// The size of one update of the hash.
 const PIECE_BYTES: usize = 256 << 10;
 
 /// Hashes the pieces of a buffer for at least `time`.
 pub(super) fn blake3_mb_per_second(time: Duration) -> f64 {
-    // Written to, so that it is memory and not one page of zeros.
+    // Fill with ones, so that the buffer is real memory and not the shared zero page.
     let buffer = vec![1; BUFFER_BYTES];
     let (mut hash, started, mut bytes) = (blake3::Hasher::new(), Instant::now(), 0);
     for piece in buffer.chunks(PIECE_BYTES).cycle() {

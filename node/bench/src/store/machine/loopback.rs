@@ -1,4 +1,4 @@
-//! A TCP stream from this process to itself.
+//! Measures one TCP stream over loopback.
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use shoal_cli::failure::Failure;
 
-/// Written or read at a time.
+/// The size of one write or read.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// Sends for `time`; what has arrived counts, until the last byte has.
+/// Sends for `time`. The clock stops when the last byte has arrived.
 pub(super) fn mb_per_second(time: Duration) -> Result<f64, Failure> {
     stream(time).map_err(|error| Failure::request(format!("cannot send over loopback: {error}"), ""))
 }
@@ -24,7 +24,7 @@ fn stream(time: Duration) -> io::Result<f64> {
         while started.elapsed() < time {
             sender.write_all(&piece)?;
         }
-        // Dropped, the connection ends, and with it the reading.
+        // Dropping the sender closes the connection, which ends the reader.
         Ok(())
     });
     let (mut piece, mut bytes) = (vec![0; PIECE_BYTES], 0);
