@@ -20,7 +20,7 @@ pub(super) struct BenchArgs {
     #[arg(short = 'n', long, value_delimiter = ',', default_value = "100,300,1000,3000", value_name = "PEERS")]
     peers: Vec<u32>,
 
-    /// What they are put through.
+    /// The scenario to run.
     #[arg(long, default_value = "churn", value_name = "NAME|FILE")]
     scenario: String,
 
@@ -73,7 +73,7 @@ impl BenchArgs {
         super::verdict::outcome(holds, None)
     }
 
-    /// The verdict of one size.
+    /// Simulates one mesh size in a child process, and returns its JSON verdict.
     async fn measure(&self, peers: u32) -> Result<Value, Failure> {
         let failed = |why: String| Failure::request(format!("cannot measure {peers} peers: {why}"), "");
         let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
@@ -91,7 +91,7 @@ impl BenchArgs {
         verdict.filter(|verdict| verdict["kind"] == "verdict").ok_or_else(|| {
             let said = String::from_utf8_lossy(&output.stderr);
             match output.status.code() {
-                // It was asked for something that there is not.
+                // Exit code 2 is a usage error, such as an unknown scenario.
                 Some(2) => Failure::usage(said.trim().trim_start_matches("error: "), ""),
                 _ => failed(said.trim().to_owned()),
             }

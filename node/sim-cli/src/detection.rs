@@ -4,7 +4,7 @@ use shoal_cli::stdout;
 use shoal_cli::units;
 use shoal_sim::{DetectionRow, Spread, detection};
 
-/// Measure how soon failure detectors notice a death, and what looking out for it costs.
+/// Measure how soon failure detectors notice a death, and what detection costs.
 #[derive(Debug, Args)]
 #[command(after_help = "Deaths of which nothing tells: probes alone find them, as after a power cut. Each cell is
 the middle and the worst of all seeds. 5,000 peers take some minutes and 14 GB.
@@ -18,7 +18,7 @@ pub(super) struct DetectionArgs {
     #[arg(value_parser = clap::value_parser!(u32).range(2..=20_000))]
     peers: Vec<u32>,
 
-    /// Runs of each size; a tenth of it, at least one, from 1,000 peers on.
+    /// Runs of each size. Sizes from 1,000 peers on get a tenth as many, but at least one.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     seeds: u64,
 
@@ -63,7 +63,7 @@ fn cells(row: &DetectionRow) -> Vec<String> {
     ]
 }
 
-/// The middle and the worst of times in ms, in seconds.
+/// Formats the median and maximum of times in ms as seconds.
 pub(super) fn seconds(spread: Spread) -> String {
     format!("{:.1} / {:.1} s", spread.p50 as f64 / 1e3, spread.max as f64 / 1e3)
 }

@@ -5,7 +5,7 @@ use shoal_sim::{JoiningRow, joining, on_own_stack};
 
 use super::detection::seconds;
 
-/// Measure how long it takes a newcomer to be a member like any other.
+/// Measure how long a new peer takes to become a full member.
 #[derive(Debug, Args)]
 #[command(after_help = "The last of so many peers starts when the others have come to rest. READY: it takes queries.
 LINKED: everybody has a link to it. SETTLED: all agree on a layout with it. Each cell is

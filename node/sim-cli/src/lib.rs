@@ -24,7 +24,7 @@ use shoal_cli::interrupt::interruptible;
 
 /// Simulate a mesh in this process: the real runtime, in virtual time, from a seed.
 ///
-/// Without a command one run. The same seed is the same run, to the last event.
+/// Without a subcommand, it makes one run. The same seed gives the same run, to the last event.
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -65,7 +65,7 @@ impl SimArgs {
 
     async fn execute(self) -> Result<(), Failure> {
         let what = match self.what {
-            // These end early with a report of what they have come to.
+            // These handle signals themselves, to report on the run so far.
             None => return self.run.run().await,
             Some(SimCommand::Replay(args)) => return args.run().await,
             Some(what) => what,

@@ -1,4 +1,4 @@
-//! What all runs are told: the scenario, and what is changed in it.
+//! The options of every run: the scenario and its overrides.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use shoal_types::Error;
 
 use super::planted_bug::PlantedBugArgs;
 
-/// What is run unless something else is asked for.
+/// The default scenario.
 const SCENARIO: &str = "swarm";
 
 #[derive(Debug, Args)]
@@ -34,7 +34,7 @@ pub(super) struct ScenarioArgs {
     #[arg(long, value_name = "FILE")]
     job: Option<PathBuf>,
 
-    /// Where all chance comes from [default: a fresh one, which is told].
+    /// The seed of all randomness [default: a fresh one, which is printed].
     #[arg(long)]
     seed: Option<u64>,
 
@@ -43,7 +43,7 @@ pub(super) struct ScenarioArgs {
 }
 
 impl ScenarioArgs {
-    /// The run that is asked for, whose seed is told.
+    /// Builds the requested simulation. Prints the seed if it was drawn here.
     pub(super) fn simulation(&self) -> Result<Simulation, Failure> {
         let seed = self.seed.unwrap_or_else(fresh_seed);
         let job = self.job.as_ref().map(|path| path.display().to_string());
@@ -64,12 +64,12 @@ impl ScenarioArgs {
     }
 }
 
-/// Small enough to be typed.
+/// Draws a seed that is short enough to type.
 fn fresh_seed() -> u64 {
     rand::random_range(1..1_000_000_000)
 }
 
-/// The run that a line describes.
+/// Builds the simulation that a replay line describes.
 pub(super) fn load(replay: &Replay) -> Result<Simulation, Failure> {
     let simulation = replay.simulation(read).map_err(usage)?;
     if simulation.planted.is_some() && !Simulation::can_plant() {
@@ -82,7 +82,7 @@ fn read(path: &str) -> shoal_types::Result<String> {
     std::fs::read_to_string(path).map_err(|error| Error::invalid(format!("cannot read '{path}': {error}"), ""))
 }
 
-/// Everything that is wrong before a run is a wrong command.
+/// Any error before the run starts is a usage error.
 pub(super) fn usage(error: Error) -> Failure {
     Failure::usage(&error, error.hint())
 }

@@ -1,4 +1,4 @@
-//! A bug to be found, for tests of the simulator.
+//! Hidden options that plant a bug, for tests of the simulator.
 
 use clap::Args;
 use shoal_sim::Replay;

@@ -1,4 +1,4 @@
-//! A line on stderr that says how far a simulation is, on a terminal only.
+//! Runs a simulation and shows its progress on stderr.
 
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use shoal_sim::{Report, ShrinkStep, Simulation, SwarmProgress, Watch, on_own_sta
 
 const TICK: Duration = Duration::from_millis(250);
 
-/// Between two lines, where stderr is no terminal.
+/// The interval between progress lines if stderr is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(15);
 
 pub(super) struct Progress(Option<ProgressBar>);
@@ -21,7 +21,7 @@ impl Progress {
         Self::unless(false)
     }
 
-    /// None, if the story is told on stderr anyway.
+    /// Shows no spinner if `aloud`, since the run then prints its events on stderr.
     fn unless(aloud: bool) -> Self {
         let bar = (!aloud && std::io::stderr().is_terminal()).then(|| {
             let style =
@@ -47,7 +47,7 @@ impl Progress {
         });
     }
 
-    /// A line that stays.
+    /// Prints a permanent line above the spinner.
     pub(super) fn line(&self, line: &str) {
         match &self.0 {
             Some(bar) => bar.println(line),
@@ -68,14 +68,14 @@ impl Drop for Progress {
     }
 }
 
-/// What came of a run.
+/// The outcome of a run.
 pub(super) struct RunOutcome {
     pub(super) report: Report,
     /// The signal that ended it early.
     pub(super) signal: Option<i32>,
 }
 
-/// Runs it, on a thread of its own. A signal ends it early, with a report up to there.
+/// Runs a simulation on its own thread. A signal ends it early, with a report of the run so far.
 pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> {
     let (watch, started, scenario) = (Watch::default(), Instant::now(), &simulation.scenario);
     let progress = Progress::unless(simulation.aloud);
@@ -112,7 +112,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> 
     }
 }
 
-/// How far a run is, and what it is about.
+/// Describes a run's simulated time, phase and event rate.
 fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal: Duration) -> String {
     let time = |time: Duration| units::duration(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
     let (now, events) = (seen.simulated(), seen.events());
@@ -125,8 +125,7 @@ fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal: Dur
     format!("{} simulated: {doing}; {} events, {} a second", time(now), count(events), count(rate as u64))
 }
 
-/// Runs `work` where simulations can run. It goes on to its end, or to that of
-/// the process.
+/// Runs `work` on a thread with a stack large enough for simulations. It cannot be cancelled.
 pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
     let done = tokio::task::spawn_blocking(move || on_own_stack(work)).await;
     Ok(done.map_err(|error| Failure::request(format!("the simulation ended early: {error}"), ""))??)

@@ -10,7 +10,7 @@ use super::options::{load, usage};
 use super::progress::{self, RunOutcome};
 use super::verdict;
 
-/// Run the world of a line again, to the same event: what a violation prints.
+/// Repeat a run exactly, from the line that a violation printed.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal sim replay 'scenario=swarm seed=42'
@@ -26,7 +26,7 @@ pub(super) struct ReplayArgs {
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
 
-    /// Tell the story on stderr as it happens.
+    /// Print the run's events on stderr as they happen.
     #[arg(short, long)]
     verbose: bool,
 
@@ -44,7 +44,7 @@ impl ReplayArgs {
         if let Some(path) = &self.plot {
             verdict::plot(&report, path)?;
         }
-        // Of a part of the run nobody can tell.
+        // The trace of an interrupted run cannot be compared.
         let same = replay.is_same_trace(&report.trace).filter(|_| !report.interrupted);
         if self.json {
             verdict::lines(&report, json!({ "same_trace": same }))?;

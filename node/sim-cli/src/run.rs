@@ -23,7 +23,7 @@ pub(super) struct RunArgs {
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
 
-    /// Tell the story on stderr as it happens.
+    /// Print the run's events on stderr as they happen.
     #[arg(short, long)]
     verbose: bool,
 

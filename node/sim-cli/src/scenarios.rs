@@ -4,7 +4,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
 use shoal_sim::Scenario;
 
-/// List the scenarios that are shipped, or print one, to start one's own from.
+/// List the shipped scenarios, or print one as a template for your own.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal sim scenarios

@@ -1,4 +1,4 @@
-//! A run that violates something is made small.
+//! Shrinks a run that violates an invariant to a smaller one.
 
 use std::time::Duration;
 
@@ -12,20 +12,20 @@ use super::progress::{Progress, on_thread};
 
 #[derive(Debug, Args)]
 pub(super) struct ShrinkArgs {
-    /// How long to look for a smaller run that violates the same, in real time.
+    /// How long to search for a smaller run with the same violation, in real time.
     #[arg(long, value_name = "TIME", default_value = "60s")]
     shrink: Span,
 
-    /// Leave a run that violates something as it is.
+    /// Do not shrink a run that violates an invariant.
     #[arg(long, conflicts_with = "shrink")]
     no_shrink: bool,
 }
 
-/// What came of it, for people and programs.
+/// The result of shrinking, printable as text or JSON.
 pub(super) struct ShrinkReport(Shrunk);
 
 impl ShrinkArgs {
-    /// Makes a run small that violates something; nothing to do else.
+    /// Shrinks a failed run. `None` if all invariants held, or with `--no-shrink`.
     pub(super) async fn shrink(
         &self,
         simulation: &Simulation,

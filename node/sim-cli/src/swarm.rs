@@ -12,7 +12,7 @@ use super::progress::{Progress, on_thread};
 use super::shrinking::ShrinkArgs;
 use super::verdict;
 
-/// Seeds that are run if neither their number nor a time is given.
+/// The number of seeds if neither `--seeds` nor `--minutes` is given.
 const SEEDS: u64 = 1000;
 
 /// Run seed after seed, on all cores, and stop at the first violation.

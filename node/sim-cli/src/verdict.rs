@@ -1,4 +1,4 @@
-//! What is printed of a run, and the exit code.
+//! Prints a run's report, and chooses the exit code.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ pub(super) fn plot(report: &Report, path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// One object a line; `more` joins the last, which is the verdict.
+/// Prints the report as JSON lines. The fields of `more` are added to the last line, the verdict.
 pub(super) fn lines(report: &Report, more: Value) -> Result<(), Failure> {
     let mut lines: Vec<Value> = report.json_lines().collect();
     if let (Some(Value::Object(verdict)), Value::Object(more)) = (lines.last_mut(), more) {
@@ -29,12 +29,12 @@ pub(super) fn outcome(holds: bool, signal: Option<i32>) -> Result<(), Failure> {
     match signal {
         Some(signal) => Err(Failure::signalled(signal)),
         None if holds => Ok(()),
-        // What was violated has been said.
+        // The violations are already printed.
         None => Err(Failure::Silent(1)),
     }
 }
 
-/// The most memory that this process has had, where the system tells.
+/// The peak resident memory of this process, if the system reports it.
 fn peak_memory() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;

@@ -1,4 +1,4 @@
-//! What is printed of a swarm.
+//! Prints the report of a swarm.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +51,7 @@ pub(super) fn print(report: &SwarmReport) -> Result<(), Failure> {
     stdout::line(format!("  trace       {}", report.trace))
 }
 
-/// `crash 12, pause 3`, wrapped to the column after the key.
+/// Formats `crash 12, pause 3`, wrapped and indented to the column of values.
 fn format_counts(counts: &BTreeMap<String, u64>) -> String {
     const WIDTH: usize = 86;
     if counts.is_empty() {
@@ -74,11 +74,11 @@ fn format_counts(counts: &BTreeMap<String, u64>) -> String {
     text
 }
 
-/// The found run line by line, and the verdict.
+/// Prints the failing run, if any, as JSON lines, and then the verdict.
 pub(super) fn lines(report: &SwarmReport, shrunk: Option<&ShrinkReport>) -> Result<(), Failure> {
     if let Some(found) = &report.found {
         let all: Vec<Value> = found.report.json_lines().collect();
-        // Its own verdict is part of that of the swarm.
+        // Skip the run's own verdict: the swarm's includes it.
         all[..all.len().saturating_sub(1)].iter().try_for_each(stdout::line)?;
     }
     stdout::line(verdict(report, shrunk))
