@@ -1,4 +1,4 @@
-//! The command line as a whole. Each command's options are in its own file.
+//! The tree of commands. Each command's options are in its own file.
 
 use std::ffi::OsString;
 
@@ -69,10 +69,10 @@ pub(crate) enum Command {
 }
 
 impl Cli {
-    /// The command that was typed. One that makes no sense ends the process.
+    /// Parses the process's arguments. Exits on a usage error.
     pub(crate) fn parse_or_exit() -> Self {
         Self::try_parse_from(std::env::args_os().map(escape_sql_comment)).unwrap_or_else(|error| {
-            // Nobody may be there to read it, which changes nothing in the code.
+            // A closed stderr must not change the exit code.
             let _ = error.print();
             if let Some(hint) = hint(error.kind(), std::env::args().nth(1).as_deref()) {
                 say(format_args!("hint: {hint}"));
@@ -82,7 +82,8 @@ impl Cli {
     }
 }
 
-/// What the parser does not know: of a source and a target, it calls the source the one that is missing.
+/// Adds a hint where clap's error misleads. Given only a source, for example, clap reports the
+/// source as missing.
 fn hint(error: ErrorKind, command: Option<&str>) -> Option<&'static str> {
     match (error, command) {
         (ErrorKind::MissingRequiredArgument, Some("put")) => {
@@ -124,15 +125,13 @@ impl Command {
         }
     }
 
-    /// Whether the process is a peer of a mesh, which tells more of itself
-    /// than a client does.
+    /// Whether this process becomes a peer, which logs more than a client.
     pub(crate) const fn runs_a_peer(&self) -> bool {
         matches!(self, Self::Up(args) if !args.detach)
     }
 }
 
-/// An argument as the parser is to see it: a query may begin with a comment,
-/// which it would take for an option.
+/// Puts a space before a query that starts with an SQL comment, which clap would take for an option.
 fn escape_sql_comment(given: OsString) -> OsString {
     match given.to_str() {
         Some(text) if text.starts_with("-- ") || text.starts_with("--\n") => format!(" {text}").into(),

@@ -18,7 +18,7 @@ fn main() -> ExitCode {
     telemetry::start(cli.command.runs_a_peer());
     let outcome = threads::async_runtime().and_then(|runtime| {
         let outcome = runtime.block_on(cli.command.run());
-        // What still blocks on a disk or a pipe must not keep the process.
+        // Do not wait for threads that still block on a disk or a pipe.
         runtime.shutdown_background();
         outcome
     });

@@ -8,7 +8,7 @@ use shoal_bench::generate::parse_scale;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
 
-/// Show the main thing: a mesh on this machine, a query on it, and a peer that is killed in the middle.
+/// Start a mesh on this machine, run a query on it, and kill a peer in the middle.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal demo

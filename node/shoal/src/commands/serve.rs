@@ -22,7 +22,8 @@ pub(crate) struct ServeArgs {}
 
 impl ServeArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        // For its owner alone, and removed at the end with all that the program has put there.
+        // Only the owner can access the directory. It is removed at the end, with all that the
+        // program put there.
         let only_owner = Permissions::from_mode(0o700);
         let dir = tempfile::Builder::new().prefix("shoal-").permissions(only_owner).tempdir().map_err(|error| {
             Failure::request(format!("cannot make a temporary directory: {error}"), "name one: TMPDIR=DIR")
@@ -39,7 +40,7 @@ impl ServeArgs {
     }
 }
 
-/// Waits until nobody holds the other end of standard input any more.
+/// Signals when stdin reaches its end.
 fn input_ended() -> oneshot::Receiver<()> {
     let (ended, wait) = oneshot::channel();
     thread::spawn(move || {

@@ -63,7 +63,7 @@ pub(crate) struct SqlArgs {
     #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes, default_value = "2GiB")]
     task_memory: u64,
 
-    /// The format of what the table stdin reads; by default its first bytes tell.
+    /// The format of the table stdin; by default it is detected from the first bytes.
     #[arg(long, value_enum, value_name = "FORMAT")]
     stdin_format: Option<PipeFormat>,
 
@@ -104,7 +104,7 @@ impl SqlArgs {
                 if answer::define_named_query(&session, statement, &mut named).await.map_err(about)? {
                     continue;
                 }
-                // JSON lines go on; of all else one answer must be told from the next.
+                // Separate answers by a blank line, except in JSON lines.
                 if answers > 0 && shape.format != RowFormat::Json {
                     stdout::line("")?;
                 }
@@ -116,9 +116,9 @@ impl SqlArgs {
         interruptible(work, async || session.cancel().await).await
     }
 
-    /// Where a peer runs or is named, it answers.
+    /// Opens a session on the peer that is named or runs here, or else in this process.
     fn session(&self, is_stdin_taken: bool) -> Result<Session, Failure> {
-        // With --local a peer is only known of, to tell where a table is.
+        // With --local the peer only serves hints on where a table is, so its errors do not matter.
         let client = match self.local {
             true => self.target.client_if_any().ok().flatten(),
             false => self.target.client_if_any()?,

@@ -26,29 +26,29 @@ use shoal_runtime::{Peer, Stopped, ready_layout, remembered_name, remembered_sec
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// How long requests under way may take to end when the peer stops. Those of
-/// clients that wait longer are cut; clients ask another peer then.
+/// How long requests in flight may take when the peer stops. Slower ones are cut off, and their
+/// clients ask another peer.
 const REQUESTS_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// How long stopping may take in all before the process ends anyway. What was
-/// acknowledged is on disk.
+/// The time limit for stopping, after which the process exits anyway. Acknowledged writes are
+/// already on disk.
 const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// The environment variable that may hold an invite.
 const INVITE_VAR: &str = "SHOAL_INVITE";
 
-/// With less memory than this, a peer gives back what it frees after [`PURGE_MS`];
-/// with more, later, which is faster.
+/// A peer with less memory returns freed pages to the system after [`PURGE_MS`]. Others keep them
+/// longer, which is faster.
 const MEMORY_SHORT_BYTES: u64 = 2 << 30;
 
-/// The environment variable that says in how many milliseconds freed memory is
-/// given back. The allocator reads it before anything else runs.
+/// The allocator's delay before it returns freed memory, in ms. It is read at process start, so
+/// setting it takes a restart.
 const PURGE_VAR: &str = "MIMALLOC_PURGE_DELAY";
 
 /// Long enough for the next batch to use the pages of the last one.
 const PURGE_MS: &str = "100";
 
-/// The ports on which it listens if nothing is said: for other peers, and for commands.
+/// The default ports: for other peers, and for the gateway.
 const PEERS_PORT: u16 = 7400;
 const GATEWAY_PORT: u16 = 7480;
 
@@ -101,7 +101,7 @@ pub(crate) struct UpArgs {
     #[arg(long, conflicts_with_all = ["join", "invite"])]
     new: bool,
 
-    /// What people call the peer [default: as it was, at first the host's name].
+    /// The peer's name [default: as it was, at first the host's name].
     #[arg(long)]
     name: Option<String>,
 
@@ -127,8 +127,8 @@ pub(crate) struct UpArgs {
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
 
-    /// Copies of each chunk in a mesh that this peer forms, capped by the number of peers. A mesh of another number
-    /// it does not join [default: those of the mesh; 3 in a new one].
+    /// Copies of each chunk in a mesh that this peer forms, capped by the number of peers. The peer
+    /// does not join a mesh with another number [default: those of the mesh; 3 in a new one].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=7))]
     replicas: Option<u32>,
 
@@ -136,8 +136,8 @@ pub(crate) struct UpArgs {
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     slots: Option<u32>,
 
-    /// Memory that this peer shares out to tasks, their results and caches: less than the machine has
-    /// where others run there too [default: the machine's].
+    /// Memory for this peer's tasks, results and caches. Lower it if other programs share the
+    /// machine [default: the machine's].
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     memory: Option<u64>,
 
@@ -145,8 +145,8 @@ pub(crate) struct UpArgs {
     #[arg(long)]
     drain: bool,
 
-    /// Write large chunks past the page cache (O_DIRECT): for disks that are fast, and hold far more than memory.
-    /// It takes less CPU time; who reads a chunk first, reads it from the disk.
+    /// Write large chunks past the page cache (O_DIRECT), for fast disks that hold far more than
+    /// memory. It takes less CPU time, but the first read of a chunk comes from the disk.
     #[arg(long)]
     direct_io: bool,
 
@@ -187,12 +187,12 @@ impl UpArgs {
         let invite = self.invite.as_deref().map(read_invite).transpose()?;
         let join: Vec<String> =
             self.join.iter().chain(invite.iter().flat_map(|invite| &invite.addresses)).cloned().collect();
-        // Early, so that a signal during the start already ends it cleanly.
+        // Listen early, so that a signal during the start ends the peer cleanly.
         let mut interrupts = Interrupts::listen()?;
         outlive_terminal()?;
         let home = Home::locate(self.dir.as_deref())?;
         home.create()?;
-        // The disk comes first: its lock says that no other process is this peer.
+        // Open the disk first: its lock ensures that no other process is this peer.
         if self.unsynced {
             say("warning: nothing is synced to disk: a power cut takes what was acknowledged");
         }
@@ -238,7 +238,7 @@ impl UpArgs {
         };
         let running = tokio::select! {
             running = Running::start(parts) => running.inspect_err(|_| {
-                // One that was drawn for a peer that never was would keep it from joining a mesh.
+                // A secret generated for a failed start would keep the peer from joining a mesh later.
                 if is_drawn {
                     home.forget_secret();
                 }
@@ -257,7 +257,7 @@ impl UpArgs {
             listen: running.addresses.clone(),
         };
         home.write_peer_file(&announced)?;
-        // Logs are kept and passed on: only a person at a terminal is shown the invite.
+        // Logs are stored and shared, so the invite is shown only on a terminal.
         let invite = if std::io::stderr().is_terminal() { home.invite(&announced)? } else { None };
         say(greeting(&announced, &home, self.parent.is_some() || self.detached, invite).trim_end());
 
@@ -294,7 +294,7 @@ impl UpArgs {
     }
 }
 
-/// Keeps the mesh's secret where `shoal secret` finds it, whenever it changes.
+/// Stores the mesh's secret for `shoal secret` whenever it changes.
 async fn keep_secrets(peer: Peer, home: Home) {
     loop {
         let (seen, secrets) = peer.secrets();
@@ -305,8 +305,10 @@ async fn keep_secrets(peer: Peer, home: Home) {
     }
 }
 
-/// The invite that is given. One on the command line would stay in the list of
-/// processes, for all on this machine to read: the process starts anew without it.
+/// Reads the invite from the argument, a file or stdin.
+///
+/// An invite on the command line is visible to all users in the process list, so the process
+/// restarts without it.
 fn read_invite(given: &str) -> Result<Invite, Failure> {
     let on_command_line = std::env::var_os(INVITE_VAR).is_none() && given.starts_with(invite::PREFIX);
     if on_command_line {
@@ -320,7 +322,7 @@ fn read_invite(given: &str) -> Result<Invite, Failure> {
     text.parse().map_err(|error| Failure::usage(format!("that is no invite: {error}"), ""))
 }
 
-/// A line from standard input.
+/// Reads one line from stdin, with a prompt on a terminal.
 fn read_line() -> Result<String, Failure> {
     if std::io::stdin().is_terminal() {
         eprint!("the line that 'shoal invite' printed: ");
@@ -333,8 +335,8 @@ fn read_line() -> Result<String, Failure> {
     Ok(line)
 }
 
-/// Gives this process over to the same program with other arguments and one
-/// more variable in its environment; returns only when that fails.
+/// Replaces this process by the same program, with `arguments` and one more environment variable.
+/// Returns only on failure.
 fn restart(arguments: impl IntoIterator<Item = OsString>, variable: &str, value: &str) -> io::Error {
     match std::env::current_exe() {
         Ok(program) => std::process::Command::new(program).args(arguments).env(variable, value).exec(),
@@ -342,7 +344,7 @@ fn restart(arguments: impl IntoIterator<Item = OsString>, variable: &str, value:
     }
 }
 
-/// Starts the same command with the invite in its environment.
+/// Restarts the command with the invite in its environment. Returns only on failure.
 fn restart_without_invite(invite: &str) -> Failure {
     let arguments = without_invite(std::env::args_os().skip(1).collect(), invite);
     let error = restart(arguments, INVITE_VAR, invite);
@@ -352,7 +354,7 @@ fn restart_without_invite(invite: &str) -> Failure {
     )
 }
 
-/// A command's arguments but for the invite that was given.
+/// Removes the invite from a command's arguments.
 fn without_invite(arguments: Vec<OsString>, invite: &str) -> Vec<OsString> {
     let is_invite = |argument: &OsString| {
         let text = argument.to_string_lossy();
@@ -361,8 +363,8 @@ fn without_invite(arguments: Vec<OsString>, invite: &str) -> Vec<OsString> {
     arguments.into_iter().filter(|argument| !is_invite(argument)).collect()
 }
 
-/// Leaves the mesh, and waits until others keep the data. One that cannot
-/// leave stops and keeps what it has.
+/// Leaves the mesh and waits until other peers hold the data. A peer that cannot leave stops and
+/// keeps its data.
 async fn drain(peer: &Peer) -> Stopped {
     let leave = RoleChange { leaves: Some(true), ..RoleChange::default() };
     match peer.change_role(peer.id(), leave).await {
@@ -377,7 +379,7 @@ async fn drain(peer: &Peer) -> Stopped {
     }
 }
 
-/// A closed terminal takes the log with it, and not the peer.
+/// Ignores SIGHUP, so that the peer survives its terminal.
 fn outlive_terminal() -> Result<(), Failure> {
     let mut hangups = signal(SignalKind::hangup())
         .map_err(|error| Failure::request(format!("cannot listen for signals: {error}"), ""))?;
@@ -389,7 +391,7 @@ fn outlive_terminal() -> Result<(), Failure> {
     Ok(())
 }
 
-/// What a person wants to know once the peer runs.
+/// The message after a start: the peer's addresses, and how to join it.
 fn greeting(peer: &PeerFile, home: &Home, quiet: bool, invite: Option<String>) -> String {
     let mut text = describe_peer(peer, home);
     if quiet || peer.listen.is_empty() {
@@ -407,7 +409,7 @@ fn greeting(peer: &PeerFile, home: &Home, quiet: bool, invite: Option<String>) -
     text
 }
 
-/// Who the peer is, and where.
+/// Formats the peer's name, addresses and data directory.
 fn describe_peer(peer: &PeerFile, home: &Home) -> String {
     format!(
         "peer {} ({}) is up\n  gateway  http://{}\n  page     {}\n  peers    {}\n  data     {}\n",
@@ -420,7 +422,7 @@ fn describe_peer(peer: &PeerFile, home: &Home) -> String {
     )
 }
 
-/// Checks that a text looks like `HOST:PORT`; whether anybody is there shows later.
+/// Checks the form `HOST:PORT`, without connecting.
 fn parse_host_and_port(text: &str) -> Result<String, String> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0) => Ok(text.into()),

@@ -1,4 +1,4 @@
-//! A query in the middle of which a peer is killed.
+//! Runs a query, and chooses a peer to kill while it runs.
 
 use std::time::Instant;
 
@@ -10,7 +10,7 @@ use shoal_gateway::view::{EventView, JobView};
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_types::Query;
 
-/// A query's answer and how it came about.
+/// A query's rows, summary, events and duration.
 pub(super) struct QueryRun {
     pub(super) batches: Vec<RecordBatch>,
     pub(super) job: JobView,
@@ -29,7 +29,7 @@ impl QueryRun {
     }
 }
 
-/// Runs a query to its end, showing each event to `watch`.
+/// Runs a query to its end, passing each event to `watch`.
 pub(super) async fn query(client: &Client, sql: &str, mut watch: impl FnMut(&EventView)) -> Result<QueryRun, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query::new(sql)).await?;
@@ -49,18 +49,17 @@ pub(super) async fn query(client: &Client, sql: &str, mut watch: impl FnMut(&Eve
     Err(Failure::mesh("the answer ended before it was whole", ""))
 }
 
-/// Finds the moment to strike: a peer that holds what the job still needs,
-/// and runs something right now.
+/// Picks the peer to kill: one that holds a finished output and is running a task.
 #[derive(Default)]
 pub(super) struct VictimPicker {
-    /// Who runs and who has made what, as the events tell.
+    /// The running attempts with their peers, and the peers that have finished one.
     running: Vec<(String, String)>,
     finished: Vec<String>,
 }
 
 impl VictimPicker {
-    /// The peer to kill now, if now is the moment. Never `spared`, who
-    /// coordinates and talks to us.
+    /// Records an event, and returns a peer to kill now if there is one. Never returns `spared`,
+    /// the coordinator.
     pub(super) fn target(&mut self, event: &EventView, spared: &str) -> Option<String> {
         match event {
             EventView::Started { attempt, peer } => self.running.push((attempt.clone(), peer.clone())),

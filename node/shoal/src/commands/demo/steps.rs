@@ -1,4 +1,4 @@
-//! What the demo tells, step by step.
+//! The steps of the demo.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ use shoal_types::ObjectName;
 use super::DemoArgs;
 use super::kill_peer::{QueryRun, VictimPicker, query};
 
-/// Customers, their orders and the lines of those, by nation: four tables.
+/// A join of four tables: orders and revenue by nation.
 const JOIN: &str = "
   SELECT n.n_name AS nation, count(DISTINCT o.o_orderkey) AS orders,
          sum(l.l_extendedprice * (1 - l.l_discount)) AS revenue
@@ -37,11 +37,10 @@ const WORDS: &str = "SELECT word, count(*) AS n FROM words('text/*.txt') GROUP B
 /// Bytes of text for the word count.
 const TEXT_BYTES: usize = 48 << 20;
 
-/// How often the kill is tried, should a query end before it bites.
+/// The most attempts to kill a peer before the query ends.
 const KILLS_MAX: usize = 3;
 
-/// With a browser beside: how long it has to load the page, and people to look
-/// at what a kill has done.
+/// Pauses with `--open`: for the page to load, and for the user to see the effect of the kill.
 const LOADING: Duration = Duration::from_secs(2);
 const LOOKING: Duration = Duration::from_secs(12);
 
@@ -92,13 +91,13 @@ async fn run_steps(args: &DemoArgs, mesh: &mut LocalMesh) -> Result<(), Failure>
     check_same_answer(&words, &again)?;
     if args.open {
         say("\nThe mesh stays until you press Enter: its page has all that ran, under Jobs.")?;
-        // At the end of the input there is nobody to wait for.
+        // A closed stdin ends the wait at once.
         let _ = tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await;
     }
     Ok(())
 }
 
-/// Gives those who look at the page time.
+/// Pauses if the user is watching in a browser.
 async fn pause(args: &DemoArgs, time: Duration) {
     if args.open {
         tokio::time::sleep(time).await;
@@ -113,7 +112,7 @@ fn ms(since: Instant) -> u64 {
     u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Shows the peers; gives their names by id.
+/// Prints the peers, and returns their names by id.
 async fn show_peers(client: &Client) -> Result<BTreeMap<String, String>, Failure> {
     let status = client.status().await?;
     for member in &status.members {
@@ -244,7 +243,7 @@ async fn query_with_kill(
 }
 
 fn list(attempts: &[String]) -> String {
-    /// More are counted.
+    /// Further attempts are only counted.
     const SHOWN: usize = 8;
     match attempts.len() {
         0 => "nothing".into(),
@@ -253,7 +252,7 @@ fn list(attempts: &[String]) -> String {
     }
 }
 
-/// Which attempts beyond the first ran, and where.
+/// Lists the attempts that were reruns, with their peers.
 fn describe_reruns(events: &[EventView], called: &impl Fn(&str) -> String) -> String {
     let reruns: Vec<String> = events
         .iter()

@@ -1,5 +1,4 @@
-//! `EXPLAIN ANALYZE`: the query runs, its rows are dropped, and what each
-//! stage took is the answer.
+//! `EXPLAIN ANALYZE`: runs the query, discards its rows, and answers with each stage's statistics.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,11 +19,11 @@ pub(super) async fn run(session: &Session, query: &ScriptStatement, sink: &mut S
     Ok(job)
 }
 
-/// What a stage took, by the attempts that ended well.
+/// A stage's totals over its successful attempts.
 #[derive(Debug, Default, Clone)]
 struct StageTotals {
     rows: i64,
-    /// Of all its tasks together, and of the one that took longest.
+    /// The total time of the stage's tasks, and the time of the slowest.
     all_ms: i64,
     longest_ms: i64,
     peers: HashSet<String>,
@@ -40,7 +39,7 @@ impl StageTotals {
     }
 }
 
-/// A row for each stage, and one for the whole job. Bytes are counted by job.
+/// Builds one row for each stage and one for the job. Bytes are known only for the job.
 fn table(job: &JobView, events: &[EventView]) -> Result<RecordBatch, Failure> {
     let mut stages = vec![StageTotals::default(); job.stages.len()];
     for event in events {

@@ -1,4 +1,4 @@
-//! A statement's answer, and where it goes.
+//! Runs a statement and writes its answer.
 
 use std::path::PathBuf;
 
@@ -15,12 +15,12 @@ use super::session::Session;
 pub(super) struct AnswerSummary {
     pub(super) job: JobView,
     pub(super) origin: Origin,
-    /// The file that has the rows, if one has.
+    /// The file that the rows went to, if any.
     pub(super) file: Option<PathBuf>,
 }
 
-/// Takes in what `CREATE TABLE … AS` names, if the statement is one, and makes
-/// sure that its query can be answered.
+/// Handles a statement that names or drops a query, such as `CREATE TABLE … AS`, and returns
+/// whether it was one. A query is tried before it is named.
 pub(super) async fn define_named_query(
     session: &Session,
     statement: &ScriptStatement,

@@ -1,5 +1,4 @@
-//! One name may be a table of the mesh and a file of the folder: which of them
-//! was read, and what to type for the other.
+//! Says whether a statement read the mesh or local files, since one name may exist in both.
 
 use shoal_cli::failure::Failure;
 use shoal_gateway::Client;
@@ -8,18 +7,18 @@ use shoal_ports::LocalFiles;
 
 use super::pipes::Pipes;
 
-/// From where the tables of a statement are read.
+/// The place that a statement's tables are read from.
 pub(crate) struct Origin {
-    /// As the statement names them.
+    /// The tables, as the statement names them.
     pub(crate) tables: Vec<String>,
-    /// The peer that answers; `None` where this process does.
+    /// The peer that answers. `None` if this process does.
     pub(crate) peer: Option<String>,
-    /// Whether there is a peer, though it may not have been asked.
+    /// Whether a peer is available, even if it was not asked.
     pub(crate) has_mesh: bool,
 }
 
 impl Origin {
-    /// The origin in a line; `None` where no table was read.
+    /// Describes the origin in one line. `None` if no table was read.
     pub(super) fn describe(&self) -> Option<String> {
         if self.tables.is_empty() {
             return None;
@@ -36,7 +35,7 @@ impl Origin {
         })
     }
 
-    /// The failure to find a table, which says so where there is one in the other place.
+    /// Adds a hint to "table not found" if the table exists in the other place.
     pub(crate) async fn hinted(&self, failure: Failure, client: Option<&Client>) -> Failure {
         if self.peer.is_some() {
             let Some(file) = self.tables.iter().find(|table| is_file(table)) else { return failure };

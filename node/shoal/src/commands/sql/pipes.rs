@@ -1,5 +1,5 @@
-//! Standard input and other pipes as tables: taken into a file, which can be
-//! read more than once and in parts.
+//! Reads stdin and named pipes as tables. Each is spooled to a file, which can be read repeatedly
+//! and in parts.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -19,7 +19,7 @@ use tempfile::TempDir;
 /// Names of standard input in a query.
 const STDIN: [&str; 5] = ["stdin", "-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"];
 
-/// The format of what comes through a pipe.
+/// The format of the data in a pipe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum PipeFormat {
     Csv,
@@ -47,28 +47,28 @@ impl PipeFormat {
     }
 }
 
-/// The files of the folder, and pipes beside them.
+/// Resolves table names to local files and to spooled pipes.
 pub(super) struct Pipes {
     format: Option<PipeFormat>,
-    /// Whether something else has read standard input.
+    /// Whether stdin was already read for the query's text.
     is_stdin_taken: bool,
     dir: OnceLock<TempDir>,
-    /// What came so far, by the names in queries.
+    /// The spool files, by table name.
     taken: Mutex<HashMap<String, PathBuf>>,
 }
 
 impl Pipes {
-    /// `format` is that of standard input; by default its first bytes tell.
+    /// `format` applies to stdin. By default it is detected from the first bytes.
     pub(super) fn new(format: Option<PipeFormat>, is_stdin_taken: bool) -> Self {
         Self { format, is_stdin_taken, dir: OnceLock::new(), taken: Mutex::default() }
     }
 
-    /// Whether a table's name means a pipe, and no file.
+    /// Whether a table name means stdin or a named pipe.
     pub(super) fn is_pipe(table: &str) -> bool {
         is_stdin(table) || std::fs::metadata(table).is_ok_and(|meta| meta.file_type().is_fifo())
     }
 
-    /// The file that has all that came through a pipe.
+    /// Spools a pipe to a file on first use, and returns the file's path.
     fn take(&self, table: &str) -> Result<PathBuf> {
         let name = if is_stdin(table) { STDIN[0] } else { table };
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
@@ -117,7 +117,7 @@ impl Pipes {
         if self.dir.get().is_none() {
             let dir = tempfile::Builder::new().prefix("shoal-").tempdir();
             let dir = dir.map_err(|error| Error::invalid(format!("cannot make a temporary directory: {error}"), ""))?;
-            // Nobody else does, as the table of what was taken is locked.
+            // There is no race: the caller holds the lock of `taken`.
             let _ = self.dir.set(dir);
         }
         self.dir.get().map(TempDir::path).ok_or_else(|| Error::bug("a directory that is gone"))
@@ -132,7 +132,7 @@ impl LocalFiles for Pipes {
         let path = self.take(pattern)?;
         let bytes = std::fs::metadata(&path).map_err(|error| Error::invalid(error.to_string(), ""))?.len();
         let path = path.to_string_lossy().into_owned();
-        // Its ending says how it is read.
+        // The extension selects the reader.
         let ending = path.rsplit('/').next().and_then(|name| name.split_once('.')).map_or("", |(_, ending)| ending);
         Ok(vec![TableFile { name: format!("stdin.{ending}"), source: TableSource::Local { path, bytes } }])
     }
@@ -142,7 +142,7 @@ fn is_stdin(table: &str) -> bool {
     STDIN.contains(&table)
 }
 
-/// The ending of a file that begins with these bytes; of standard input its format may be `said`.
+/// Chooses a file extension from the first bytes. `said` overrides the detected format.
 fn guess_extension(head: &[u8], said: Option<PipeFormat>) -> String {
     let magic = detect_format(head);
     let packed = match magic {
@@ -155,15 +155,15 @@ fn guess_extension(head: &[u8], said: Option<PipeFormat>) -> String {
         Some(Format::Parquet) => PipeFormat::Parquet,
         Some(Format::Avro) => PipeFormat::Avro,
         Some(Format::Arrow) => PipeFormat::Arrow,
-        // Nothing here unpacks it; tables are mostly CSV.
+        // The command line cannot decompress bzip2, so assume CSV, the most common format.
         Some(Format::Bzip2) => PipeFormat::Csv,
         magic => text_format(&decompress_head(magic, head)),
     });
     format!("{}{packed}", format.ending())
 }
 
-/// JSON begins with an object or an array of them; a CSV has the same
-/// separator in its first lines; all else are lines.
+/// Guesses a text format. JSON starts with an object or an array of objects. CSV has equally many
+/// separators in its first two lines. Anything else is plain lines.
 fn text_format(head: &[u8]) -> PipeFormat {
     if head.starts_with(&[0xff, 0xfe]) || head.starts_with(&[0xfe, 0xff]) {
         // UTF-16, as spreadsheets save it.
@@ -175,7 +175,7 @@ fn text_format(head: &[u8]) -> PipeFormat {
     if matches!(inside('{'), Some(Some('"' | '}'))) || matches!(inside('['), Some(Some('{' | ']'))) {
         return PipeFormat::Json;
     }
-    // Separators within quotes are none.
+    // Ignore separators inside quotes.
     let bare = text.split('"').step_by(2).collect::<Vec<_>>().join("");
     let mut lines = bare.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let (first, second) = (lines.next().unwrap_or_default(), lines.next());
@@ -191,8 +191,7 @@ fn text_format(head: &[u8]) -> PipeFormat {
     }
 }
 
-/// Whether lines are a name and numbers below it: a CSV of one column. The last
-/// line may be torn.
+/// Whether the text is a CSV of one column: a name with numbers below it. The last line may be cut off.
 fn is_column(text: &str) -> bool {
     let mut lines = text.lines().filter(|line| !line.trim().is_empty());
     let is_number = |line: &str| line.trim().parse::<f64>().is_ok();

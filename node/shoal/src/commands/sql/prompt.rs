@@ -1,5 +1,4 @@
-//! The prompt: statements typed one after the other, over several lines until
-//! a semicolon.
+//! The interactive prompt. A statement may span lines, and ends at a semicolon.
 
 mod command;
 mod completion;
@@ -20,17 +19,17 @@ use super::answer::{self, AnswerSummary};
 use super::session::Session;
 use super::stats;
 
-/// How answers are shown, which commands change.
+/// The prompt's settings and named queries.
 struct PromptState {
     format: RowFormat,
-    /// Where the next answer goes, if not here.
+    /// The file for the next answer. `None` means stdout.
     output: Option<PathBuf>,
     has_stats: bool,
-    /// What CREATE TABLE … AS has named.
+    /// The queries named by `CREATE TABLE … AS`.
     named: NamedQueries,
 }
 
-/// Answers what is typed until there is no more.
+/// Reads and answers statements until the input ends.
 pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -> Result<(), Failure> {
     let mut editor = Editor::start(session.mesh().cloned())?;
     let mut interrupts = signal(SignalKind::interrupt())
@@ -66,7 +65,7 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
                 }
             };
             match answered {
-                // A pager that was left has seen enough of this answer.
+                // A closed pager ends only this answer.
                 Ok(()) | Err(Failure::Silent(0)) => {}
                 Err(failure) => {
                     failure.report();
@@ -93,7 +92,7 @@ impl PromptState {
             return Ok(());
         }
         let output = self.output.take();
-        // A file is written by its own ending; what is shown here, as was said.
+        // A file's extension decides its format. `.format` applies only to the terminal.
         let shape = OutputFormat::choose(output.is_none().then_some(self.format), output.as_deref())?;
         let started = Instant::now();
         let AnswerSummary { job, origin, file } = answer::write(session, statement, &self.named, shape, output).await?;

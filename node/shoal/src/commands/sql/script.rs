@@ -4,11 +4,11 @@ use std::path::Path;
 
 use shoal_cli::failure::Failure;
 
-/// The longest script, in bytes. One statement of it may be as long as a gateway takes.
+/// The longest script, in bytes. The gateway has its own limit for one statement.
 const SCRIPT_BYTES_MAX: u64 = 16 << 20;
 
-/// The statements' text: as given, from a file (`-` is stdin), or from stdin;
-/// and whether it was stdin, which is then at its end.
+/// Reads the script from the argument, a file (`-` is stdin) or stdin. Also returns whether stdin
+/// was consumed.
 pub(crate) fn text(given: Option<String>, file: Option<&Path>) -> Result<(String, bool), Failure> {
     let (text, is_stdin) = match (given, file) {
         (Some(text), _) => (text, false),
@@ -37,7 +37,7 @@ fn read(from: impl Read) -> std::io::Result<String> {
     if text.len() as u64 > SCRIPT_BYTES_MAX {
         return Err(std::io::Error::other(format!("it is longer than {SCRIPT_BYTES_MAX} bytes")));
     }
-    // Windows puts a mark before a text.
+    // Strip the byte-order mark that Windows editors write.
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 

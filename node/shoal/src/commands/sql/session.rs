@@ -1,4 +1,4 @@
-//! Who answers: a peer, or this process.
+//! Runs statements on a peer or in this process.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,27 +19,27 @@ use super::source::{Others, Source, Trouble};
 pub(super) struct Session {
     /// The peer that runs here or was named.
     client: Option<Client>,
-    /// Whether this process answers all the same.
+    /// Whether this process answers even if there is a peer: `--local`.
     is_local: bool,
     task_memory: u64,
     /// Whether the process ends after one statement.
     is_single: bool,
     pipes: Arc<Pipes>,
-    /// This process's own, once there is need of it.
+    /// The embedded peer, started on first use.
     here: OnceCell<Embedded>,
     /// The job that an interrupt cancels.
     current: Mutex<Option<(Client, String)>>,
 }
 
-/// A statement that has run.
+/// A finished statement's summary and events.
 pub(super) struct JobRun {
     pub(super) job: JobView,
-    /// What happened on the way, of which the job keeps only the beginning.
+    /// All events of the job. The summary keeps only the first ones.
     pub(super) events: Vec<EventView>,
 }
 
 impl Session {
-    /// Asks `client`, if there is one and it may; or else this process.
+    /// Creates a session that asks `client`. Without a client, or if `is_local`, this process answers.
     pub(super) fn new(
         client: Option<Client>,
         is_local: bool,
@@ -59,24 +59,24 @@ impl Session {
         }
     }
 
-    /// The session, for a single statement if that is so.
+    /// Sets whether the session runs only one statement.
     pub(super) fn single(self, is_single: bool) -> Self {
         Self { is_single, ..self }
     }
 
-    /// The peer that answers a statement; `None` where this process does. What
-    /// comes through a pipe is here, and no peer can read it.
+    /// The peer that answers a statement, or `None` for this process. A statement that reads a pipe
+    /// always runs here.
     fn peer_for(&self, statement: &ScriptStatement) -> Option<&Client> {
         let client = self.mesh()?;
         (!statement.tables().iter().any(|table| Pipes::is_pipe(table))).then_some(client)
     }
 
-    /// The peer that is asked, if one is.
+    /// The peer that the session asks, if any.
     pub(super) fn mesh(&self) -> Option<&Client> {
         self.client.as_ref().filter(|_| !self.is_local)
     }
 
-    /// Who answers, for people.
+    /// Tells the user whether the mesh or this process answers.
     pub(super) fn greeting(&self) -> String {
         match (self.mesh(), &self.client) {
             (Some(peer), _) => format!("the mesh answers, by its peer at {}: tables are its objects", peer.address()),
@@ -85,14 +85,14 @@ impl Session {
         }
     }
 
-    /// From where the tables of a statement are read.
+    /// The place that a statement's tables are read from.
     pub(super) fn origin(&self, statement: &ScriptStatement) -> Origin {
         let tables = statement.tables();
         let peer = self.peer_for(statement).map(|client| client.address().to_owned());
         Origin { tables, peer, has_mesh: self.client.is_some() }
     }
 
-    /// Runs a statement. Its rows go into the sink, or are only counted where there is none.
+    /// Runs a statement. Its rows go to `sink`, or are discarded if there is none.
     pub(super) async fn answer(&self, statement: &ScriptStatement, sink: Option<&mut Sink>) -> Result<JobRun, Failure> {
         let query = Query { task_memory_bytes: self.task_memory, ..Query::new(&statement.sql) };
         let mut receiver = Receiver { sink, events: Vec::new() };
@@ -114,24 +114,23 @@ impl Session {
         }
     }
 
-    /// Cancels what runs.
+    /// Cancels the running job.
     pub(super) async fn cancel(&self) {
         let job = self.current.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some((client, job)) = job {
-            // The connection that carried the answer is closed by now, which
-            // cancels too; a peer that does not answer has no more to be told.
+            // Ignore errors: the answer's connection is already closed, which cancels the job too.
             let _ = client.cancel(&job).await;
         }
     }
 
-    /// Asks a peer; when it is lost on the way, asks another that it knew, once.
+    /// Runs the query on a peer. If that peer is lost, retries once on another that it knew.
     async fn on_mesh(&self, client: &Client, query: &Query, receiver: &mut Receiver<'_>) -> Result<JobView, Trouble> {
         let others = Others::of(client);
         let error = match self.ask(client.clone(), query, receiver).await {
             Err(Trouble::Peer(error)) if error.is_peer_lost() => error,
             outcome => return outcome,
         };
-        // Rows that a pipe has taken cannot be taken back.
+        // Rows already written to a pipe cannot be retracted.
         if receiver.sink.as_mut().is_some_and(|sink| !sink.restart()) {
             eprintln!("the rows written so far are not the whole answer");
             return Err(error.into());
@@ -161,7 +160,7 @@ impl Session {
     }
 }
 
-/// Takes what comes while a query runs.
+/// Receives the events and rows of a running query.
 struct Receiver<'a> {
     sink: Option<&'a mut Sink>,
     events: Vec<EventView>,
@@ -176,7 +175,7 @@ impl Receiver<'_> {
             match update {
                 SqlUpdate::Event(event) => {
                     progress.event(&event.event);
-                    // Only who drops the rows looks at them.
+                    // Only callers that discard the rows, such as EXPLAIN ANALYZE, need the events.
                     if self.sink.is_none() {
                         self.events.push(event.event);
                     }

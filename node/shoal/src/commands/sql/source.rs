@@ -9,7 +9,7 @@ use shoal_runtime::Update;
 use shoal_types::{Error, Health, Result};
 use tokio::task::JoinHandle;
 
-/// How long a lost peer's last status is waited for.
+/// The time limit for a lost peer's last status.
 const STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Where the updates of a query come from.
@@ -34,7 +34,7 @@ impl Source {
     }
 }
 
-/// Why an answer did not come: the peer's trouble, or one of this process.
+/// A query's error: from the peer that ran it, or from this process's output.
 pub(crate) enum Trouble {
     Peer(ClientError),
     Here(Failure),
@@ -67,8 +67,7 @@ impl From<Trouble> for Failure {
     }
 }
 
-/// The other peers that one knows: asked for while it is there, needed once
-/// it is not.
+/// The peers to fall back on. They are requested up front, while the first peer still answers.
 pub(crate) struct Others {
     status: JoinHandle<Result<StatusView, ClientError>>,
 }
@@ -79,7 +78,7 @@ impl Others {
         Self { status: tokio::spawn(async move { client.status().await }) }
     }
 
-    /// Another live peer on this machine: gateways elsewhere are out of reach.
+    /// Picks another live peer on this machine. Gateways on other machines are unreachable.
     pub(crate) async fn pick(self, lost: &str) -> Option<Client> {
         let status = tokio::time::timeout(STATUS_TIME_MAX, self.status).await.ok()?.ok()?.ok()?;
         status

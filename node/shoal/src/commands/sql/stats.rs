@@ -3,7 +3,7 @@ use shoal_gateway::view::JobView;
 
 use super::origin::Origin;
 
-/// What a query took, in lines for people.
+/// Formats a query's statistics for `--stats`.
 pub(super) fn format(job: &JobView, origin: &Origin) -> String {
     let rows = job.rows.map_or_else(|| "-".into(), |rows| rows.to_string());
     let tables = origin.describe().map(|tables| format!("tables       {tables}\n")).unwrap_or_default();

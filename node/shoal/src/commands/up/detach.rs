@@ -1,5 +1,4 @@
-//! A peer in the background: `shoal up --detach` starts another process, and
-//! returns once the peer in it is ready.
+//! `shoal up --detach`: starts the peer in a background process, and returns once it is ready.
 
 use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
@@ -18,22 +17,21 @@ use shoal_gateway::view::StatusView;
 
 use super::{INVITE_VAR, UpArgs, read_invite, without_invite};
 
-/// Between two looks at the peer.
+/// The interval between checks of the peer.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How long a peer that runs may look for its mesh before this command returns
-/// without it: a mesh that is there is found within a few seconds.
+/// How long this command waits for the peer to join a mesh. An existing mesh is found within seconds.
 const MESH_TIME_MAX: Duration = Duration::from_secs(20);
 
-/// A log that is longer when the peer starts is kept as `log.old`, and begun anew.
+/// A log larger than this is rotated to `log.old` at the start.
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
-/// Of what a peer said that did not start, so much is read.
+/// The most log output that is read after a failed start.
 const START_LOG_BYTES_MAX: u64 = 16 << 10;
 
 /// Starts the peer, and waits until it can be used.
 pub(super) async fn run(args: &UpArgs) -> Result<(), Failure> {
-    // Asked for here: the other process has no terminal.
+    // Read the invite here: the background process has no terminal.
     let invite = args.invite.as_deref().map(read_invite).transpose()?;
     let home = Home::locate(args.dir.as_deref())?;
     home.create()?;
@@ -83,7 +81,7 @@ pub(super) async fn run(args: &UpArgs) -> Result<(), Failure> {
     }
 }
 
-/// The peer's log, and where in it this start begins.
+/// Opens the peer's log. Also returns the offset at which this start's output begins.
 fn open_log(path: &Path) -> Result<(File, u64), Failure> {
     let fail = |error: std::io::Error| Failure::file("write the log", path, &error);
     if path.metadata().is_ok_and(|log| log.len() > LOG_BYTES_MAX) {
@@ -94,7 +92,7 @@ fn open_log(path: &Path) -> Result<(File, u64), Failure> {
     Ok((file, begins))
 }
 
-/// The same command in a process of its own, which writes to the log.
+/// Spawns the same command in the background, with its output in the log.
 fn spawn(args: &UpArgs, invite: Option<String>, log: &File) -> Result<Child, Failure> {
     let fail = |error: std::io::Error| Failure::request(format!("cannot start the peer's process: {error}"), "");
     let given = std::env::args_os().skip(1).collect();
@@ -120,7 +118,7 @@ fn poll_exit(child: &mut Child) -> Result<Option<ExitStatus>, Failure> {
     child.try_wait().map_err(|error| Failure::request(format!("cannot look after the peer: {error}"), ""))
 }
 
-/// Says what the peer said that did not start, and fails as it did.
+/// Prints the error of a peer that failed to start, and takes over its exit code.
 fn start_failure(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -> Failure {
     let mut said = Vec::new();
     let read = log.seek(SeekFrom::Start(begins)).and_then(|_| log.take(START_LOG_BYTES_MAX).read_to_end(&mut said));
@@ -135,7 +133,7 @@ fn start_failure(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -
     }
 }
 
-/// Waits until the peer is a member of a mesh; why it is not, when that takes long.
+/// Waits until the peer is a member of a mesh. After [`MESH_TIME_MAX`], returns the reason why it is not.
 async fn await_membership(client: &Client) -> Result<Result<(), String>, Failure> {
     let deadline = tokio::time::Instant::now() + MESH_TIME_MAX;
     loop {

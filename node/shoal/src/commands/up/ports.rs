@@ -1,19 +1,18 @@
-//! Where a peer listens when nothing is said: a second one on the same machine
-//! takes the next port.
+//! Chooses default ports. A second peer on the same machine takes the next free one.
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
-/// Ports that are tried after the usual one.
+/// The number of ports tried after the default.
 const TRIED_MAX: u16 = 16;
 
-/// The usual port, or the next that is free; the usual one where none of them is.
+/// Returns the first free port from `usual` on, or `usual` itself if none is free.
 pub(super) fn first_free(ip: IpAddr, usual: u16) -> SocketAddr {
     let is_free = |address: &SocketAddr| TcpListener::bind(address).is_ok();
     let tried = (usual..=usual.saturating_add(TRIED_MAX)).map(|port| SocketAddr::new(ip, port));
     tried.clone().find(is_free).unwrap_or(SocketAddr::new(ip, usual))
 }
 
-/// An address to listen at, as it is typed.
+/// Parses an address to listen at.
 pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| match text.trim_start_matches(':').parse::<u16>() {
         Ok(port) => format!(

@@ -1,5 +1,5 @@
-//! What is typed and is no SQL: with a dot as in DuckDB and SQLite, with a
-//! backslash as in psql.
+//! The prompt's commands that are not SQL: dot commands as in DuckDB and SQLite, backslash commands
+//! as in psql.
 
 use std::path::PathBuf;
 
@@ -22,7 +22,7 @@ A table is a name in quotes: SELECT * FROM 'trips/*.csv' LIMIT 5;";
 pub(super) enum Command {
     Help,
     Quit,
-    /// Statements that say the same.
+    /// The SQL that the command stands for.
     Run(String),
     Format(RowFormat),
     Output(Option<PathBuf>),
@@ -30,7 +30,7 @@ pub(super) enum Command {
 }
 
 impl Command {
-    /// The command in a line; `None` where it is SQL.
+    /// Parses a command. `None` if the line is SQL.
     pub(super) fn parse(line: &str) -> Option<Result<Self, Failure>> {
         let line = line.trim().trim_end_matches(';').trim_end();
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
@@ -70,7 +70,7 @@ impl Command {
         Some(command)
     }
 
-    /// Whether a line is one, complete without a semicolon.
+    /// Whether the line is a command, which needs no semicolon.
     pub(super) fn is_command(line: &str) -> bool {
         let line = line.trim();
         line.starts_with(['.', '\\']) || ["help", "quit", "exit"].iter().any(|word| line.eq_ignore_ascii_case(word))

@@ -1,4 +1,4 @@
-//! What the tab key completes, and whether what is typed is whole.
+//! Tab completion, and the check whether the input is complete.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 
 use super::command::Command;
 
-/// How long a listing of the mesh may take while somebody waits for it.
+/// The time limit for listing the mesh during a completion.
 const LIST_TIME_MAX: Duration = Duration::from_secs(1);
 
 const KEYWORDS: &[&str] = &[
@@ -92,7 +92,7 @@ const KEYWORDS: &[&str] = &[
     "words",
 ];
 
-/// Knows keywords and tables.
+/// Completes keywords and table names for the line editor.
 pub(super) struct SqlHelper {
     mesh: Option<Client>,
     runtime: Handle,
@@ -103,7 +103,7 @@ impl SqlHelper {
         Self { mesh, runtime }
     }
 
-    /// Names of files or objects that begin with `prefix`, up to the next slash.
+    /// Lists the files or objects that start with `prefix`, up to the next slash.
     fn tables(&self, prefix: &str) -> Vec<String> {
         let Some(mesh) = &self.mesh else { return files(prefix) };
         let listing = async { tokio::time::timeout(LIST_TIME_MAX, mesh.list(prefix, None)).await };
@@ -140,7 +140,7 @@ fn files(prefix: &str) -> Vec<String> {
     names
 }
 
-/// Where the word before the cursor begins, and whether it is within quotes.
+/// Returns the start of the word before the cursor, and whether it is inside quotes.
 fn word(before: &str) -> (usize, bool) {
     if before.matches('\'').count() % 2 == 1 {
         return (before.rfind('\'').map_or(0, |quote| quote + 1), true);
@@ -181,7 +181,7 @@ impl Completer for SqlHelper {
     }
 }
 
-/// A table's name as a query has it; one of a folder goes on.
+/// Quotes a table name for a query. A folder's quote stays open for further completion.
 fn quote_table(name: &str) -> String {
     let name = name.replace('\'', "''");
     if name.ends_with('/') { format!("'{name}") } else { format!("'{name}'") }

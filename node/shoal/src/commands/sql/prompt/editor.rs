@@ -1,4 +1,4 @@
-//! The line editor, on a thread of its own: it waits for keys.
+//! The line editor. It runs on its own thread, because it blocks on the keyboard.
 
 use std::path::PathBuf;
 
@@ -12,16 +12,16 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::completion::SqlHelper;
 
-/// Entries of the history that are kept.
+/// The most history entries that are kept.
 const HISTORY_MAX: usize = 10_000;
 
 const PROMPT: &str = "shoal> ";
 
-/// What came of a prompt.
+/// The result of one prompt.
 pub(super) enum PromptInput {
-    /// A command, or statements of which the last one is ended.
+    /// A command, or statements that end in a semicolon.
     Text(String),
-    /// It was given up, or empty.
+    /// The input was empty, or cancelled by Ctrl-C.
     Nothing,
     End,
 }
@@ -31,7 +31,7 @@ pub(super) struct Editor {
 }
 
 impl Editor {
-    /// `mesh` is where tables are, for completion; or else this folder.
+    /// Starts the editor. It completes table names from `mesh`, or else from the working directory.
     pub(super) fn start(mesh: Option<Client>) -> Result<Self, Failure> {
         let fail = |error: &dyn std::fmt::Display| Failure::request(format!("there is no prompt here: {error}"), "");
         let config = Config::builder()
@@ -52,14 +52,14 @@ impl Editor {
             };
             editor.set_helper(Some(assistant));
             if let Some(history) = &history {
-                // There is none at the first time.
+                // The file does not exist on first use.
                 let _ = editor.load_history(history);
             }
             let _ = begun.send(Ok(()));
             while let Some(answer) = asked.blocking_recv() {
                 let line = editor.readline(PROMPT);
                 if let (Ok(_), Some(history)) = (&line, &history) {
-                    // Kept at once: the next prompt, or one beside, has it. Without a history there is no harm.
+                    // Save at once, so that other sessions see the entry. A failure only loses history.
                     let _ = editor.append_history(history);
                 }
                 if answer.send(line).is_err() {
@@ -75,7 +75,7 @@ impl Editor {
         }
     }
 
-    /// What is typed next.
+    /// Prompts for the next input.
     pub(super) async fn next(&mut self) -> Result<PromptInput, Failure> {
         let (answer, typed) = oneshot::channel();
         let gone = || Failure::request("the prompt is gone", "");
@@ -90,8 +90,8 @@ impl Editor {
     }
 }
 
-/// `$XDG_STATE_HOME/shoal/history`, or `~/.local/state/shoal/history`; its
-/// directory is made. `None` where it cannot be.
+/// Returns `$XDG_STATE_HOME/shoal/history` or `~/.local/state/shoal/history`, and creates its
+/// directory. `None` if that fails.
 fn history_file() -> Option<PathBuf> {
     let var = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let state = var("XDG_STATE_HOME").or_else(|| var("HOME").map(|home| home.join(".local/state")))?;
