@@ -40,23 +40,21 @@ const REPLICAS_MOST: u16 = 3;
 The machine is measured first: files of 16 MiB copied, each synced, as a put must; the same files read, out of \
 the page cache; hashes on one core; a TCP stream over loopback; 4 KiB written and synced again and again. \
 Put and get stand beside copy and read as a ratio: 1 is as fast. How fast files are copied may change by the \
-minute, so it is measured again just before and just after each mesh is put anything. A get is out of the page cache too, unless DIRECT. A plain copy \
-or read computes no hash and crosses no socket, as a peer must: so each stands also beside one that does, over \
-loopback.
+minute, so it is measured again just before and just after each mesh's puts. A get is out of the page cache too, \
+unless DIRECT. A plain copy or read computes no hash and crosses no socket, as a peer must: so put and get are also \
+compared with a copy and a read that do, over loopback.
 
-All peers and the client share this machine. Of a large put's bytes there are R or R + 1 times BLAKE3, and R \
-writes to one disk, so that its ratio is 1/R at best; gets of what another peer has come over loopback. Small \
-objects live in the registers of their names: what counts is how often these are synced. The client's part, HTTP \
-on connections that are kept, is in every figure.
+All peers and the client share this machine. A large put hashes its bytes R or R + 1 times and writes them R times \
+to one disk, so its ratio is 1/R at best. A get of another peer's chunks crosses loopback. Small objects live in the \
+registers of their names: what counts is how often these are synced. The client's part, HTTP on connections that are \
+kept, is in every figure.
 
-Meshes DIRECT are of peers started with 'up --direct-io': puts cost less, gets come from the disk.
+The peers of DIRECT meshes are started with 'up --direct-io': puts cost less, and gets come from the disk. UNSYNCED \
+meshes show what syncs cost: their peers acknowledge a write before it is on disk, which real peers never do.
 
-What meshes UNSYNCED do tells what syncs cost: their peers say that something is on disk before it is, as no \
-peer of yours does.
-
-With more than 3 peers one is killed at the end, and it is told when 3 copies of everything were there again. The \
-first half of them nobody disturbs; during the other half small objects are put and got, and how long 99 % of these \
-took at most is told as a ratio to the same after the repair.")]
+With more than 3 peers one is killed at the end, and the time until everything has 3 copies again is measured. The \
+first half of the repair runs without load. During the second half small objects are put and got, and their p99 \
+latency is shown as a ratio to that after the repair.")]
 pub(super) struct StoreArgs {
     /// The disk to measure: a temporary directory is made in DIR [default: the system's temporary directory].
     #[arg(long, value_name = "DIR")]

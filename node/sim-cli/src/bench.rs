@@ -10,7 +10,7 @@ use shoal_sim::Span;
 /// Measure how fast this machine simulates meshes of several sizes, each in a process of its own.
 #[derive(Debug, Args)]
 #[command(after_help = "FORMING: simulated and real seconds until all peers, who start at once, are one mesh with its
-data. RUNNING: those with work and faults, and until all is whole again.
+data. RUNNING: the same for the time with work and faults, and the healing after it.
 
 Examples:
   shoal sim bench

@@ -6,8 +6,8 @@ use shoal_sim::{DetectionRow, Spread, detection};
 
 /// Measure how soon failure detectors notice a death, and what detection costs.
 #[derive(Debug, Args)]
-#[command(after_help = "Deaths of which nothing tells: probes alone find them, as after a power cut. Each cell is
-the middle and the worst of all seeds. 5,000 peers take some minutes and 14 GB.
+#[command(after_help = "Peers die silently, as in a power cut, so only probes find them. Each cell is
+the median and the worst of all seeds. 5,000 peers take some minutes and 14 GB.
 
 Examples:
   shoal sim detection

@@ -7,9 +7,9 @@ use super::detection::seconds;
 
 /// Measure how long a new peer takes to become a full member.
 #[derive(Debug, Args)]
-#[command(after_help = "The last of so many peers starts when the others have come to rest. READY: it takes queries.
+#[command(after_help = "The last peer starts once the others have settled. READY: it takes queries.
 LINKED: everybody has a link to it. SETTLED: all agree on a layout with it. Each cell is
-the middle and the worst of all seeds, in virtual time, in a mesh without data.
+the median and the worst of all seeds, in virtual time, in a mesh without data.
 
 Examples:
   shoal sim joining

@@ -35,8 +35,8 @@ use shoal_cli::interrupt::interruptible;
   shoal sim swarm --minutes 5
   shoal sim replay 'scenario=swarm seed=42 faults=3,5'
 
-Ctrl-C ends a run early, and gives the report up to there. A job that is too large for its scenario is told, \
-and no violation.
+Ctrl-C ends a run early, and gives the report up to there. A job that is too large for its scenario is reported, but \
+is not a violation.
 
 Exit codes: 0 all held, 1 something was violated, 2 wrong usage, 130 interrupted."
 )]

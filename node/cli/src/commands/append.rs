@@ -46,10 +46,10 @@ pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
   shoal append - logs/today.txt < more.txt
   shoal append new.jsonl events/all.jsonl --if-match ETAG
 
-Whoever else appends at the same time: each append is in there once, and whole. The object comes into \
-being if it is not there. A further CSV must have the same columns in the same order, and comes without its \
-header; a file begins on a line of its own. What comes through a pipe may go on in the middle of a row or line. \
-A long object that was appended to has an ETag of the form HASH-N, which is no hash of its content."
+Each append is applied once and whole, even while others append. The object is created if it does not exist. A \
+further CSV must have the same columns in the same order, and its header is dropped. A file begins on a new line. \
+Data from a pipe may continue a row or line. A long object that was appended to has an ETag of the form HASH-N, \
+which is no hash of its content."
 )]
 pub struct AppendArgs {
     /// The files (- or none for stdin), then the object, BUCKET/KEY.

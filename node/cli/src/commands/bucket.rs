@@ -17,9 +17,8 @@ use crate::{stdout, timestamps, units};
   shoal bucket show app
   shoal bucket ls --json
 
-A bucket is the first part of a name, and is there as soon as an object is. Settings are for what is
-put from then on, whichever peer takes it. More copies are made of what is there as well, once
-'shoal health' has found them missing; fewer are not.")]
+A bucket is the first part of a name, and is there as soon as an object is. Settings apply to later puts, through \
+any peer. Existing objects get more copies once 'shoal health' finds them missing; they never get fewer.")]
 pub struct BucketArgs {
     #[command(subcommand)]
     command: BucketCommand,

@@ -19,9 +19,9 @@ use crate::target::Target;
   shoal cat app/config.json --version 3f2a91c04b7d     what it was before
   shoal cat --chunk $(shoal stat trips/january.csv --json | jq -r '.chunk_list[].id')
 
-It ends at the first one that fails, so that what follows is never taken for the whole. Chunks are read wherever \
-one holder can be reached, also where too few peers can to tell what a name stands for: keep their hashes for that. \
-An object of up to 3 KiB has none."
+It stops at the first object that fails, so the output never has a gap. --chunk needs only one reachable holder, and \
+works even when too few peers are up to resolve a name: keep the hashes for that case. An object of up to 3 KiB has \
+no chunks."
 )]
 pub struct CatArgs {
     /// Objects, or patterns. The matches of a pattern come in byte order of their names.

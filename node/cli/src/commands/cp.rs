@@ -15,9 +15,8 @@ use crate::failure::Failure;
   shoal cp app/config.json app/before.json --if-absent  over nothing that is there
   shoal cp app/config.json app/config.json --version 3f2a91c04b7d   what it was before is back
 
-A copy keeps the format of the original, whatever its name ends in. Of several, one that fails is
-told and the others are copied; the exit code is then 1. Between files and the mesh: shoal put,
-shoal get."
+A copy keeps the format of the original, whatever its name ends in. If one of several fails, it is reported and the \
+others are copied; the exit code is then 1. Between files and the mesh: shoal put, shoal get."
 )]
 pub struct CpArgs {
     /// The version of SRC whose ETag starts with this, as `shoal ls --versions` shows it.

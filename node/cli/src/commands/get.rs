@@ -29,7 +29,7 @@ use crate::units;
   shoal get 'trips/2026/*.csv' /data/trips                all that match
   shoal get app/config.json --version 3f2a91c04b7d        what it was before: shoal ls --versions
 
-Of several, one that fails is told and the others are fetched; the exit code is then 1."
+If one of several fails, it is reported and the others are fetched; the exit code is then 1."
 )]
 pub struct GetArgs {
     /// An object, a prefix that ends in a slash, or a pattern.

@@ -11,10 +11,9 @@ use crate::failure::Failure;
   shoal mv 'trips/2025-*.csv' archive/2025/
   shoal mv -r trips/2025 archive/2025 --if-absent       everything below, over nothing that is there
 
-First the new name is given, then the old one is taken away, if it still stands for what was copied:
-one that was changed meanwhile stays, and that is told. Interrupted in between, an object has both
-names; run it again, without --if-absent. Of several, one that fails is told and the others are
-moved; the exit code is then 1.")]
+The object is copied to the new name, and then the old name is removed. If the old one changed meanwhile, it stays, \
+and that is reported. After an interruption an object may have both names; run the command again, without \
+--if-absent. If one of several fails, it is reported and the others are moved; the exit code is then 1.")]
 pub struct MvArgs {
     #[command(flatten)]
     copying: CopyOptions,

@@ -29,10 +29,10 @@ use crate::transfer::{self, Source, TransferLimit, Upload};
   shoal put -r data/trips/ trips/ --resume    what an interrupted put has not stored yet
   shoal put export.csv trips/ --read \"delim => ';', types => {'zip': 'VARCHAR'}\"
 
-Of several, one that fails is told and the others are stored; the exit code is then 1. A file that
-changes while it is read fails: nothing of it is stored. Chunks that are in the mesh already, of an
-interrupted put or of the same content elsewhere, are not sent to their owners again. A long object
-that was appended to has no hash to compare (its ETag is HASH-N) and is put anew by --resume.")]
+If one of several fails, it is reported and the others are stored; the exit code is then 1. A file that changes \
+while it is read fails: nothing of it is stored. Chunks that are in the mesh already, of an interrupted put or of \
+the same content elsewhere, are not sent to their owners again. A long object that was appended to has no hash to \
+compare (its ETag is HASH-N) and is put anew by --resume.")]
 pub struct PutArgs {
     /// Files, directories, or - for stdin.
     #[arg(value_name = "SOURCE", required = true)]

@@ -30,13 +30,13 @@ const JOBS: usize = 16;
   shoal rm --version 3f2a91c04b7d app/config.json
   shoal rm --exact 'logs/a[1].txt'               never another that the pattern would match
 
-A word with [] or {} that no object is called is a pattern, too, and that is said.
+A NAME with [] or {} is a pattern too unless an object has that name; a hint says so.
 
 In a bucket with a history (shoal bucket) what was removed can be read for a while longer; --purge
 takes that away, too. With it, and with --version, names are no patterns.
 
-What -r or a pattern removes is printed, name by name. One that fails is told and the others are
-removed; the exit code is then 1."
+What -r or a pattern removes is printed, name by name. If one fails, it is reported and the others are removed; the \
+exit code is then 1."
 )]
 pub struct RmArgs {
     /// Objects, or patterns.
