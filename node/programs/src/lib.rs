@@ -24,6 +24,7 @@ mod memory;
 mod process;
 mod programs;
 mod run;
+mod running_logs;
 mod waiting;
 mod watchdog;
 mod words;

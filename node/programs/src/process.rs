@@ -179,6 +179,15 @@ impl Tail {
         String::from_utf8_lossy(&end[cut..]).trim().to_owned()
     }
 
+    /// Like [`Tail::last`], without a last line that is still being written.
+    pub(crate) fn whole_lines(&self, most: usize) -> String {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let (most, bytes) = (most.min(STDERR_BYTES), kept.len());
+        kept.truncate(kept.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
+        let most = most.saturating_sub(bytes - kept.len());
+        Self(Arc::new(Mutex::new(kept))).last(most)
+    }
+
     pub(crate) fn clear(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }

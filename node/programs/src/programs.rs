@@ -16,6 +16,7 @@ use crate::folder::{Folder, Folders, remove_tree};
 use crate::logs::Logs;
 use crate::mark::Marks;
 use crate::run::run;
+use crate::running_logs::RunningLogs;
 use crate::waiting::{Waiting, Worker};
 use crate::watchdog::Watchdog;
 
@@ -38,6 +39,7 @@ struct Inner {
 #[derive(Debug)]
 pub(crate) struct Machine {
     pub(crate) logs: Logs,
+    pub(crate) running_logs: RunningLogs,
     pub(crate) watchdog: Arc<Watchdog>,
 }
 
@@ -64,7 +66,11 @@ impl LocalPrograms {
             folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
             waiting: Arc::default(),
-            machine: Machine { logs: Logs::default(), watchdog: Arc::new(Watchdog::new(marks)) },
+            machine: Machine {
+                logs: Logs::default(),
+                running_logs: RunningLogs::default(),
+                watchdog: Arc::new(Watchdog::new(marks)),
+            },
         })))
     }
 }
@@ -114,7 +120,7 @@ impl Programs for LocalPrograms {
     }
 
     fn logs(&self, job: JobId) -> Vec<ProgramLog> {
-        self.0.machine.logs.of(job)
+        [self.0.machine.logs.of(job), self.0.machine.running_logs.of(job)].concat()
     }
 }
 

@@ -121,6 +121,7 @@ impl Worker {
         machine: &Machine,
     ) -> Result<Option<Self>> {
         self.tail.clear();
+        let _listed = machine.running_logs.list(program, &self.tail);
         let was_used = std::mem::replace(&mut self.is_used, true);
         let ended = self.ask(program, input, &mut is_whole, output).await;
         if matches!(ended, Err(_) | Ok(Ended::Answered { .. })) {
