@@ -15,6 +15,7 @@ mod run;
 mod scrub;
 mod sql;
 mod status;
+mod stored_files;
 mod versions;
 
 use std::sync::Arc;

@@ -12,6 +12,7 @@ use shoal_runtime::{Peer, Unnamed};
 use shoal_types::{Error, ProgramFile, Result};
 use tokio::sync::mpsc;
 
+use super::stored_files;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 use crate::routes::sql;
@@ -33,7 +34,7 @@ pub(crate) async fn run(
     body: Body,
 ) -> Result<Response, Failure> {
     let mut parts = Parts { body: body.into_data_stream(), rest: Bytes::new() };
-    let line = parts.line().await?;
+    let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;
     let request: RunRequest = serde_json::from_slice(&line).map_err(|error| {
         let hint = r#"the body begins with a line as {"map": "wc -l", "input": "b/logs/"}"#;
         Error::invalid(format!("the first line is no job: {error}"), hint)
@@ -49,6 +50,7 @@ pub(crate) async fn run(
         });
         stored.push(content);
     }
+    files.extend(stored_files);
     let table = parts.table(request.table_bytes.unwrap_or(0)).await?;
     parts.end().await?;
     let job = request.job(files, table)?;
