@@ -61,6 +61,21 @@ def mesh(local_mesh: LocalMesh) -> shoal.Mesh:
     return found
 
 
+@pytest.fixture(scope="session")
+def peers() -> Iterator[LocalMesh]:
+    """Three peers that run functions, for all tests."""
+    mesh = LocalMesh(3, "--allow-exec")
+    yield mesh
+    mesh.end()
+
+
+@pytest.fixture
+def workers(peers: LocalMesh) -> shoal.Mesh:
+    found = shoal.connect(peers.gateways[0], python=sys.executable)
+    assert isinstance(found, shoal.Mesh)
+    return found
+
+
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty folder, in which the test runs."""
@@ -77,6 +92,13 @@ def wait(what: str, look: Callable[[], Any | None]) -> Any:
             return found
         time.sleep(0.02)
     raise AssertionError(f"{what} did not happen")
+
+
+def in_turn(mesh: shoal.Mesh, function: Callable[..., Any], *args: Any, times: int = 20) -> list[Any]:
+    """The results of so many calls that processes make one behind the other."""
+    # Once it is known to be quick, its calls share a task.
+    first = mesh.submit(function, *args).result(PATIENCE_SECONDS)
+    return [first, *(its.result(PATIENCE_SECONDS) for its in [mesh.submit(function, *args) for _ in range(times - 1)])]
 
 
 def run_python(program: str, **environment: str) -> subprocess.Popen[str]:

@@ -50,18 +50,9 @@ def fare_per_km(batch: pa.RecordBatch) -> pandas.DataFrame:
     return trips.assign(per_km=trips["fare"] / trips["km"])[["city", "per_km"]]
 
 
-@pytest.fixture(scope="module")
-def peers() -> Iterator[LocalMesh]:
-    mesh = LocalMesh(3, "--allow-exec")
-    yield mesh
-    mesh.end()
-
-
 @pytest.fixture
-def mesh(peers: LocalMesh) -> shoal.Mesh:
-    found = shoal.connect(peers.gateways[0], python=sys.executable)
-    assert isinstance(found, shoal.Mesh)
-    return found
+def mesh(workers: shoal.Mesh) -> shoal.Mesh:
+    return workers
 
 
 @pytest.fixture
@@ -118,23 +109,57 @@ def test_an_exception_comes_back_as_itself_with_the_line_that_raised_it(mesh: sh
         wrong.result()
     assert 'return {"a": "b"}[name]' in str(missing.value.__cause__)
     assert __file__ in str(missing.value.__cause__)
-    with pytest.raises(shoal.Error, match="it is empty"):
+    with pytest.raises(Refused, match="^a name: it is empty$"):
         odd.result()
 
 
-def test_a_call_that_kills_its_process_fails_alone(mesh: shoal.Mesh) -> None:
+def test_a_call_that_kills_its_process_fails_alone_and_none_runs_again(mesh: shoal.Mesh, folder: Path) -> None:
     def risky(number: int) -> int:
+        with open(folder / "runs", "a") as runs:
+            print(number, file=runs)
         if number == 7:
             os._exit(3)
+        if number == 12:
+            os.kill(os.getpid(), signal.SIGSEGV)
         return number
 
     # The second time they go together.
     assert mesh.submit(risky, 0).result() == 0
-    futures = [mesh.submit(risky, number) for number in range(20)]
-    wait(futures, PATIENCE_SECONDS)
-    assert [future.result() for number, future in enumerate(futures) if number != 7] == [*range(7), *range(8, 20)]
+    futures = {number: mesh.submit(risky, number) for number in range(1, 20)}
     with pytest.raises(shoal.Error, match="the process of 'risky' ended with exit code 3"):
-        futures[7].result()
+        futures.pop(7).result()
+    with pytest.raises(shoal.Error, match="signal 11"):
+        futures.pop(12).result()
+    assert [future.result() for future in futures.values()] == list(futures)
+    assert sorted(map(int, (folder / "runs").read_text().split())) == list(range(20))
+
+
+def test_a_call_that_takes_too_much_memory_fails_alone(peers: LocalMesh) -> None:
+    def hold(size: int) -> int:
+        held = b"x" * size
+        time.sleep(PATIENCE_SECONDS if size else 0)
+        return len(held)
+
+    mesh = shoal.connect(peers.gateways[0], python=sys.executable, memory=256 << 20)
+    assert mesh.submit(hold, 0).result() == 0
+    before, greedy, after = (mesh.submit(hold, size) for size in (0, 300 << 20, 0))
+    assert before.result() == after.result() == 0
+    with pytest.raises(shoal.Error, match="the process of 'hold' used more than"):
+        greedy.result()
+
+
+def test_a_mapped_function_that_kills_its_process_ends_the_job(mesh: shoal.Mesh) -> None:
+    with pytest.raises(shoal.Error, match="the process of '<lambda>' ended with exit code 3"):
+        mesh.map(lambda batch: os._exit(3), pa.table({"n": [1]})).rows()
+
+
+def test_coroutines_are_awaited_and_a_mapped_function_may_yield(mesh: shoal.Mesh) -> None:
+    async def later() -> int:
+        return 3
+
+    result: Any = mesh.submit(later).result()
+    assert result == 3
+    assert mesh.map(lambda batch: ({"n": n} for n in range(2)), pa.table({"n": [1]})).rows() == [(0,), (1,)]
 
 
 def test_calls_that_take_longer_than_the_first_ones_do_not_wait_for_each_other(mesh: shoal.Mesh) -> None:
@@ -146,16 +171,6 @@ def test_calls_that_take_longer_than_the_first_ones_do_not_wait_for_each_other(m
     futures = [mesh.submit(work, 0.6) for _ in range(9)]
     assert [future.result() for future in futures] == [0.6] * 9
     assert sum(job.title.startswith("work") for job in mesh.jobs()) > 2, "they were one task"
-
-
-def test_what_a_function_prints_is_shown_here(mesh: shoal.Mesh, capfd: pytest.CaptureFixture[str]) -> None:
-    def talk() -> int:
-        print("from a function")
-        # It must not get among the data.
-        return subprocess.run(["echo", "from a program"], check=True).returncode
-
-    assert mesh.submit(talk).result() == 0
-    assert "from a function\n" in capfd.readouterr().err
 
 
 def test_a_call_can_be_cancelled_also_while_it_runs(mesh: shoal.Mesh, folder: Path) -> None:
@@ -224,10 +239,12 @@ def test_another_python_and_a_missing_package_are_told(peers: LocalMesh, folder:
 
 def test_what_cannot_be_sent_is_told_at_once(mesh: shoal.Mesh) -> None:
     lock = threading.Lock()
-    with pytest.raises(shoal.Error, match="cannot be sent.*lock"):
+    with pytest.raises(shoal.Error, match="cannot be sent.*lock.*in its variable 'lock'"):
         mesh.submit(lambda: lock)
     with pytest.raises(shoal.Error, match="argument of 'scaled'"):
         mesh.submit(scaled, lock)
+    with pytest.raises(shoal.Error, match="a mesh is not there inside of a call"):
+        mesh.submit(lambda: mesh.submit(abs, -1))
 
 
 def test_without_a_peer_functions_run_on_this_machine(folder: Path) -> None:
@@ -235,6 +252,7 @@ def test_without_a_peer_functions_run_on_this_machine(folder: Path) -> None:
     assert [future.result() for future in [here.submit(scaled, number) for number in range(50)]] == list(
         range(0, 500, 10)
     )
+    assert here.submit(len, here.scatter(bytes(1 << 20))).result() == 1 << 20
     here.put(pandas.DataFrame({"n": [1, 2, 3]}), "numbers/a.parquet")
     here.map(lambda batch: {"n": [n * 2 for n in batch["n"].to_pylist()]}, "numbers/").save("doubled/")
     assert here.sql("SELECT sum(n) FROM 'doubled/*.parquet'").rows() == [(12,)]

@@ -29,6 +29,9 @@ def test_values_come_back_as_they_went_in(folder: Path) -> None:
         "day": datetime.date(2026, 2, 28),
         "time": datetime.datetime(2026, 2, 28, 12, 0, 0, 5),
         "moment": datetime.datetime(2026, 2, 28, 12, tzinfo=UTC),
+        "last": datetime.datetime(9999, 12, 31, 23, 59, 59, 999_999),
+        "clock": datetime.time(8, 30, 0, 5),
+        "list": [[7], [8, 9]],
         "bytes": b"\x00'\xff",
     }
     query = "SELECT " + ", ".join(f"${name} AS {name}" for name in values)
@@ -43,6 +46,34 @@ def test_values_are_named_or_counted_and_a_list_is_for_in(folder: Path) -> None:
     assert shoal.sql("SELECT $1 IS NULL", params=[pandas.NaT]).rows() == [(True,)]
     assert len(shoal.sql(f"{numbers} IN $some", params={"some": []})) == 0
     assert len(shoal.sql(f"{numbers} NOT IN $some", params={"some": []})) == 5
+
+
+@pytest.mark.parametrize(
+    ("value", "written"),
+    [
+        (numpy.datetime64("2026-02-01"), "DATE '2026-02-01'"),
+        (numpy.datetime64("2026-02-01T08:00", "ns"), "TIMESTAMP '2026-02-01 08:00:00'"),
+        (numpy.datetime64("9999-12-31T08:00", "s"), "'9999-12-31 08:00:00'::TIMESTAMP(6)"),
+        (numpy.datetime64("NaT", "ns"), "NULL"),
+        (numpy.timedelta64(10**9, "ns"), "INTERVAL '1 second'"),
+        (numpy.timedelta64(2, "Y"), "INTERVAL '24 months'"),
+        (pandas.Timedelta(hours=-3), "INTERVAL '-3 hours'"),
+        (datetime.timedelta(days=70, seconds=1), "INTERVAL '70 days 1 second'"),
+    ],
+)
+def test_times_and_durations_are_what_sql_calls_so(folder: Path, value: Any, written: str) -> None:
+    assert shoal.sql(f"SELECT $1 IS NOT DISTINCT FROM {written}", params=[value]).rows() == [(True,)]
+
+
+def test_nanoseconds_of_a_value_count(folder: Path) -> None:
+    times = pandas.DataFrame({"t": pandas.to_datetime([0, 1, 2], unit="ns")})
+    for value in (times["t"][1], times["t"].to_numpy()[1]):
+        assert shoal.sql("SELECT count(*) FROM times WHERE t >= $1", params=[value]).rows() == [(2,)]
+
+
+def test_a_list_fits_its_place(folder: Path) -> None:
+    query = "SELECT 2 IN $a, 2 IN ($a), 2 = ANY($a), 2 IN ($none), $a"
+    assert shoal.sql(query, params={"a": numpy.arange(3), "none": []}).rows() == [(True, True, True, False, [0, 1, 2])]
 
 
 def test_only_what_stands_for_a_value_is_replaced(folder: Path) -> None:

@@ -13,7 +13,9 @@ from ._http import CONNECT_SECONDS_MAX
 from ._mesh import Mesh
 
 
-def connect(address: str | None = None, *, python: str | None = None, memory: int | None = None) -> Mesh | Folder:
+def connect(
+    address: str | None = None, *, python: str | None = None, memory: int | None = None, threads: int = 1
+) -> Mesh | Folder:
     """The mesh of the peer at ``HOST:PORT``; by default of the one that runs on this machine.
 
     That is the one that the variable ``SHOAL_PEER`` names, or whose data is in
@@ -23,16 +25,17 @@ def connect(address: str | None = None, *, python: str | None = None, memory: in
 
     ``python`` is the interpreter that runs functions on the peers, as a path
     there: by default ``python3``, and without a peer the program's own.
-    ``memory`` is how many bytes one process of them may use, by default 4 GiB.
+    ``memory`` is how many bytes one process of them may use, by default 4 GiB,
+    and ``threads`` how many its numerical libraries start.
     """
     # One that is named is meant, and must be there.
     found = address or os.environ.get("SHOAL_PEER", "").strip() or _running()
     if found:
-        mesh = Mesh(found, python, memory)
+        mesh = Mesh(found, python, memory, threads)
         mesh.status()
         return mesh
     print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
-    return Folder(python, memory)
+    return Folder(python, memory, threads)
 
 
 def _running() -> str | None:

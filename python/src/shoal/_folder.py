@@ -28,8 +28,8 @@ class Folder(Session):
     It does what a :class:`Mesh` does, in a process of its own on this machine.
     """
 
-    def __init__(self, python: str | None = None, memory: int | None = None) -> None:
-        self._python = Python(python or sys.executable or "python3", memory)
+    def __init__(self, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
+        self._python = Python(python or sys.executable or "python3", memory, threads)
 
     def __repr__(self) -> str:
         return f"the folder {os.getcwd()}"
@@ -93,6 +93,14 @@ class Folder(Session):
         cleanup.callback(_unlink, path)
         write_arrow(table, path)
         return path
+
+    def _store_blob(self, data: bytes) -> str:
+        path = engine(os.getcwd()).scratch.absolute() / f"{uuid.uuid4().hex}.bin"
+        path.write_bytes(data)
+        return str(path)
+
+    def _remove_blob(self, name: str) -> None:
+        _unlink(name)
 
 
 def _file(name: str) -> Object:

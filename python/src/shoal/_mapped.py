@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
+import pickle
+import tempfile
+from collections import deque
 from collections.abc import Iterator
-from itertools import chain
-from typing import TYPE_CHECKING, Any, Callable
+from dataclasses import replace
+from typing import IO, TYPE_CHECKING, Any, Callable
 
 import pyarrow as pa
 
 from ._answer import Answer
+from ._blobs import Blob
 from ._error import Error
 from ._frames import to_arrow
 from ._function import Function, pack
+from ._futures import with_inputs
 from ._http import Gateway
 from ._listing import Listing, Object
-from ._progress import Progress
-from ._python import Python
+from ._printed import Printed
 from ._raised import exception_of, explained, refusal_of
 from ._records import Batches, Records
-from ._run import run, stream_of, tables_of
+from ._run import Work, run, stream_of, tables_of
+from ._worker.tables import Columns
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -26,6 +31,8 @@ if TYPE_CHECKING:
 #: A frame of the program is cut into at most so many tasks, of at least so many rows.
 FRAME_TASKS_MAX = 64
 FRAME_TASK_ROWS_MIN = 1_000
+#: The types of an answer are known at its end. Until then so many bytes of it wait in memory, and the rest in a file.
+WAITING_BYTES_MAX = 256 << 20
 
 
 class Mapped(Answer):
@@ -35,18 +42,13 @@ class Mapped(Answer):
     :class:`Answer`, or stored with :meth:`save`.
     """
 
-    def __init__(
-        self, session: Session, function: Function, python: Python, head: dict[str, Any], table: bytes
-    ) -> None:
+    def __init__(self, session: Session, function: Function, head: dict[str, Any], table: bytes = b"") -> None:
         self._session = session
         self._function = function
-
-        def start(gateway: Gateway, output: dict[str, Any]) -> Records:
-            kind = "stored" if output else "tables"
-            return run(gateway, kind, python, function, {**head, **output}, table, Progress())
-
-        self._start = start
-        super().__init__(lambda: self._ask(lambda gateway: MappedBatches(start(gateway, {}))), is_lazy=True)
+        blobs: dict[Blob, None] = {}
+        file = Blob(pickle.dumps(function.packed.wire(blobs), pickle.HIGHEST_PROTOCOL))
+        self._work = Work("tables", head, [*blobs, file], table, {"name": function.name, "function": file.id})
+        super().__init__(lambda: self._ask(self._work, MappedBatches), is_lazy=True)
 
     def save(self, folder: str, *, overwrite: bool = False) -> Listing[Object]:
         """Stores the rows below ``folder`` as Parquet, a file a task, which appear once all are there.
@@ -55,83 +57,102 @@ class Mapped(Answer):
         """
         folder = folder if folder.endswith("/") else f"{folder}/"
 
-        def store(gateway: Gateway) -> None:
-            batches = Batches(self._start(gateway, {"output": folder, "overwrite": overwrite}))
-            try:
-                for _ in batches:
-                    pass
-            finally:
-                batches.close()
+        def store(records: Records, printed: Printed) -> None:
+            for _ in Batches(records):
+                pass
+            printed.read_log()
+            printed.end()
 
-        self._ask(store)
+        head = {**self._work.head, "output": folder, "overwrite": overwrite}
+        self._ask(replace(self._work, kind="stored", head=head), store)
         return self._session.ls(folder)
 
-    def _ask(self, ask: Callable[[Gateway], Any]) -> Any:
-        """Asks; what the function raised is raised here."""
+    def _ask(self, work: Work, read: Callable[[Records, Printed], Any]) -> Any:
+        """Runs a job, and reads all of its answer. What the function raised is raised here."""
+
+        def ask(gateway: Gateway) -> Any:
+            with run(self._session, gateway, work, printed) as records:
+                return read(records, printed)
+
+        printed = Printed()
         try:
             return self._session._with_failover(ask)
         except Error as error:
+            printed.read_log()
             raised = refusal_of(error) or exception_of(error, self._function)
             if raised is None:
                 raised = explained(error, self._function)
         raise raised
 
-    def _read_all(self) -> pa.Table:
-        """All rows, in types that fit what all tasks have given."""
-        batches, self._batches = self._batches or self._run(), None
-        assert isinstance(batches, MappedBatches)
-        try:
-            table = pa.concat_tables(batches.tables(), promote_options="permissive")
-            self._job = batches.job
-        except pa.ArrowException as error:
-            raise Error(f"the function gives tables that do not fit together: {error}", _TYPES_HINT) from error
-        finally:
-            batches.close()
-        self._schema = table.schema
-        return table
-
     def _preview(self) -> tuple[pa.Table, bool]:
         return self.arrow(), True
 
 
-_TYPES_HINT = "have it give the same columns and types for all batches"
-
-
 class MappedBatches(Batches):
-    """The tables of all tasks, one after the other."""
+    """The tables of all tasks, one after the other, in types that fit all of them."""
 
-    def __init__(self, records: Records) -> None:
+    def __init__(self, records: Records, printed: Printed) -> None:
         super().__init__(records)
-        tables = (table for table in tables_of(super().__iter__()) if table.num_columns)
-        first = next(tables, pa.table({}))
-        self.schema = first.schema
-        self._tables = chain([first], tables)
-
-    def tables(self) -> Iterator[pa.Table]:
-        """Each with its own types."""
-        return self._tables
+        self._columns = Columns()
+        self._tables: deque[pa.Table] = deque()
+        self._file: IO[bytes] | None = None
+        self._spilled = size = 0
+        for table in tables_of(super().__iter__(), printed):
+            try:
+                self._columns.add(table)
+            except TypeError as error:
+                raise _misfit(error) from None
+            size += table.nbytes
+            if size <= WAITING_BYTES_MAX:
+                self._tables.append(table)
+            else:
+                self._file = self._file or tempfile.TemporaryFile()  # noqa: SIM115, closed by `close`
+                pickle.dump(table, self._file, pickle.HIGHEST_PROTOCOL)
+                self._spilled += 1
+        # The summary comes behind the rows.
+        records.read(1)
+        self.schema = self._columns.schema
 
     def __iter__(self) -> Iterator[pa.RecordBatch]:
-        for table in self._tables:
-            try:
-                yield from table.cast(self.schema).to_batches()
-            except (pa.ArrowException, ValueError) as error:
-                hint = f"{_TYPES_HINT}; or take all rows at once: .arrow(), .pandas(), .polars()"
-                raise Error(f"the function gives other columns than for the first batches: {error}", hint) from error
+        for table in self._take_tables():
+            if table.num_rows:
+                try:
+                    yield from self._columns.fit(table).to_batches()
+                except pa.ArrowException as error:
+                    raise _misfit(error) from None
+
+    def close(self) -> None:
+        super().close()
+        if self._file is not None:
+            self._file.close()
+
+    def _take_tables(self) -> Iterator[pa.Table]:
+        while self._tables:
+            yield self._tables.popleft()
+        if self._file is not None:
+            self._file.seek(0)
+            for _ in range(self._spilled):
+                yield pickle.load(self._file)
 
 
-def map_over(session: Session, function: Any, source: Any, sql: str | None, python: Python) -> Mapped:
+def _misfit(error: Exception) -> Error:
+    hint = "have it give the same types for all batches"
+    return Error(f"the function gives tables that do not fit together: {error}", hint)
+
+
+def map_over(session: Session, function: Any, source: Any, sql: str | None) -> Mapped:
     """See :meth:`shoal.Mesh.map`."""
     if (source is None) == (sql is None):
         raise Error("a function is mapped over one thing", "map(function, 'events/'), or map(function, sql='SELECT …')")
     packed = pack(function)
+    packed = Function(packed.name, with_inputs(packed.packed))
     if sql is not None:
-        return Mapped(session, packed, python, {"title": f"{packed.name} over {sql}", "sql": sql}, b"")
+        return Mapped(session, packed, {"title": f"{packed.name} over {sql}", "sql": sql})
     if isinstance(source, str):
-        return Mapped(session, packed, python, {"title": f"{packed.name} over {source}", "input": source}, b"")
+        return Mapped(session, packed, {"title": f"{packed.name} over {source}", "input": source})
     if isinstance(source, (list, tuple, range)) and not (source and isinstance(source[0], dict)):
         raise Error(f"a {type(source).__name__} is no table", "for a call each: [mesh.submit(function, x) for x in …]")
     table = to_arrow(source).combine_chunks()
     rows = max(FRAME_TASK_ROWS_MIN, -(-table.num_rows // FRAME_TASKS_MAX))
     batches = table.to_batches(max_chunksize=rows) or [pa.RecordBatch.from_pylist([], table.schema)]
-    return Mapped(session, packed, python, {"title": f"{packed.name} over a frame"}, stream_of(batches))
+    return Mapped(session, packed, {"title": f"{packed.name} over a frame"}, stream_of(batches))

@@ -23,7 +23,7 @@ from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
 from ._python import Python
 from ._session import Session
 
-#: Where frames are while a query reads them.
+#: Where frames are while a query reads them, and large values while calls use them.
 FRAMES_BUCKET = "shoal-frames"
 #: A frame that a program has left behind goes after so many seconds.
 FRAME_SECONDS_MAX = 24 * 3600
@@ -36,9 +36,9 @@ class Mesh(Session):
     Made by :func:`shoal.connect`. It may be used by several threads.
     """
 
-    def __init__(self, address: str, python: str | None = None, memory: int | None = None) -> None:
+    def __init__(self, address: str, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
         self._peer = Gateway(address)
-        self._python = Python(python or "python3", memory)
+        self._python = Python(python or "python3", memory, threads)
         self._failover_turn = threading.Lock()
         self._others: list[str] = []
         self._has_removed_stale = False
@@ -152,6 +152,20 @@ class Mesh(Session):
             cleanup.callback(self._remove_quietly, there)
             self._put_file(path, there)
         return there
+
+    def _store_blob(self, data: bytes) -> str:
+        self._remove_stale_frames()
+        name = f"{FRAMES_BUCKET}/{uuid.uuid4().hex}.bin"
+
+        def put(peer: Gateway) -> None:
+            with peer.ask("PUT", object_path(name), body=data) as response:
+                peer.json_of(response)
+
+        self._with_failover(put)
+        return name
+
+    def _remove_blob(self, name: str) -> None:
+        self._remove_quietly(name)
 
     def _remove_quietly(self, name: str) -> None:
         try:

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from typing_extensions import Self
 
+    from ._http import Gateway
+
 #: A query shorter than this shows nothing of its way, in seconds.
 SHOWN_AFTER_SECONDS = 1.0
 _WIDTH = 30
@@ -44,6 +46,9 @@ class Progress:
         elif self._is_shown:
             sys.stderr.write("\r\x1b[K")
             sys.stderr.flush()
+
+    def begin(self, gateway: Gateway, job: str) -> None:
+        """Takes the job's id, and who runs it."""
 
     def take(self, event: Mapping[str, Any]) -> None:
         """Takes an event of the job."""

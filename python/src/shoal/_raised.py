@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-import ast
-import importlib
+import base64
 import linecache
+import pickle
 import re
-from contextlib import suppress
-from operator import attrgetter
+import signal
+import zlib
 from typing import Any
 
 from ._error import Error
 from ._function import Function
+from ._worker.control import PRINTED_LINE, Outcome
 
-#: What the worker prints last, where a function that takes tables raised.
-_RAISED = re.compile(r"^raised: ([\w.]+):([\w.<>]+)(\(.*\))$", re.MULTILINE)
+#: What the worker prints last, where a function that takes tables raised: the exception, packed.
+_RAISED = re.compile(r"^raised: ([\w+/=]+)$", re.MULTILINE)
 #: The same where the peer's Python cannot run the function.
 _REFUSED = re.compile(r"^python: (.*)\nhint: (.*)$", re.MULTILINE)
 _PLACE_WITHOUT_SOURCE = re.compile(r'^  File "(.+)", line (\d+), in (.+)\n(?!    )', re.MULTILINE)
 #: How a peer calls a process of the worker.
-_PROCESS = re.compile(r"^map 'exec .* -m shoal_worker \w+' on partition \d+")
+_PROCESS = re.compile(r"^map 'export PYTHONHASHSEED.*' on partition \d+")
 #: What helps in Python, for the option of the command that a hint names.
 _HINTS = {
     "--memory": "if it needs more: shoal.connect(memory=BYTES)",
@@ -62,7 +63,7 @@ def refusal_of(error: Error) -> Error | None:
 
 def explained(error: Error, function: Function) -> Error:
     """An error of a job in the words of Python, where the peer has those of the command."""
-    message = _PROCESS.sub(lambda _: f"the process of '{function.name}'", error.message)
+    message = _PROCESS.sub(lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", error.message))
     hint = next((hint for option, hint in _HINTS.items() if option in error.hint), error.hint)
     return Error(message, hint, error.kind)
 
@@ -72,13 +73,25 @@ def exception_of(error: Error, function: Function) -> BaseException | None:
     found = _RAISED.search(error.message)
     if found is None:
         return None
-    text = error.message[: found.start()]
-    text = text[max(text.find("Traceback (most recent call last)"), 0) :]
-    module, name, arguments = found.groups()
-    raised: Any = None
-    # It may not be known here, or be made otherwise than by its arguments.
-    with suppress(Exception):
-        raised = attrgetter(name)(importlib.import_module(module))(*ast.literal_eval(arguments))
-    if not isinstance(raised, BaseException):
-        raised = Error(f"the function raised {name}{arguments}")
+    try:
+        raised = pickle.loads(zlib.decompress(base64.b64decode(found[1])))
+    except Exception:  # noqa: BLE001, a pickle can raise anything
+        # Its class is not known here.
+        text = error.message[: found.start()]
+        raised = None, text[max(text.find("Traceback (most recent call last)"), 0) :]
+    return error_of_outcome(Outcome.RAISED, raised, function)
+
+
+def error_of_outcome(kind: Outcome, told: Any, function: Function) -> BaseException:
+    """What a call raises that has no result."""
+    if kind == Outcome.REFUSED:
+        return Error(*told)
+    if kind == Outcome.DIED:
+        if told >= 0:
+            return Error(f"the process of '{function.name}' ended with exit code {told}")
+        hint = "the machine may have run out of memory" if -told == signal.SIGKILL else ""
+        return Error(f"the process of '{function.name}' was ended by signal {-told} ({signal.strsignal(-told)})", hint)
+    raised, text = told
+    if raised is None:
+        raised = Error("the function raised " + text.strip().rpartition("\n")[2])
     return with_traceback(raised, text, function)

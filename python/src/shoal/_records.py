@@ -48,6 +48,7 @@ class Records(io.RawIOBase):
             with self._progress:
                 self._response = gateway.ask("POST", path, body=body, tick=self._progress.tick)
                 cleanup.enter_context(self._response)
+                self._progress.begin(gateway, self._response.headers.get("x-shoal-job", ""))
                 # What is wrong with a query is told here, and not where its rows are taken.
                 self._rest = self._next_frame()
         except Error as error:

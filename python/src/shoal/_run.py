@@ -2,57 +2,117 @@
 
 from __future__ import annotations
 
+import io
 import json
+import os
 import shlex
 import sys
-from collections.abc import Iterable, Iterator, Mapping
+import uuid
+import zipfile
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack
-from functools import lru_cache
+from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+import cloudpickle
 import pyarrow as pa
 
-from ._function import Function
+from ._blobs import Blob, BlobStore
+from ._error import Error
 from ._http import Gateway
-from ._progress import Progress
-from ._python import Python
+from ._printed import Printed
 from ._records import Records
+from ._worker.control import REQUEST_FILE
+
+if TYPE_CHECKING:
+    from ._python import Python
+    from ._session import Session
+
+#: How long a task may run, in seconds: the program that waits for it decides.
+SECONDS_MAX = 365 * 24 * 3600
+#: The memory that a peer allows a process unless it is told, in bytes.
+MEMORY_BYTES_DEFAULT = 4 << 30
+#: A process that waits only takes jobs with the same names of files. So blobs go in sets of so many files.
+BLOB_FILES = 16
 
 #: The worker's folder on a peer, and its name as a module there.
 _MODULE = "shoal_worker"
-#: Where the worker finds a function. Processes that wait take the next one.
-_FUNCTION = "function"
-#: How long a task may run, in seconds: the program that waits for it decides.
-SECONDS_MAX = 365 * 24 * 3600
+_PROGRAM = uuid.uuid4().hex
 
 
-def run(
-    gateway: Gateway,
-    kind: str,
-    python: Python,
-    function: Function | None,
-    head: Mapping[str, Any],
-    table: bytes = b"",
-    progress: Progress | None = None,
-) -> Records:
-    """Starts a job of the worker. A function that is not among the rows goes along as a file."""
-    files = dict(_worker_files())
-    if function is not None:
-        files[_FUNCTION] = function.data
+@dataclass(frozen=True)
+class Work:
+    """What a job has the worker do."""
+
+    kind: str
+    #: Keys of the request.
+    head: Mapping[str, Any]
+    #: The blobs that it names. Those that are not stored go along.
+    blobs: Collection[Blob]
+    #: An Arrow stream, if that is the input.
+    table: bytes = b""
+    #: What the worker is told besides.
+    told: Mapping[str, Any] = field(default_factory=dict)
+
+
+def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Records:
+    """Starts a job of the worker."""
+    store = session._blob_store()
+    store.remove_unwanted()
+    # Each blob may have to be stored once more, or to go along.
+    for _ in work.blobs:
+        try:
+            return Records(gateway, "run", _body_of(work, session._python, store), ExitStack(), progress=printed)
+        except Error as error:
+            if "unknown field `stored_files`" in error.message:
+                store.is_usable = False
+            elif error.kind != "not_found" or not store.forget(error.message):
+                raise
+    return Records(gateway, "run", _body_of(work, session._python, store), ExitStack(), progress=printed)
+
+
+def _body_of(work: Work, python: Python, store: BlobStore) -> bytes:
+    names = {blob: store.name_of(blob) for blob in work.blobs if blob.is_stored and store.is_usable}
+    # Without a mesh, the worker reads them where they are.
+    paths = {blob.id: name for blob, name in names.items() if os.path.isabs(name)}
+    # The largest has the last file, whatever comes beside it: a process that has it there keeps it.
+    placed = sorted((its for its in work.blobs if its.id not in paths), key=lambda its: (its in names, len(its.data)))
+    places: list[Blob | None] = [*[None] * (-len(placed) % BLOB_FILES), *placed]
+    files, objects = {}, {}
+    for at, blob in enumerate(places):
+        path = f"shoal-values/{at}"
+        if blob is not None:
+            paths[blob.id] = path
+        if blob is not None and blob in names:
+            objects[path] = names[blob]
+        else:
+            files[path] = blob.data if blob else b""
+    told = {
+        "program": f"{_PROGRAM}-{os.getpid()}",
+        "python": f"{sys.version_info.major}.{sys.version_info.minor}",
+        "cloudpickle": cloudpickle.__version__,
+        "values": paths,
+        **work.told,
+    }
+    fixed = _worker_files()
+    files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **files}
+    arguments = f"{work.kind} {python.threads} {int(python.memory or MEMORY_BYTES_DEFAULT)}"
     request = {
-        "map": f"exec {shlex.quote(python.path)} -m {_MODULE} {kind}",
+        "map": f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -m {_MODULE} {arguments}",
         "feed": "arrow",
         "timeout_s": SECONDS_MAX,
-        "files": [{"name": name, "bytes": len(data), "replaceable": name == _FUNCTION} for name, data in files.items()],
-        **head,
+        "files": [{"name": name, "bytes": len(data), "replaceable": name not in fixed} for name, data in files.items()],
+        **work.head,
     }
+    if objects:
+        request["stored_files"] = [{"name": path, "object": its, "replaceable": True} for path, its in objects.items()]
     if python.memory is not None:
         request["memory"] = python.memory
-    if table:
-        request["table_bytes"] = len(table)
-    body = b"".join([json.dumps(request).encode(), b"\n", *files.values(), table])
-    return Records(gateway, "run", body, ExitStack(), progress=progress)
+    if work.table:
+        request["table_bytes"] = len(work.table)
+    return b"".join([json.dumps(request).encode(), b"\n", *files.values(), work.table])
 
 
 def stream_of(batches: list[pa.RecordBatch]) -> bytes:
@@ -65,21 +125,22 @@ def stream_of(batches: list[pa.RecordBatch]) -> bytes:
     return stream
 
 
-def tables_of(answer: Iterable[pa.RecordBatch]) -> Iterator[pa.Table]:
+def tables_of(answer: Iterable[pa.RecordBatch], printed: Printed) -> Iterator[pa.Table]:
     """The tables that tasks have answered with. Shows what the functions have printed."""
-    before = None
     for batch in answer:
         for stream in batch["arrow"]:
             table = pa.ipc.open_stream(stream.as_buffer()).read_all()
-            told = table.schema.metadata or {}
-            if told.get(b"task") != before and sys.stderr is not None:
-                sys.stderr.write(told.get(b"printed", b"").decode())
-                sys.stderr.flush()
-            before = told.get(b"task")
+            printed.take_answer(table.schema)
             yield table.replace_schema_metadata(None)
+    printed.end()
 
 
-@lru_cache(maxsize=1)
+@cache
 def _worker_files() -> dict[str, bytes]:
-    folder = Path(__file__).with_name("_worker")
-    return {f"{_MODULE}/{path.name}": path.read_bytes() for path in sorted(folder.glob("*.py"))}
+    """The worker as an archive, and a package that looks there: each file of a job costs a request to its owners."""
+    archive = io.BytesIO()
+    with zipfile.ZipFile(archive, "w") as modules:
+        for path in sorted(Path(__file__).with_name("_worker").glob("*.py")):
+            modules.writestr(zipfile.ZipInfo(path.name), path.read_bytes(), zipfile.ZIP_DEFLATED)
+    package = b"__path__.append(__path__[0] + '/modules.zip')\n"
+    return {f"{_MODULE}/__init__.py": package, f"{_MODULE}/modules.zip": archive.getvalue()}

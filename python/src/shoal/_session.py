@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Callable, TypeVar
 import pyarrow as pa
 
 from ._answer import Answer
+from ._blobs import BlobStore
 from ._error import Error
 from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost
@@ -24,7 +25,7 @@ from ._python import Python
 from ._records import Batches, Records
 
 if TYPE_CHECKING:
-    from concurrent.futures import Future
+    from concurrent.futures import Executor, Future
 
     from ._mapped import Mapped
     from ._submit import Calls
@@ -40,6 +41,7 @@ class Session(ABC):
     #: The Python that runs functions.
     _python: Python
     _calls: Calls | None = None
+    _blobs: BlobStore | None = None
 
     def sql(
         self,
@@ -67,16 +69,32 @@ class Session(ABC):
 
         The future is one of ``concurrent.futures``, so :func:`shoal.as_completed`
         and ``wait`` take it. What the function refers to goes along; packages
-        must be there. If a peer dies, its calls are made again on another one.
+        must be there. A future among the arguments stands for its result. If a
+        peer dies, its calls are made again on another one.
         """
         from ._submit import Calls
 
         with _calls_turn:
             # A fork has none of the threads.
             if self._calls is None or self._calls.process != os.getpid():
-                self._calls = Calls(self, self._python)
+                self._calls = Calls(self)
             calls = self._calls
         return calls.submit(function, args, kwargs)
+
+    def scatter(self, value: _Result) -> Future[_Result]:
+        """Packs a large value once, as it is now, and has each peer fetch it once.
+
+        Give the future to calls in the value's place: each gets a copy of its own.
+        """
+        from ._futures import Scattered
+
+        return Scattered(value)
+
+    def executor(self) -> Executor:
+        """A ``concurrent.futures.Executor`` whose calls run on the peers."""
+        from ._executor import Executor
+
+        return Executor(self)
 
     def map(self, function: Callable[[pa.RecordBatch], Any], source: Any = None, *, sql: str | None = None) -> Mapped:
         """Gives each batch of a table to a function, on the peers that have it.
@@ -89,7 +107,7 @@ class Session(ABC):
         """
         from ._mapped import map_over
 
-        return map_over(self, function, source, sql, self._python)
+        return map_over(self, function, source, sql)
 
     @abstractmethod
     def ls(self, prefix: str = "") -> Listing[Object]:
@@ -130,6 +148,20 @@ class Session(ABC):
     @abstractmethod
     def _upload_frame(self, gateway: Gateway, table: pa.Table, cleanup: ExitStack) -> str:
         """Brings a frame to where it can be read, until the cleanup; gives its name there."""
+
+    @abstractmethod
+    def _store_blob(self, data: bytes) -> str:
+        """Brings bytes to where workers get them; gives their name there."""
+
+    @abstractmethod
+    def _remove_blob(self, name: str) -> None:
+        """Removes them, if it can."""
+
+    def _blob_store(self) -> BlobStore:
+        with _calls_turn:
+            if self._blobs is None or self._blobs.process != os.getpid():
+                self._blobs = BlobStore(self)
+            return self._blobs
 
     def _ask(
         self,

@@ -8,19 +8,21 @@ import threading
 import time
 from collections import deque
 from collections.abc import Mapping, Sequence
-from concurrent.futures import Future, InvalidStateError
-from functools import partial
-from typing import TYPE_CHECKING, Any, Callable
+from itertools import takewhile
+from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
+from ._blobs import Blob
 from ._error import Error
-from ._function import Function, dump, pack
+from ._function import Function, pack, pack_arguments
+from ._futures import Call, await_inputs
 from ._http import Gateway
-from ._progress import Progress
-from ._python import Python
-from ._raised import explained, refusal_of, with_traceback
-from ._run import run, stream_of, tables_of
+from ._printed import Printed
+from ._raised import error_of_outcome, explained, refusal_of
+from ._run import BLOB_FILES, Work, run, stream_of, tables_of
+from ._worker.control import Outcome, outcomes_in
+from ._worker.wire import Wire, batch_of
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -44,8 +46,10 @@ SLOTS_SECONDS_MAX = 10.0
 RETRIES_MAX = 9
 RETRY_SECONDS_MIN = 0.5
 RETRY_SECONDS_MAX = 8.0
-#: A function that is larger, in bytes, goes as a file, of which each peer keeps one.
-INLINE_BYTES_MAX = 64 << 10
+#: The most bytes of calls in a job's table, which each peer gets with the plan. Tasks beyond go as files.
+TABLE_BYTES_MAX = 16 << 20
+#: Functions of which it is remembered how long they take.
+FUNCTIONS_MAX = 4096
 
 #: Kinds of errors that are no call's fault.
 _TRANSIENT = {
@@ -55,43 +59,6 @@ _TRANSIENT = {
 _OTHER_RESULTS = "the answer was lost in the middle"
 
 
-class Call(Future[Any]):
-    """A call of a function on a peer. It can be cancelled until its result is here."""
-
-    def __init__(self, function: Function, arguments: bytes) -> None:
-        super().__init__()
-        self._function = function
-        self._arguments = arguments
-        self._attempts = 0
-        self._retries = 0
-        self._is_notified = False
-
-    def running(self) -> bool:
-        """Whether it was sent, and has no result yet."""
-        return self._attempts > 0 and not self.done()
-
-    def cancel(self) -> bool:
-        """Gives the call up. If it runs, it is stopped once nothing else of its job is wanted."""
-        if not super().cancel():
-            return False
-        with _turn:
-            is_first, self._is_notified = not self._is_notified, True
-        if is_first:
-            # Those who wait for it hear of it only so.
-            self.set_running_or_notify_cancel()
-        return True
-
-    def _end(self, end: Callable[[Any], None], outcome: Any) -> None:
-        try:
-            end(outcome)
-        except InvalidStateError:
-            # It was cancelled.
-            pass
-
-
-_turn = threading.Lock()
-
-
 class Calls:
     """The calls of a program, gathered into jobs.
 
@@ -99,14 +66,13 @@ class Calls:
     small calls are cheap, and results come as they are done.
     """
 
-    def __init__(self, session: Session, python: Python) -> None:
+    def __init__(self, session: Session) -> None:
         self._session = session
-        self._python = python
         self.process = os.getpid()
         self._changed = threading.Condition()
         self._waiting: deque[Call] = deque()
-        #: Calls whose process has died with them: a part of them alone.
-        self._suspects: deque[list[Call]] = deque()
+        #: Calls that are sent again, by tasks.
+        self._again: deque[list[Call]] = deque()
         self._threads = 0
         self._idle = 0
         self._slots = 1
@@ -116,17 +82,19 @@ class Calls:
         self._first_sent: dict[Any, float] = {}
 
     def submit(self, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Call:
-        """Sends a call soon."""
+        """Sends a call soon, or once the futures that it refers to are done."""
         packed = pack(function)
-        arguments = dump((args, kwargs), f"an argument of '{packed.name}'")
-        if len(arguments) > TASK_BYTES_MAX:
-            # As a part of the function, they go as a file.
-            packed, arguments = pack(partial(function, *args, **kwargs)), dump(((), {}), "")
-        call = Call(packed, arguments)
+        call = Call(packed, pack_arguments(packed, args, kwargs))
+        if packed.packed.futures or call._arguments.futures:
+            await_inputs(call, self._enqueue)
+        else:
+            self._enqueue(call)
+        return call
+
+    def _enqueue(self, call: Call) -> None:
         with self._changed:
             self._waiting.append(call)
             self._wake()
-        return call
 
     def _wake(self) -> None:
         """Has a thread for what waits."""
@@ -142,7 +110,7 @@ class Calls:
             self._look_for_slots()
             with self._changed:
                 tasks = self._take()
-                if tasks and (self._waiting or self._suspects):
+                if tasks and (self._waiting or self._again):
                     self._wake()
             if tasks:
                 self._run(tasks)
@@ -150,11 +118,11 @@ class Calls:
     def _wait(self) -> bool:
         """Waits for calls. Returns whether there are any: else the thread ends."""
         with self._changed:
-            while not self._waiting and not self._suspects:
+            while not self._waiting and not self._again:
                 self._idle += 1
                 has_come = self._changed.wait(IDLE_SECONDS_MAX)
                 self._idle -= 1
-                if not has_come and not self._waiting and not self._suspects:
+                if not has_come and not self._waiting and not self._again:
                     self._threads -= 1
                     return False
             return True
@@ -175,40 +143,48 @@ class Calls:
 
     def _take(self) -> list[list[Call]]:
         """The calls of the next job, by tasks."""
-        if self._suspects:
-            return [self._suspects.popleft()]
+        if self._again:
+            task = [call for call in self._again.popleft() if not call.done()]
+            return [task] if task else []
         tasks: list[list[Call]] = []
+        stored: set[Blob] = set()
         while len(tasks) < max(2 * self._slots // JOBS_MAX, 1):
-            task = self._take_task(tasks[0][0]._function if tasks else None)
+            task = self._take_task(stored)
             if not task:
                 break
             tasks.append(task)
         return tasks
 
-    def _take_task(self, before: Function | None) -> list[Call]:
-        """Calls that take a moment together. Large functions do not mix."""
+    def _take_task(self, stored: set[Blob]) -> list[Call]:
+        """Calls that take a moment together. Adds their stored blobs to those of the job."""
         task: list[Call] = []
         seconds, size, now = 0.0, 0, time.monotonic()
+        before, takes = None, None
         while self._waiting:
             call = self._waiting[0]
             if call.done():
                 self._waiting.popleft()
                 continue
-            function = call._function
-            before = before or function
-            if function is not before and max(len(function.data), len(before.data)) > INLINE_BYTES_MAX:
+            function, parts = call._function, list(call._arguments.parts())
+            if function is not before:
+                parts += (part for part in function.packed.parts() if not before or part != before.packed.body)
+                before, takes = function, self._seconds.get(function.key)
+            blobs = {part for part in parts if isinstance(part, Blob) and part.is_stored}
+            if stored and len(stored | blobs) > max(BLOB_FILES, len(stored)):
                 break
-            takes = self._seconds.get(function.key)
             if takes is None:
                 # How long it takes is not known: it goes alone.
                 sent = self._first_sent.setdefault(function.key, now)
                 if not task and (sent == now or now - sent > FIRST_SECONDS_MAX):
                     task.append(self._waiting.popleft())
+                    stored |= blobs
                 break
-            seconds, size = seconds + takes, size + len(call._arguments)
+            seconds += takes
+            size += sum(len(part.data if isinstance(part, Blob) else part) for part in parts if part not in blobs)
             if task and (seconds > TASK_SECONDS or size > TASK_BYTES_MAX or len(task) >= TASK_CALLS_MAX):
                 break
             task.append(self._waiting.popleft())
+            stored |= blobs
         return task
 
     def _run(self, tasks: list[list[Call]]) -> None:
@@ -218,39 +194,53 @@ class Calls:
             call._attempts += 1
         watch = _Watch(calls)
         try:
-            stream = stream_of([_batch_of(task) for task in tasks])
-            outcomes = self._session._with_failover(lambda gateway: self._ask(gateway, calls, stream, watch))
-            if len(outcomes) != len(calls):
-                raise Error(f"{len(calls)} calls have {len(outcomes)} outcomes", "report it, please", "bug")
-            self._learn(calls, outcomes)
-            left = []
-            for call, outcome in zip(calls, outcomes.to_pylist()):
-                if outcome["outcome"] is None:
-                    left.append(call)
-                else:
-                    _deliver(call, outcome["outcome"], outcome["is_error"])
-            self._take_back(left)
+            work = _work_of(tasks)
+            answer = self._session._with_failover(lambda gateway: self._ask(gateway, work, watch))
+            self._deliver(tasks, answer)
         except _Unwanted:
             pass
         except Error as error:
-            self._fail(calls, error, watch.has_started)
+            self._fail(calls, error, watch)
         except BaseException as error:  # noqa: BLE001
             # Nobody is to wait for ever.
             for call in calls:
-                call._end(call.set_exception, error)
+                call._end(error=error)
 
-    def _ask(self, gateway: Gateway, calls: list[Call], stream: bytes, watch: _Watch) -> pa.Table:
-        first = calls[0]._function
-        head = {"title": f"{first.name} × {len(calls):,}"}
-        function = first if len(first.data) > INLINE_BYTES_MAX else None
-        records = run(gateway, "calls", self._python, function, head, stream, watch)
+    def _ask(self, gateway: Gateway, work: Work, watch: _Watch) -> memoryview:
+        """The outcomes of all tasks."""
+        records = run(self._session, gateway, work, watch)
         try:
-            return pa.concat_tables(tables_of(pa.ipc.open_stream(records)))
+            tables = tables_of(pa.ipc.open_stream(records), watch)
+            return memoryview(b"".join(piece.as_buffer() for table in tables for piece in table["bytes"]))
         finally:
             records.close()
 
+    def _deliver(self, tasks: list[list[Call]], answer: memoryview) -> None:
+        outcomes = outcomes_in(answer)
+        ended: list[tuple[Call, tuple[int, float, memoryview]]] = []
+        left: list[Call] = []
+        for task in tasks:
+            own = list(takewhile(lambda outcome: outcome[0] != Outcome.END, outcomes))
+            if not own:
+                raise Error(f"a task of {len(task)} calls has no outcome", "report it, please", "bug")
+            ended += zip(task, own)
+            left += task[len(own) :]
+        self._learn([(call._function, seconds) for call, (kind, seconds, _) in ended if kind != Outcome.DIED])
+        self._take_back(left)
+        for call, (kind, _, data) in ended:
+            try:
+                value = pickle.loads(data)
+            except Exception as error:  # noqa: BLE001, a pickle can raise anything
+                why = f"the result of '{call._function.name}' cannot be read here: {error}"
+                call._end(error=Error(why, "have the same packages here and there"))
+                continue
+            if kind == Outcome.VALUE:
+                call._end(value)
+            else:
+                call._end(error=error_of_outcome(Outcome(kind), value, call._function))
+
     def _take_back(self, calls: list[Call]) -> None:
-        """Has calls wait again that their task had no time for."""
+        """Has calls wait again that their task did not get to."""
         for call in calls:
             call._attempts -= 1
         with self._changed:
@@ -258,19 +248,20 @@ class Calls:
             if calls:
                 self._wake()
 
-    def _learn(self, calls: list[Call], outcomes: pa.Table) -> None:
+    def _learn(self, took: list[tuple[Function, float]]) -> None:
         """Remembers how long calls take: half by these, half by those before."""
-        sums: dict[Any, tuple[float, int]] = {}
-        for call, took in zip(calls, outcomes["seconds"].to_pylist()):
-            if took is not None:
-                total, count = sums.get(call._function.key, (0.0, 0))
-                sums[call._function.key] = (total + took, count + 1)
+        by_key: dict[Any, list[float]] = {}
+        for function, seconds in took:
+            by_key.setdefault(function.key, []).append(seconds)
         with self._changed:
-            for key, (total, count) in sums.items():
-                mean = total / count
+            if len(self._first_sent) > FUNCTIONS_MAX:
+                self._seconds.clear()
+                self._first_sent.clear()
+            for key, all_seconds in by_key.items():
+                mean = sum(all_seconds) / len(all_seconds)
                 self._seconds[key] = (self._seconds.get(key, mean) + mean) / 2
 
-    def _fail(self, calls: list[Call], error: Error, has_started: bool) -> None:
+    def _fail(self, calls: list[Call], error: Error, watch: _Watch) -> None:
         """Sends calls again that may do better; the others fail."""
         reason = refusal_of(error)
         is_transient = error.kind in _TRANSIENT or _OTHER_RESULTS in error.message
@@ -280,17 +271,18 @@ class Calls:
                 call._retries += 1
             time.sleep(min(RETRY_SECONDS_MIN * 2**retries, RETRY_SECONDS_MAX))
             again = [calls]
-        elif reason is None and has_started and len(calls) > 1:
-            # The process died, by one of them: each half alone tells by which.
-            again = [calls[: len(calls) // 2], calls[len(calls) // 2 :]]
+        elif reason is None and watch.has_started and len(calls) > 1:
+            # The peer has ended their process, for one of them. Alone, none shares that fate again.
+            again = [[call] for call in calls]
         else:
+            watch.read_log()
             # How the package asked is of no use to who reads the traceback.
             outcome = (reason or explained(error, calls[0]._function)).with_traceback(None)
             for call in calls:
-                call._end(call.set_exception, outcome)
+                call._end(error=outcome)
             return
         with self._changed:
-            self._suspects.extend(again)
+            self._again.extend(again)
             self._wake()
 
 
@@ -298,52 +290,34 @@ class _Unwanted(Exception):
     """All calls of a job were cancelled."""
 
 
-class _Watch(Progress):
-    """Looks on while a job runs."""
+class _Watch(Printed):
+    """Looks on while a job runs, and draws nothing."""
 
     def __init__(self, calls: list[Call]) -> None:
         super().__init__()
         self._calls = calls
-        #: Whether a peer began with it.
-        self.has_started = False
-
-    def take(self, event: Mapping[str, Any]) -> None:
-        self.has_started |= event.get("event") == "started"
 
     def tick(self) -> None:
         if all(call.done() for call in self._calls):
             raise _Unwanted
+        self.follow_log()
 
 
-def _batch_of(task: list[Call]) -> pa.RecordBatch:
-    """Calls as rows. A function is only where it is another one than in the row before."""
-    functions: list[bytes | None] = []
-    before = None
-    for call in task:
-        data = call._function.data
-        functions.append(None if data is before or len(data) > INLINE_BYTES_MAX else data)
-        before = data
-    return pa.RecordBatch.from_arrays(
-        [
-            pa.array(functions, pa.large_binary()),
-            pa.array([call._arguments for call in task], pa.large_binary()),
-        ],
-        ["function", "arguments"],
-    )
-
-
-def _deliver(call: Call, outcome: bytes, is_error: bool) -> None:
-    try:
-        value = pickle.loads(outcome)
-    except Exception as error:  # noqa: BLE001, a pickle can raise anything
-        name = call._function.name
-        unread = Error(f"the result of '{name}' cannot be read here: {error}", "have the same packages here and there")
-        call._end(call.set_exception, unread)
-        return
-    if not is_error:
-        call._end(call.set_result, value)
-        return
-    raised, text = value
-    if raised is None:
-        raised = Error("the function raised " + text.strip().rpartition("\n")[2])
-    call._end(call.set_exception, with_traceback(raised, text, call._function))
+def _work_of(tasks: list[list[Call]]) -> Work:
+    """Each task as one pickle, in which a function that comes again stands once."""
+    blobs: dict[Blob, None] = {}
+    functions: dict[Wire, Wire] = {}
+    batches, size = [], 0
+    for task in tasks:
+        calls = []
+        for call in task:
+            function = call._function.packed.wire(blobs)
+            calls.append((call._function.name, functions.setdefault(function, function), call._arguments.wire(blobs)))
+        data = pickle.dumps(calls, pickle.HIGHEST_PROTOCOL)
+        if size + len(data) > TABLE_BYTES_MAX:
+            blob = Blob(data)
+            blobs[blob], data = None, pickle.dumps(blob.id)
+        size += len(data)
+        batches.append(batch_of(data))
+    title = f"{tasks[0][0]._function.name} × {sum(map(len, tasks)):,}"
+    return Work("calls", {"title": title}, blobs, stream_of(batches))

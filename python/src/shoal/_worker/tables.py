@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 import sys
 from typing import Any
 
@@ -18,8 +19,9 @@ def as_table(value: Any) -> pa.Table | None:
         table = pa.Table.from_batches([value])
     elif isinstance(value, dict):
         table = pa.table(value)
-    elif isinstance(value, list) and value and all(isinstance(row, dict) for row in value):
-        table = pa.Table.from_pylist(value)
+    elif isinstance(value, list) and all(isinstance(row, dict) for row in value):
+        names = dict.fromkeys(name for row in value for name in row)
+        table = pa.table({name: _column_of([row.get(name) for row in value]) for name in names})
     elif pandas is not None and isinstance(value, (pandas.DataFrame, pandas.Series)):
         table = _of_pandas(value)
     elif polars is not None and isinstance(value, (polars.DataFrame, polars.LazyFrame, polars.Series)):
@@ -31,20 +33,114 @@ def as_table(value: Any) -> pa.Table | None:
     return _without_dictionaries(table)
 
 
+class Columns:
+    """The columns of several tables, in types that fit all of them."""
+
+    def __init__(self) -> None:
+        self._fields: dict[str, pa.Field] = {}
+        #: Columns that had a value. The type of the others is only a guess of the library that made them.
+        self._known: set[str] = set()
+
+    @property
+    def schema(self) -> pa.Schema:
+        return pa.schema(self._fields.values())
+
+    def add(self, table: pa.Table) -> None:
+        """Takes the columns of a table. Raises ``TypeError`` if no type fits."""
+        if len(set(table.column_names)) < table.num_columns:
+            raise TypeError(f"a table has two columns of one name: {', '.join(table.column_names)}")
+        for field, column in zip(table.schema, table.columns):
+            name, field = field.name, field.with_nullable(True)
+            before = self._fields.setdefault(name, field)
+            has_values = column.null_count < len(column)
+            if name not in self._known and (has_values or pa.types.is_null(before.type)):
+                self._fields[name] = field
+            elif has_values and before.type != field.type:
+                try:
+                    both = [pa.schema([before]), pa.schema([field])]
+                    self._fields[name] = pa.unify_schemas(both, promote_options="permissive").field(0)
+                except pa.ArrowException:
+                    why = f"the column '{name}' is {before.type} in one batch, and {field.type} in another"
+                    raise TypeError(why) from None
+            if has_values:
+                self._known.add(name)
+
+    def fit(self, table: pa.Table) -> pa.Table:
+        """One of the tables, with all columns."""
+        schema = self.schema
+        if table.schema == schema:
+            return table
+        for at, field in enumerate(table.schema):
+            if table.column(at).null_count == table.num_rows:
+                table = table.set_column(at, field.name, pa.nulls(table.num_rows, schema.field(field.name).type))
+        return pa.concat_tables([pa.Table.from_batches([], schema), table], promote_options="permissive")
+
+
+def concatenate(tables: list[pa.Table]) -> pa.Table:
+    """The rows of all, in types that fit all."""
+    columns = Columns()
+    for table in tables:
+        columns.add(table)
+    fitted = [columns.fit(table) for table in tables if table.num_columns]
+    return pa.concat_tables(fitted) if fitted else pa.table({})
+
+
+def without_guessed_types(table: pa.Table, given: pa.Schema) -> pa.Table:
+    """A frame of pandas that fits beside the files of other tasks.
+
+    pandas takes a column without values for floats or texts. It gets no type, unless it was given so.
+    """
+    for at, (field, column) in enumerate(zip(table.schema, table.columns)):
+        is_guess = field.type in (pa.float64(), pa.string(), pa.large_string()) and column.null_count == len(column)
+        if is_guess and not any(its.name == field.name and _is_alike(its.type, field.type) for its in given):
+            table = table.set_column(at, field.name, pa.nulls(len(column)))
+    return table
+
+
+def _is_alike(one: pa.DataType, other: pa.DataType) -> bool:
+    return bool(one == other or {one, other} == {pa.string(), pa.large_string()})
+
+
+def _column_of(values: list[Any]) -> pa.Array:
+    """Values in a type that loses nothing of any. Arrow takes that of the first date or time."""
+    kinds = set(map(type, values))
+    if datetime.date in kinds and any(issubclass(kind, datetime.datetime) for kind in kinds):
+        midnight = datetime.time()
+        values = [datetime.datetime.combine(its, midnight) if type(its) is datetime.date else its for its in values]
+    try:
+        column = pa.array(values)
+    except OverflowError:
+        return pa.array(values, pa.uint64())
+    except (pa.ArrowException, TypeError, ValueError):
+        # Rows of pandas have NaN, NaT or NA for what is missing.
+        column = pa.array(values, from_pandas=True)
+    if pa.types.is_timestamp(column.type) and any(getattr(its, "nanosecond", 0) > 0 for its in values):
+        return pa.array(values, pa.timestamp("ns", column.type.tz), from_pandas=True)
+    return column
+
+
 def _of_pandas(value: Any) -> pa.Table:
     import pandas
 
     frame = value.to_frame() if isinstance(value, pandas.Series) else value
-    named = [level for level, its in enumerate(frame.index.names) if its is not None]
-    if named:
-        frame = frame.reset_index(level=named)
-    periods = [at for at, dtype in enumerate(frame.dtypes) if isinstance(dtype, pandas.PeriodDtype)]
-    if periods:
-        # Arrow would have them as numbers; a month is the day on which it begins.
-        frame = frame.copy(deep=False)
-        for at in periods:
-            frame.isetitem(at, frame.iloc[:, at].dt.to_timestamp())
+    # An index may repeat a column.
+    named = [level for level, its in enumerate(frame.index.names) if its is not None and not _repeats(frame, level)]
+    frame = frame.reset_index(level=named) if named else frame.copy(deep=False)
+    for at, dtype in enumerate(frame.dtypes):
+        is_category = isinstance(dtype, pandas.CategoricalDtype)
+        kind = dtype.categories.dtype if is_category else dtype
+        if isinstance(kind, pandas.PeriodDtype):
+            # Arrow would have them as numbers; a month is the day on which it begins.
+            frame.isetitem(at, frame.iloc[:, at].astype(kind).dt.to_timestamp())
+        elif isinstance(kind, pandas.IntervalDtype) and is_category:
+            # The bins of `pandas.cut`, by their labels: (0, 5].
+            frame.isetitem(at, frame.iloc[:, at].cat.rename_categories(str))
     return pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata(None)
+
+
+def _repeats(frame: Any, level: int) -> bool:
+    name = frame.index.names[level]
+    return name in list(frame.columns) and bool(frame[name].array.equals(frame.index.get_level_values(level).array))
 
 
 def _of_polars(value: Any) -> pa.Table:

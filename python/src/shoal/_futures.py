@@ -1,0 +1,147 @@
+"""The futures of calls and of scattered values, and calls that wait for them."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections import deque
+from concurrent.futures import CancelledError, Future, InvalidStateError
+from contextlib import suppress
+from typing import Any, Callable
+
+from ._blobs import Blob, RecentBlobs
+from ._function import Function, recent_arguments
+from ._packing import Packed, pack_value
+
+#: Gives the packed value of a future that is done, or raises what that has raised.
+Input = Callable[[], Packed]
+
+_turn = threading.Lock()
+_telling = threading.local()
+_NOTHING = Packed(b"")
+
+
+class Call(Future[Any]):
+    """A call of a function on a peer. It can be cancelled until its result is here."""
+
+    def __init__(self, function: Function, arguments: Packed) -> None:
+        super().__init__()
+        self._function = function
+        self._arguments = arguments
+        self._attempts = 0
+        self._retries = 0
+        #: Told of its end before those who wait for it, who might change the result. ``None`` once they are told.
+        self._followers: list[Callable[[Input], None]] | None = []
+
+    def running(self) -> bool:
+        """Whether it was sent, and has no result yet."""
+        return self._attempts > 0 and not self.done()
+
+    def cancel(self) -> bool:
+        """Gives the call up. If it runs, it is stopped once nothing else of its job is wanted."""
+        if not super().cancel():
+            return False
+        with _turn:
+            is_first, self._is_notified = not hasattr(self, "_is_notified"), True
+        if is_first:
+            # Those who wait for it hear of it only so.
+            self.set_running_or_notify_cancel()
+            self._tell_followers(None, CancelledError())
+        return True
+
+    def _end(self, value: Any = None, error: BaseException | None = None) -> None:
+        """Gives it its result, or its exception, unless it was cancelled."""
+        self._tell_followers(value, error)
+        # A future may be kept for long, and large values with it.
+        self._function, self._arguments = Function(self._function.name, _NOTHING), _NOTHING
+        with suppress(InvalidStateError):
+            if error is None:
+                self.set_result(value)
+            else:
+                self.set_exception(error)
+
+    def _tell_followers(self, value: Any, error: BaseException | None) -> None:
+        with _turn:
+            followers, self._followers = self._followers, None
+        if followers:
+            outcome = functools.cache(lambda: _pack_outcome(value, error))
+            _run_in_turn([functools.partial(follower, outcome) for follower in followers])
+
+
+class Scattered(Future[Any]):
+    """A value that is packed once, for many calls. It is done from the start."""
+
+    def __init__(self, value: Any) -> None:
+        super().__init__()
+        self._packed = with_inputs(pack_value(value, "the value", RecentBlobs()))
+        for part in self._packed.parts():
+            if isinstance(part, Blob):
+                part.is_stored = True
+        self.set_result(value)
+
+
+def with_inputs(packed: Packed) -> Packed:
+    """A value with those of its futures, for which it waits."""
+    return packed._replace(futures=(), inputs=tuple(map(_input_of, packed.futures)))
+
+
+def await_inputs(call: Call, send: Callable[[Call], None]) -> None:
+    """Sends a call once the futures that it refers to are done. It fails, or is cancelled, with the first of them."""
+    function, arguments = call._function, call._arguments
+    futures = {*function.packed.futures, *arguments.futures}
+    inputs: dict[Future[Any], Packed] = {}
+
+    def filled(packed: Packed) -> Packed:
+        return packed._replace(futures=(), inputs=tuple(inputs[future] for future in packed.futures))
+
+    def take(future: Future[Any], outcome: Input) -> None:
+        if call.done():
+            return
+        try:
+            packed = outcome()
+        except CancelledError:
+            call.cancel()
+        except BaseException as error:  # noqa: BLE001, it is the outcome
+            call._end(error=error.with_traceback(None))
+        else:
+            with _turn:
+                inputs[future] = packed
+                is_last = len(inputs) == len(futures)
+            if is_last:
+                call._function, call._arguments = Function(function.name, filled(function.packed)), filled(arguments)
+                send(call)
+
+    for future in futures:
+        _follow(future, functools.partial(take, future))
+
+
+def _follow(future: Future[Any], follower: Callable[[Input], None]) -> None:
+    if isinstance(future, Call):
+        with _turn:
+            if future._followers is not None:
+                future._followers.append(follower)
+                return
+    future.add_done_callback(lambda done: follower(lambda: _input_of(done)))
+
+
+def _input_of(future: Future[Any]) -> Packed:
+    return future._packed if isinstance(future, Scattered) else _pack_outcome(future.result(), None)
+
+
+def _pack_outcome(value: Any, error: BaseException | None) -> Packed:
+    if error is not None:
+        raise error
+    return with_inputs(pack_value(value, "the result of a future", recent_arguments))
+
+
+def _run_in_turn(steps: list[Any]) -> None:
+    """Runs steps, and those that they add after them: a failure passes down a long chain without recursion."""
+    if getattr(_telling, "steps", None) is not None:
+        _telling.steps += steps
+        return
+    _telling.steps = waiting = deque(steps)
+    try:
+        while waiting:
+            waiting.popleft()()
+    finally:
+        _telling.steps = None

@@ -1,0 +1,31 @@
+"""Reasons for which a peer's Python cannot run a function."""
+
+from __future__ import annotations
+
+import platform
+import sys
+
+
+class Refusal(Exception):
+    """A message and a hint. Printed, they are the lines that the program looks for in a job's error."""
+
+    def __str__(self) -> str:
+        message, hint = self.args
+        return f"python: {' '.join(message.splitlines())}\nhint: {hint}"
+
+    @classmethod
+    def of_version(cls, theirs: str) -> Refusal | None:
+        """The program has another Python, whose code this one cannot run."""
+        ours = "{}.{}".format(*sys.version_info)
+        message = f"the program runs on Python {theirs}, and {platform.node()} has {ours} ({sys.executable})"
+        return None if theirs == ours else cls(message, f"name a Python {theirs} there: shoal.connect(python=…)")
+
+    @classmethod
+    def without(cls, missing: ModuleNotFoundError) -> Refusal:
+        """A package is not installed."""
+        module = missing.name or str(missing)
+        return cls(
+            f"Python on {platform.node()} has no module '{module}'",
+            f"install it there ({sys.executable} -m pip install {module}), "
+            "or name another Python: shoal.connect(python=…)",
+        )

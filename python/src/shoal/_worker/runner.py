@@ -1,0 +1,196 @@
+"""The process that calls the functions of one program."""
+
+from __future__ import annotations
+
+import contextvars
+import faulthandler
+import json
+import mmap
+import os
+import pickle
+import platform
+import time
+import types
+from collections.abc import Iterable
+from functools import partial
+from typing import Any, Callable
+
+import pyarrow as pa
+
+from .control import ANSWER, BEGUN, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
+from .outcomes import dump, dump_raised, raised_lines
+from .refusal import Refusal
+from .scope import Scope, garbage
+from .surroundings import Surroundings
+from .tables import as_table, concatenate, without_guessed_types
+from .wire import BYTES_SCHEMA, Wire, batch_of
+
+#: After so many seconds, the calls that a task has left go back: they take longer than was thought.
+CALLS_SECONDS_MAX = 1.0
+#: An answer goes in batches of about so many bytes.
+BATCH_BYTES_TARGET = 8 << 20
+
+
+class Runner:
+    """Reads tasks from the worker's input, and answers them. Outcomes of calls wait in the spool, a file."""
+
+    def __init__(self, kind: str, source: int, sink: int, spool: int) -> None:
+        self._kind = kind
+        self._source, self._sink, self._spool = os.fdopen(source, "rb"), os.fdopen(sink, "wb"), os.fdopen(spool, "ab")
+        self._pid = os.getpid()
+        self._worker_folder = os.getcwd()
+        self._request: dict[str, Any] = {}
+        self._paths: dict[str, str] = {}
+        self._table: pa.Table | None = None
+        self._surroundings = Surroundings(os.path.expanduser("~/work"))
+        faulthandler.enable(2)
+
+    def serve(self, control: int) -> None:
+        """Does what the supervisor says."""
+        for line in os.fdopen(control, "rb"):
+            is_done = True
+            if line.startswith(ANSWER):
+                self._answer(json.loads(line[len(ANSWER) :]))
+            else:
+                is_done = self._do_task(control)
+            os.write(control, DONE if is_done else FAILED)
+
+    def _do_task(self, control: int) -> bool:
+        with open(os.path.join(self._worker_folder, REQUEST_FILE), "rb") as file:
+            self._request = json.load(file)
+        values = self._request["values"].items()
+        self._paths = {value: os.path.join(self._worker_folder, path) for value, path in values}
+        with pa.ipc.open_stream(self._source) as batches:
+            if self._kind != "calls":
+                return self._map_batches(batches)
+            tasks = [piece.as_py() for batch in batches for piece in batch["bytes"]]
+        os.write(control, BEGUN)
+        self._make_calls(call for task in tasks for call in self._calls_of(task))
+        return True
+
+    def _answer(self, metadata: dict[str, str] | None) -> None:
+        table, self._table = self._table, None
+        if table is None:
+            spooled = memoryview(mmap.mmap(self._spool.fileno(), 0, access=mmap.ACCESS_READ))
+            pieces = (spooled[at : at + BATCH_BYTES_TARGET] for at in range(0, len(spooled), BATCH_BYTES_TARGET))
+            schema, batches = BYTES_SCHEMA, map(batch_of, pieces)
+        else:
+            rows = max(table.num_rows * BATCH_BYTES_TARGET // max(table.nbytes, 1), 1)
+            schema, batches = table.schema, table.to_batches(rows)
+        with pa.ipc.new_stream(self._sink, schema.with_metadata(metadata or {})) as writer:
+            for batch in batches:
+                writer.write_batch(batch)
+        self._sink.flush()
+
+    def _calls_of(self, task: bytes) -> list[tuple[str, Wire, Wire]]:
+        """The name, function and arguments of each call. A task that is large is a value."""
+        calls = pickle.loads(task)
+        if isinstance(calls, str):
+            with open(self._paths[calls], "rb") as file:
+                calls = pickle.load(file)
+        return list(calls)
+
+    def _make_calls(self, calls: Iterable[tuple[str, Wire, Wire]]) -> None:
+        """Writes each outcome at once: the next call may end the process."""
+        until = None
+        for name, function, arguments in calls:
+            began = time.perf_counter()
+            with Scope(self._paths) as scope:
+                try:
+                    call = self._load(scope, name, function, arguments)
+                    if until is None:
+                        # What the first one imports says nothing of how long calls take.
+                        began = time.perf_counter()
+                    kind, data = Outcome.VALUE, dump(self._call(call))
+                except Refusal as refusal:
+                    kind, data = Outcome.REFUSED, dump(refusal.args)
+                except BaseException as error:  # noqa: BLE001, it is the outcome
+                    kind, data = Outcome.RAISED, dump_raised(error)
+                call = None
+            self._tidy()
+            now = time.perf_counter()
+            self._spool.write(OUTCOME_HEAD.pack(kind, now - began, len(data)))
+            self._spool.write(data)
+            self._spool.flush()
+            until = until or began + CALLS_SECONDS_MAX
+            if now > until:
+                return
+
+    def _map_batches(self, batches: Iterable[pa.RecordBatch]) -> bool:
+        """Keeps what the function gives for all batches, as one table; or spools its error."""
+        failure = None
+        with Scope(self._paths) as scope:
+            try:
+                function = self._load(scope, self._request["name"], scope.wire(self._request["function"]), None)
+                parts = [part for batch in batches if batch.num_rows for part in self._tables_of(function, batch)]
+                self._table, function = concatenate(parts), None
+            except Refusal as refusal:
+                failure = str(refusal)
+            except BaseException as error:  # noqa: BLE001, it is told
+                failure = raised_lines(error)
+        self._tidy()
+        if failure is not None:
+            self._spool.write(failure.encode(errors="backslashreplace"))
+            self._spool.flush()
+        return failure is None
+
+    def _tables_of(self, function: Callable[..., Any], batch: pa.RecordBatch) -> list[pa.Table]:
+        value = self._call(partial(function, batch))
+        tables = []
+        for its in value if isinstance(value, types.GeneratorType) else [value]:
+            is_guessed = self._kind == "stored" and type(its).__module__.startswith("pandas")
+            tables.append(without_guessed_types(_table_of(its), batch.schema) if is_guessed else _table_of(its))
+        return tables
+
+    def _load(self, scope: Scope, name: str, function: Wire, arguments: Wire | None) -> Any:
+        """A function with its arguments, as a copy that no other call has."""
+        what = "an argument of"
+        try:
+            args, kwargs = ((), {}) if arguments is None else scope.load(arguments)
+            what = "the function"
+            # It comes last, so its variables replace those of values that were packed earlier.
+            return partial(scope.load(function), *args, **kwargs)
+        except ModuleNotFoundError as missing:
+            raise Refusal.without(missing) from None
+        except Exception as error:  # noqa: BLE001, a pickle can raise anything
+            raise Refusal(
+                f"{platform.node()} cannot read {what} '{name}': {type(error).__name__}: {error}",
+                f"have the same packages there and here; cloudpickle is {self._request['cloudpickle']} here",
+            ) from None
+
+    def _call(self, function: Callable[[], Any]) -> Any:
+        self._surroundings.reseed()
+        # The context has settings such as the precision of decimals.
+        value = contextvars.copy_context().run(function)
+        if isinstance(value, types.CoroutineType):
+            import asyncio
+
+            return asyncio.run(value)
+        return value
+
+    def _tidy(self) -> None:
+        if os.getpid() != self._pid:
+            # A fork that the function has made, and has not ended.
+            os._exit(0)
+        self._surroundings.restore()
+        garbage.collect()
+
+
+def _table_of(value: Any) -> pa.Table:
+    if value is None:
+        return pa.table({})
+    if isinstance(value, dict):
+        # A single value holds for each row. Arrow would take a text for a column of letters.
+        rows = max((len(its) for its in value.values() if _is_column(its)), default=None)
+        if rows is None:
+            value = [value]
+        else:
+            value = {name: its if _is_column(its) else [its] * rows for name, its in value.items()}
+    table = as_table(value)
+    if table is None:
+        raise TypeError(f"the function gave a {type(value).__name__}: a frame or a dict of columns is wanted")
+    return table
+
+
+def _is_column(value: Any) -> bool:
+    return hasattr(value, "__len__") and not isinstance(value, (str, bytes, dict))

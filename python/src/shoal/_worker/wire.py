@@ -1,0 +1,37 @@
+"""What the program and the worker send each other. Both have the same version of this folder."""
+
+from __future__ import annotations
+
+import struct
+import sys
+import types
+from typing import Any, Callable, TypeVar, Union
+
+import pyarrow as pa
+
+#: Bytes, or the id of a large value that has them.
+Part = Union[bytes, str]
+#: A value: its pickle, the buffers of that, and the values of the futures in it. Often the pickle alone.
+Wire = Union[bytes, tuple[Part, tuple[Part, ...], tuple["Wire", ...]]]
+#: A module that the program has not imported: its file, its text, and whether it is a package.
+Source = tuple[str, bytes, bool]
+
+#: Tasks of calls and their outcomes are bytes, of which each batch has one piece.
+BYTES_SCHEMA = pa.schema([("bytes", pa.large_binary())])
+
+
+def batch_of(data: bytes | memoryview) -> pa.RecordBatch:
+    """Bytes as a batch. ``pa.array`` would copy them, and import pandas."""
+    buffers = [None, pa.py_buffer(struct.pack("=qq", 0, len(data))), pa.py_buffer(data)]
+    return pa.RecordBatch.from_arrays([pa.Array.from_buffers(pa.large_binary(), 1, buffers)], schema=BYTES_SCHEMA)
+
+
+_Hook = TypeVar("_Hook", bound=Callable[..., Any])
+_hooks = sys.modules["shoal_hooks"] = types.ModuleType("shoal_hooks")
+
+
+def hook(function: _Hook) -> _Hook:
+    """Lets a pickle name a function of this folder, which is another module on a peer than in the program."""
+    function.__module__ = _hooks.__name__
+    setattr(_hooks, function.__name__, function)
+    return function
