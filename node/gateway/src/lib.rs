@@ -20,6 +20,7 @@
 //!   POST   /v1/secret/rotate
 //!   GET    /v1/jobs, /v1/jobs/ID        what runs and ran
 //!   GET    /v1/jobs/ID/logs             what its programs wrote to their standard error
+//!   GET    /v1/jobs/ID/report           their counters, failed items and dropped files
 //!   DELETE /v1/jobs/ID                  cancels
 //!   GET    /v1/health?quick=            whether everything is at full replication -> lines
 //!   POST   /v1/scrub                    {who, bytes_per_second?} -> lines

@@ -9,6 +9,8 @@ mod moving;
 mod object;
 mod rows;
 mod run;
+mod run_options;
+mod run_report;
 mod scrub;
 mod status;
 
@@ -21,5 +23,7 @@ pub use moving::{MeshMovingView, MovingView};
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};
 pub use rows::{ColumnView, RowsView};
 pub use run::{LogView, RunFeed, RunFile, RunRequest};
+pub use run_options::RunOptions;
+pub use run_report::RunReport;
 pub use scrub::{MemberScrubView, ScrubView};
 pub use status::{LayoutMemberView, LayoutView, MemberView, StatusView};

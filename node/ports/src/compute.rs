@@ -6,7 +6,7 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
     ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob, ProgramLog,
-    ProgramOutput, Query, Result, TaskReport, TaskSpec,
+    ProgramOptions, ProgramOutput, ProgramReport, Query, Result, TaskReport, TaskSpec,
 };
 
 use crate::ByteStream;
@@ -33,6 +33,19 @@ pub trait Compute: Send + Sync {
     /// The plan of a job that runs a program, as [`Compute::plan`] of a query.
     fn plan_program(&self, _: Arc<ProgramJob>, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         futures::future::ready(Err(Error::invalid("this engine runs no programs", ""))).boxed()
+    }
+
+    /// Like [`Compute::plan_program`], with further options.
+    fn plan_program_with(
+        &self,
+        job: Arc<ProgramJob>,
+        options: ProgramOptions,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        if options == ProgramOptions::default() {
+            return self.plan_program(job, planning);
+        }
+        futures::future::ready(Err(Error::invalid("this engine runs programs without options only", ""))).boxed()
     }
 
     /// Whether tasks that run programs may run here.
@@ -187,6 +200,15 @@ pub trait TaskIo: Send + Sync {
     fn publish(&self, _: JobId, output: ProgramOutput, _: Vec<(String, Manifest)>) -> BoxFuture<'static, Result<()>> {
         futures::future::ready(Err(Error::bug(format!("a task cannot write to '{}' here", output.folder)))).boxed()
     }
+
+    /// Gives one stored object its name at once. The rest of `folder` stays as it is.
+    fn publish_one(&self, _: JobId, folder: String, _name: String, _: Manifest) -> BoxFuture<'static, Result<()>> {
+        futures::future::ready(Err(Error::bug(format!("a task cannot write to '{folder}' here")))).boxed()
+    }
+
+    /// Sends what the task's programs of one role have reported along with its result.
+    /// A later report for the same role replaces it.
+    fn report_programs(&self, _role: &'static str, _: ProgramReport) {}
 }
 
 /// Cuts the bytes of an object into chunks where its format can be cut.
@@ -234,6 +256,11 @@ pub trait LocalFiles: Send + Sync {
     /// Puts all files that a job has created in their places: `folder` has these
     /// and no others then. One that is not empty is replaced only if `overwrites`. Blocks.
     fn publish(&self, _: JobId, folder: &str, _overwrites: bool) -> Result<()> {
+        Err(Error::invalid(format!("'{folder}' cannot be written"), ""))
+    }
+
+    /// Moves one file that a job has created into `folder`, whose other files stay. Blocks.
+    fn publish_one(&self, _: JobId, folder: &str, _name: &str) -> Result<()> {
         Err(Error::invalid(format!("'{folder}' cannot be written"), ""))
     }
 

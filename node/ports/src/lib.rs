@@ -19,7 +19,7 @@ pub use clock::Clock;
 pub use compute::{Compute, Cut, Cutter, FrameStream, LocalFiles, Planning, TableFile, TableSource, TaskIo};
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
-pub use programs::{AnswerEnd, ByteStream, Program, Programs};
+pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
 pub use store::{RegisterPut, Store, StoreUsage};

@@ -2,8 +2,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::stream::BoxStream;
-use shoal_types::{JobId, ProgramFile, ProgramLimits, ProgramLog, Result};
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use shoal_types::{Error, JobId, ProgramFile, ProgramLimits, ProgramLog, ProgramReport, Result};
 
 use crate::TaskIo;
 
@@ -21,18 +21,36 @@ pub type AnswerEnd = Box<dyn FnMut(&[u8]) -> Result<bool> + Send>;
 /// started. Dropping the stream that comes back ends it.
 ///
 /// # Errors
-/// What a program does wrong, as an exit code that is not 0, is the user's
-/// error: it is not tried again.
+/// A program's failure, such as an exit code other than 0, is the user's error:
+/// the job does not retry it.
 pub trait Programs: fmt::Debug + Send + Sync {
     /// Runs a program over `input`; gives what it writes. `io` reads the chunks of its files.
     fn run(&self, program: Program, io: Arc<dyn TaskIo>, input: ByteStream) -> ByteStream;
 
-    /// Asks a program that answers again and again: one that waits from the last
-    /// time, or a new one if `is_fresh` or none does. `is_whole` sees all bytes
-    /// of the answer.
+    /// Like [`Programs::run`], with retries, collected files and a report.
     ///
     /// # Errors
-    /// [`Error::NotReady`](shoal_types::Error::NotReady) if the one that waited
+    /// Only where the input, the disk or the peer fails. The program's own failure is an event.
+    fn launch(
+        &self,
+        launch: Launch,
+        io: Arc<dyn TaskIo>,
+        input: ByteStream,
+    ) -> BoxStream<'static, Result<ProgramEvent>> {
+        if launch.retries > 0 || launch.holds_output || launch.collect.is_some() {
+            let error = Error::invalid("programs run without --keep-going, --retries and --collect here", "");
+            return stream::iter([Err(error)]).boxed();
+        }
+        let output = self.run(Program { command: launch.script, ..launch.program }, io, input);
+        let ended = ProgramEvent::Ended { report: Box::default(), failure: None };
+        output.map_ok(ProgramEvent::Output).chain(stream::iter([Ok(ended)])).boxed()
+    }
+
+    /// Sends one request to a long-lived program. An idle process is reused, unless
+    /// `is_fresh`. `is_whole` sees all bytes of the answer.
+    ///
+    /// # Errors
+    /// [`Error::NotReady`] if the idle process
     /// has ended: ask a fresh one.
     fn ask(
         &self,
@@ -60,4 +78,37 @@ pub struct Program {
     /// What it does in its job, and what it reads, for messages: `map`, `logs/a.txt`.
     pub role: String,
     pub reads: String,
+}
+
+/// A program with the details of how to run it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Launch {
+    pub program: Program,
+    /// What the shell runs. Messages show the program's command instead.
+    pub script: String,
+    /// How many more times it is run, over the same input, if it fails.
+    pub retries: u32,
+    /// Whether its output is held back until it has succeeded. With `retries` or `collect` it always is.
+    pub holds_output: bool,
+    /// A folder in its working directory, or `.`, whose files are output too.
+    pub collect: Option<String>,
+}
+
+impl Launch {
+    /// Runs the program's command once, and passes its output on as it comes.
+    pub fn new(program: Program) -> Self {
+        Self { script: program.command.clone(), program, retries: 0, holds_output: false, collect: None }
+    }
+}
+
+/// What a launched program gives: its files first, then its standard output, and its end last.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ProgramEvent {
+    /// A piece of a collected file. An empty file has one empty piece.
+    File { path: String, bytes: Bytes },
+    /// A piece of its standard output.
+    Output(Bytes),
+    /// It has ended. `failure` says how, unless it succeeded.
+    Ended { report: Box<ProgramReport>, failure: Option<Error> },
 }

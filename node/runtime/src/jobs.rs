@@ -9,6 +9,7 @@ pub(crate) mod output;
 pub(crate) mod output_retention;
 pub(crate) mod plan_cache;
 pub(crate) mod program_peers;
+mod program_reports;
 pub(crate) mod publication;
 pub(crate) mod serve;
 pub(crate) mod tables;
@@ -33,7 +34,9 @@ use shoal_objects::gc::Gc;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
-use shoal_types::{Error, FragmentId, JobId, JobPlan, JobSummary, PeerId, ProgramJob, Query, Result};
+use shoal_types::{
+    Error, FragmentId, JobId, JobPlan, JobSummary, PeerId, ProgramJob, ProgramOptions, ProgramReport, Query, Result,
+};
 use tokio::sync::mpsc::Receiver;
 
 use crate::jobs::answer::{Answer, Update};
@@ -48,7 +51,7 @@ const FRAMES_MAX: usize = 8;
 /// The work of a job.
 pub(crate) enum Work {
     Query(Query),
-    Program(Arc<ProgramJob>),
+    Program(Arc<ProgramJob>, ProgramOptions),
     /// A part of a query with its plan.
     Plan(JobPlan, Query),
 }
@@ -66,6 +69,8 @@ struct Running {
 struct Inner {
     running: BTreeMap<JobId, Running>,
     finished: VecDeque<JobSummary>,
+    /// What the programs of finished jobs have reported, unless that is nothing.
+    program_reports: BTreeMap<JobId, ProgramReport>,
 }
 
 /// A copy for a listing, which is asked for often: events are most of a summary.
@@ -197,17 +202,29 @@ impl Jobs {
         }
     }
 
-    pub(crate) fn finished(&self, summary: JobSummary) {
+    /// What the programs of a job have reported; `None` unless it has finished here.
+    pub(crate) fn program_report(&self, job: JobId) -> Option<ProgramReport> {
+        let inner = lock(&self.inner);
+        let is_known = inner.finished.iter().any(|summary| summary.id == job);
+        is_known.then(|| inner.program_reports.get(&job).cloned().unwrap_or_default())
+    }
+
+    pub(crate) fn finished(&self, summary: JobSummary, report: ProgramReport) {
         let job = summary.id;
-        self.remember(summary);
+        self.remember(summary, report);
         self.ended.notify(job);
     }
 
-    fn remember(&self, summary: JobSummary) {
+    fn remember(&self, summary: JobSummary, report: ProgramReport) {
         let inner = &mut *lock(&self.inner);
         inner.running.remove(&summary.id);
-        if inner.finished.len() >= self.config.bounds.finished_jobs {
-            inner.finished.pop_front();
+        if inner.finished.len() >= self.config.bounds.finished_jobs
+            && let Some(oldest) = inner.finished.pop_front()
+        {
+            inner.program_reports.remove(&oldest.id);
+        }
+        if !report.is_empty() {
+            inner.program_reports.insert(summary.id, report);
         }
         inner.finished.push_back(summary);
     }

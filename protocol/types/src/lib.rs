@@ -48,7 +48,10 @@ pub use merkle_tree::MerkleTree;
 pub use object::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectEntry, ObjectName};
 pub use peer::{Health, MemberStatus, PeerInfo, Status};
 pub use peer_map::{PeerIdHasher, PeerMap};
-pub use program::{ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramLog, ProgramOutput};
+pub use program::{
+    ProgramFailure, ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramLog, ProgramOptions, ProgramOutput,
+    ProgramReport,
+};
 pub use recovery::{ClusterRecoveryStats, RecoveryStats};
 pub use register::{
     AcceptReply, Ballot, PrepareReply, RegisterEntry, RegisterKey, RegisterKind, RegisterOp, RegisterPlace,

@@ -1,14 +1,20 @@
 //! Programs that run where the data is, as a client asks for them.
 
+mod options;
+mod report;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{Manifest, Query};
 
-/// A program to run over data: a job as a query is one.
+pub use options::ProgramOptions;
+pub use report::{ProgramFailure, ProgramReport};
+
+/// A job that runs programs over data.
 ///
 /// ```text
-///   input ─▶ map ─▶ (combine) ─▶ dealt and sorted by key ─▶ reduce ─▶ output
+///   input ─▶ map ─▶ (combine) ─▶ shuffle and sort by key ─▶ reduce ─▶ output
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProgramJob {
@@ -17,13 +23,13 @@ pub struct ProgramJob {
     pub input: ProgramInput,
     /// A command line for `/bin/sh`, as are `combine` and `reduce`.
     pub map: String,
-    /// Run over the sorted output of each map task before it is dealt out.
+    /// Run over the sorted output of each map task before the shuffle.
     pub combine: Option<String>,
     /// Without it, the output of `map` is that of the job.
     pub reduce: Option<String>,
     /// Tasks of `reduce`; by default they follow from the bytes of the input.
     pub reducers: Option<u32>,
-    /// What lies in the working directory of each process.
+    /// The files in the working directory of each process.
     pub files: Vec<ProgramFile>,
     pub limits: ProgramLimits,
     /// Where the output is stored; without it, it is the answer.
@@ -33,6 +39,9 @@ pub struct ProgramJob {
 }
 
 impl ProgramJob {
+    /// The most reducers that a job may ask for.
+    pub const REDUCERS_MAX: u32 = 10_000;
+
     /// `map` over `input`, and nothing else.
     pub fn new(map: impl Into<String>, input: ProgramInput) -> Self {
         Self {
@@ -49,7 +58,7 @@ impl ProgramJob {
         }
     }
 
-    /// What people call the job.
+    /// The job's title in listings.
     pub fn title(&self) -> String {
         let commands = || {
             let commands = [Some(&self.map), self.reduce.as_ref()].into_iter().flatten();
@@ -83,8 +92,8 @@ pub struct ProgramFile {
     /// Where it lies below the working directory; see [`ProgramFile::fits`].
     pub path: String,
     pub is_executable: bool,
-    /// Whether a process that waits to be asked again takes another content for it.
-    /// It reads the file after its input has begun.
+    /// Whether the file may be replaced under an idle process that is reused.
+    /// Such a process reads the file after its input has begun.
     pub is_replaceable: bool,
     /// Its content, which has no name in the mesh.
     pub content: Manifest,
@@ -98,7 +107,7 @@ impl ProgramFile {
     }
 }
 
-/// What one process may use. One that wants more is ended, and with it the job.
+/// What one process may use. A process that exceeds a limit is killed, and has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgramLimits {
     /// How long it may run.

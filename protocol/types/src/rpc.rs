@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Ballot, ChunkId, FragmentId, JobId, JobSummary, Layout, LayoutId, MeshId, OutputId, PeerCondition, PeerId,
-    PeerInfo, ProgramLog, RecoveryStats, RegisterEntry, RegisterKey, RegisterKind, RegisterOp, RegisterPlace,
-    RegisterReply, RegisterSpan, ReplicationFactor, RoleChange, Secrets, TaskSpec,
+    PeerInfo, ProgramLog, ProgramReport, RecoveryStats, RegisterEntry, RegisterKey, RegisterKind, RegisterOp,
+    RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RoleChange, Secrets, TaskSpec,
 };
 
 /// A small hint. It is not answered and may be lost; neither data nor jobs depend on it.
@@ -148,6 +148,10 @@ pub enum Request {
     ProgramLogs {
         job: JobId,
     },
+    /// What the programs of a finished job have reported, if the receiver coordinated it.
+    ProgramReport {
+        job: JobId,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -198,6 +202,7 @@ pub enum Response {
     /// `None` while the receiver has no tree under that layout; empty if the totals are equal.
     ChunkSums(Option<Vec<u64>>),
     ProgramLogs(Vec<ProgramLog>),
+    ProgramReport(Option<Box<ProgramReport>>),
 }
 
 /// The answer to [`Request::Examine`].
@@ -221,8 +226,8 @@ pub enum FlowHeader {
     /// The receiver's frames: a `Result<u32, Error>` with the length, then a stage's plan
     /// fragment.
     FragmentGet { job: JobId, fragment: FragmentId },
-    /// Runs the task. The receiver answers with one `Result<TaskReport, Error>`. Closing
-    /// the flow cancels the task.
+    /// Runs the task. The receiver answers with one `Result<TaskReport, Error>`, and then
+    /// a `ProgramReport` if programs have reported anything. Closing the flow cancels the task.
     TaskRun(TaskSpec),
     /// The receiver's frames: a `Result<(), Error>`, then one bucket of an output.
     OutputGet { output: OutputId, bucket: u32 },

@@ -157,6 +157,7 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
         Request::ChunkSums { layout: layout().id(), branch: Some(7), total: u64::MAX },
         Request::RunsPrograms,
         Request::ProgramLogs { job: JobId::from_bytes([1; 10]) },
+        Request::ProgramReport { job: JobId::from_bytes([1; 10]) },
     ])
 }
 
@@ -189,6 +190,7 @@ pub(crate) fn answers() -> Vec<Vec<u8>> {
         Ok(Response::ChunkSums(Some(vec![0, u64::MAX]))),
         Ok(Response::ChunkSums(None)),
         Ok(Response::ProgramLogs(vec![ProgramLog { program: "map".into(), text: "x".into() }])),
+        Ok(Response::ProgramReport(Some(Box::default()))),
         Err(exhausted()),
         Err(Error::OutputLost { output: output(), holder: peer(3) }),
     ])

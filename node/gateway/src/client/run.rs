@@ -10,7 +10,7 @@ use shoal_types::Error;
 
 use super::{Client, Result, Rows};
 use crate::JOB_HEADER;
-use crate::view::RunRequest;
+use crate::view::{RunOptions, RunReport, RunRequest};
 
 impl Client {
     /// Runs programs; `files` gives the bytes of the request's files, one behind the
@@ -20,7 +20,17 @@ impl Client {
         request: &RunRequest,
         files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
     ) -> Result<Rows> {
-        let mut line = serde_json::to_vec(request).map_err(|error| self.strange(format!("no JSON: {error}")))?;
+        self.run_with(request, &RunOptions::default(), files).await
+    }
+
+    /// Like [`Client::run`], with further options.
+    pub async fn run_with(
+        &self,
+        request: &RunRequest,
+        options: &RunOptions,
+        files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
+    ) -> Result<Rows> {
+        let mut line = options.line_with_request(request).map_err(|error| self.strange(format!("no JSON: {error}")))?;
         line.push(b'\n');
         let taken = Arc::new(AtomicU64::new(0));
         let count = taken.clone();
@@ -31,5 +41,10 @@ impl Client {
         let response = self.send_while(sent, || taken.load(Ordering::Relaxed)).await?;
         let job = response.headers().get(JOB_HEADER).and_then(|value| value.to_str().ok()).unwrap_or("").to_owned();
         Ok(Rows::new(self.clone(), job, response))
+    }
+
+    /// What the programs of a finished job have reported.
+    pub async fn run_report(&self, id: &str) -> Result<RunReport> {
+        self.fetch(Method::GET, self.url(&["jobs", id, "report"])).await
     }
 }

@@ -6,7 +6,7 @@ use shoal_types::{Error, JobId, ProgramLog};
 
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
-use crate::view::{JobView, LogView};
+use crate::view::{JobView, LogView, RunReport};
 
 /// `GET /v1/jobs`: newest first, without their events.
 pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<Vec<JobView>>, Failure> {
@@ -37,6 +37,15 @@ pub(crate) async fn logs(
     let view =
         |peer: String| move |log: ProgramLog| LogView { peer: peer.clone(), program: log.program, stderr: log.text };
     Ok(Json(logs.into_iter().flat_map(|(peer, logs)| logs.into_iter().map(view(peer.to_string()))).collect()))
+}
+
+/// `GET /v1/jobs/ID/report`: what its programs reported, once it has finished.
+pub(crate) async fn report(
+    _: Asked<Nothing>,
+    State(peer): State<Peer>,
+    Path(id): Path<String>,
+) -> Result<Json<RunReport>, Failure> {
+    Ok(Json(peer.program_report(parse(&id)?).await?.into()))
 }
 
 /// `DELETE /v1/jobs/ID`: cancels it.

@@ -1,5 +1,5 @@
 //! `POST /v1/run`: a job of programs. The body is a line of JSON
-//! ([`RunRequest`]), and the bytes of the files and of the table that it names.
+//! ([`RunRequest`](crate::view::RunRequest) and [`RunOptions`]), and the bytes of the files and of the table that it names.
 
 use axum::body::{Body, BodyDataStream};
 use axum::extract::State;
@@ -16,7 +16,7 @@ use super::stored_files;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 use crate::routes::sql;
-use crate::view::RunRequest;
+use crate::view::RunOptions;
 
 /// The longest request without its files, in bytes: arguments may be many.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
@@ -35,7 +35,7 @@ pub(crate) async fn run(
 ) -> Result<Response, Failure> {
     let mut parts = Parts { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;
-    let request: RunRequest = serde_json::from_slice(&line).map_err(|error| {
+    let (request, options) = RunOptions::parse_with_request(&line).map_err(|error| {
         let hint = r#"the body begins with a line as {"map": "wc -l", "input": "b/logs/"}"#;
         Error::invalid(format!("the first line is no job: {error}"), hint)
     })?;
@@ -54,7 +54,7 @@ pub(crate) async fn run(
     let table = parts.table(request.table_bytes.unwrap_or(0)).await?;
     parts.end().await?;
     let job = request.job(files, table)?;
-    sql::respond(&headers, peer.run(job, stored).await?).await
+    sql::respond(&headers, peer.run_with(job, options.into(), stored).await?).await
 }
 
 /// A body that is read part by part.

@@ -73,7 +73,7 @@ pub struct RunFile {
     pub bytes: u64,
     #[serde(default)]
     pub executable: bool,
-    /// Whether a process that waits for more Arrow streams may get another content for it.
+    /// Whether it may be replaced under an idle process that waits for more Arrow streams.
     #[serde(default)]
     pub replaceable: bool,
 }

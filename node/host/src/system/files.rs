@@ -82,6 +82,12 @@ impl LocalFiles for SystemFiles {
         fs::rename(&partial, path).map_err(failed)
     }
 
+    fn publish_one(&self, job: JobId, folder: &str, name: &str) -> Result<()> {
+        let (created, path) = (partial(job, folder)?.join(name), Path::new(folder).join(name));
+        let made = path.parent().map_or(Ok(()), fs::create_dir_all);
+        made.and_then(|()| fs::rename(created, &path)).map_err(|error| unwritable(folder, &error))
+    }
+
     fn discard(&self, job: JobId, folder: &str) {
         if let Ok(partial) = partial(job, folder) {
             // Most often it was published, and is not there any more.

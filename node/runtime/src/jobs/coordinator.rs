@@ -22,7 +22,7 @@ use shoal_job::{Action, Event, Job, JobConfig};
 use shoal_ports::TaskHandle;
 use shoal_types::{
     ChunkId, Error, ErrorClass, Fingerprint, FragmentId, InputPin, JobEvent, JobId, JobPlan, JobState, JobSummary,
-    OutputId, PeerId, ProgramInput, ProgramJob, Query, Result, StageId, TaskReport, TaskSpec,
+    OutputId, PeerId, ProgramInput, ProgramJob, ProgramOptions, Query, Result, StageId, TaskSpec,
 };
 use tokio::sync::mpsc::Sender;
 
@@ -30,8 +30,9 @@ use crate::jobs::answer::Update;
 use crate::jobs::coordinator::answer::Sent;
 use crate::jobs::coordinator::permissions::Permissions;
 use crate::jobs::executors::{self, Executor};
+use crate::jobs::program_reports::TaskReports;
 use crate::jobs::tables::{KeptCopies, Tables};
-use crate::jobs::worker::WorkerMsg;
+use crate::jobs::worker::{TaskResult, WorkerMsg};
 use crate::jobs::{Jobs, Work};
 
 /// How long an unreachable peer gets no tasks, unless it returns as a new incarnation.
@@ -54,7 +55,7 @@ pub(crate) enum CoordinatorMsg {
     Ended {
         output: OutputId,
         peer: PeerId,
-        result: Result<TaskReport>,
+        result: Result<TaskResult>,
     },
     /// Whether this incarnation of a peer runs programs.
     RunsPrograms {
@@ -85,6 +86,8 @@ pub(crate) struct State {
     query: Query,
     /// The programs that it runs, and the peers that allow them.
     program: Option<(Arc<ProgramJob>, Permissions)>,
+    program_options: ProgramOptions,
+    program_reports: TaskReports,
     title: String,
     /// Plans made so far; none where the plan was given.
     plans: u32,
@@ -120,10 +123,12 @@ impl Actor for Coordinator {
 
     async fn pre_start(&self, myself: ActorRef<Self::Msg>, start: Start) -> Result<State, ActorProcessingErr> {
         let Start { jobs, id, work, events, frames } = start;
+        let mut program_options = ProgramOptions::default();
         let (title, query, planned, program) = match work {
             Work::Query(query) => (query.sql.clone(), query, None, None),
             Work::Plan(plan, query) => (plan.title.clone(), query, Some(plan), None),
-            Work::Program(job) => {
+            Work::Program(job, options) => {
+                program_options = options;
                 // What is learned of its tables is learned of this query.
                 let sql = if let ProgramInput::Query(sql) = &job.input { sql.clone() } else { String::new() };
                 let query = Query { task_memory_bytes: job.task_memory_bytes, ..Query::new(sql) };
@@ -133,6 +138,8 @@ impl Actor for Coordinator {
         let mut state = State {
             title,
             program,
+            program_options,
+            program_reports: TaskReports::default(),
             id,
             plans: 0,
             job: None,
@@ -204,11 +211,13 @@ impl State {
     fn plan(&mut self, myself: &ActorRef<CoordinatorMsg>) {
         self.plans += 1;
         let (jobs, query, myself) = (self.jobs.clone(), self.query.clone(), myself.clone());
-        let program = self.program.as_ref().map(|(job, _)| job.clone());
+        let program = self.program.as_ref().map(|(job, _)| (job.clone(), self.program_options.clone()));
         self.jobs.spawn("plan", async move {
             let tables = Arc::new(Tables::of(&jobs, query.clone()));
             let plan = match program {
-                Some(program) => jobs.ports.compute.plan_program(program, tables.clone()).await,
+                Some((program, options)) => {
+                    jobs.ports.compute.plan_program_with(program, options, tables.clone()).await
+                }
                 None => jobs.ports.compute.plan(query, tables.clone()).await,
             };
             let _ = myself.cast(CoordinatorMsg::Planned(plan.map(|plan| (plan, Some(tables)))));
@@ -333,14 +342,21 @@ impl State {
         myself: &ActorRef<CoordinatorMsg>,
         output: OutputId,
         peer: PeerId,
-        result: Result<TaskReport>,
+        result: Result<TaskResult>,
     ) -> Vec<Action> {
         self.running.remove(&output);
         let Some(job) = &mut self.job else {
             return vec![];
         };
         match result {
-            Ok(report) => job.handle(Event::Finished { output, peer, report }),
+            Ok(TaskResult { report, programs }) => {
+                let actions = job.handle(Event::Finished { output, peer, report });
+                // The late result of an attempt that was given up is not accepted.
+                if actions.iter().any(|action| matches!(action, Action::Happened(JobEvent::Finished { .. }))) {
+                    self.program_reports.record(output, programs.map(|report| *report).unwrap_or_default());
+                }
+                actions
+            }
             Err(Error::Unreachable { peer: gone, .. }) if gone == peer => {
                 // All that it ran and held is gone with it.
                 if let Some(worker) = self.workers.get(&peer) {
@@ -405,8 +421,9 @@ impl State {
         let (cancel, cancelled) = oneshot::channel();
         self.running.insert(output, cancel);
         let (jobs, myself) = (self.jobs.clone(), myself.clone());
+        let runs_programs = self.program.is_some();
         self.jobs.spawn("task run", async move {
-            if let Some(result) = jobs.run_task_at(peer, spec, bytes, cancelled).await {
+            if let Some(result) = jobs.run_task_at(peer, spec, bytes, runs_programs, cancelled).await {
                 let _ = myself.cast(CoordinatorMsg::Ended { output, peer, result });
             }
         });
@@ -473,7 +490,7 @@ impl State {
         self.cancel_running();
         let summary = self.summary();
         self.jobs.meters.job_ended(&summary);
-        self.jobs.finished(summary.clone());
+        self.jobs.finished(summary.clone(), self.program_reports.total());
         let last = last.map_or_else(|| Ok(Update::Summary(Box::new(summary))), Err);
         let frames = self.frames.clone();
         self.jobs.spawn("job end", async move {

@@ -96,6 +96,20 @@ impl Jobs {
         outcome.await.map_err(|_| self.not_ready("it is stopping"))?
     }
 
+    /// Gives one object of a job's output its name, whatever else is in the folder.
+    pub(super) async fn publish_one(
+        self: &Arc<Self>,
+        job: JobId,
+        folder: String,
+        name: String,
+        manifest: Manifest,
+    ) -> Result<()> {
+        match self.ports.files.clone() {
+            Some(files) => self.blocking(move || files.publish_one(job, &folder, &name)).await,
+            None => self.objects.name(&in_folder(&folder, &name)?, &manifest).await,
+        }
+    }
+
     /// Objects by name, as those of [`Metadata::list`](shoal_objects::metadata::Metadata::list).
     /// Of an output that is being published all are there: this waits for them, or
     /// writes the names that a peer has left unwritten.

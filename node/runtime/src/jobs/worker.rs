@@ -15,7 +15,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::rpc;
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, JobId, PeerId, Request, Response, Result, TaskReport, TaskSpec, wire};
+use shoal_types::{Error, JobId, PeerId, ProgramReport, Request, Response, Result, TaskReport, TaskSpec, wire};
 
 use crate::jobs::Jobs;
 use crate::jobs::output_retention::{CoordinatorReply, RetainedOutputs, RetentionDecision};
@@ -33,7 +33,7 @@ pub(crate) enum WorkerMsg {
     /// A coordinator's task; the report goes back on the flow, and its end cancels the task.
     Run { from: PeerId, spec: TaskSpec, flow: Flow },
     /// A task of a job coordinated here. Dropping the receiver cancels it.
-    RunHere { spec: TaskSpec, fragment: Bytes, report: oneshot::Sender<Result<TaskReport>> },
+    RunHere { spec: TaskSpec, fragment: Bytes, report: oneshot::Sender<Result<TaskResult>> },
     /// A task has ended, and its slot is free.
     Ended(Slot),
     /// Time to ask the coordinators of idle jobs.
@@ -44,9 +44,16 @@ pub(crate) enum WorkerMsg {
     Release(JobId),
 }
 
+/// What a finished task tells its coordinator.
+pub(crate) struct TaskResult {
+    pub(crate) report: TaskReport,
+    /// What its programs have reported, unless that is nothing.
+    pub(crate) programs: Option<Box<ProgramReport>>,
+}
+
 enum Waiting {
     There { from: PeerId, spec: TaskSpec, flow: Flow },
-    Here { spec: TaskSpec, fragment: Bytes, report: oneshot::Sender<Result<TaskReport>> },
+    Here { spec: TaskSpec, fragment: Bytes, report: oneshot::Sender<Result<TaskResult>> },
 }
 
 impl Waiting {
@@ -243,22 +250,22 @@ async fn unless(cancelled: oneshot::Receiver<()>, work: impl Future<Output = ()>
 }
 
 impl Jobs {
-    async fn run_task(self: &Arc<Self>, spec: TaskSpec, fragment: Bytes) -> Result<TaskReport> {
+    async fn run_task(self: &Arc<Self>, spec: TaskSpec, fragment: Bytes) -> Result<TaskResult> {
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
         let io = Arc::new(Io::new(self.clone()));
-        let result = self.ports.compute.run(spec, fragment, io).await;
+        let result = self.ports.compute.run(spec, fragment, io.clone()).await;
         if let Err(error) = &result {
             tracing::info!(%output, job = %output.task.job, %error, "a task failed");
         }
-        result
+        Ok(TaskResult { report: result?, programs: io.program_report() })
     }
 
     async fn run_task_here(
         self: &Arc<Self>,
         spec: TaskSpec,
         fragment: Bytes,
-        mut report: oneshot::Sender<Result<TaskReport>>,
+        mut report: oneshot::Sender<Result<TaskResult>>,
     ) {
         let work = std::pin::pin!(self.run_task(spec, fragment));
         let gone = std::pin::pin!(std::future::poll_fn(|cx| report.poll_canceled(cx)));
@@ -284,14 +291,17 @@ impl Jobs {
                 return;
             }
         };
-        match tell(writer, &report).await {
+        match tell(writer, report).await {
             Ok(()) => self.drain(reader).await,
             Err(error) => tracing::debug!(%error, "the coordinator did not take a task report"),
         }
     }
 }
 
-async fn tell(mut writer: Box<dyn FlowWriter>, report: &Result<TaskReport>) -> Result<()> {
-    writer.send(wire::encode(report)?).await?;
+async fn tell(mut writer: Box<dyn FlowWriter>, result: Result<TaskResult>) -> Result<()> {
+    writer.send(wire::encode(&result.as_ref().map(|result| &result.report))?).await?;
+    if let Ok(TaskResult { programs: Some(programs), .. }) = &result {
+        writer.send(wire::encode(programs)?).await?;
+    }
     writer.finish().await
 }

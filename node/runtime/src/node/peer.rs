@@ -23,8 +23,9 @@ use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_ports::{Inbound, Ports};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Error, Etag, Format, JobId, JobSummary,
-    Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, Query,
-    RecoveryStats, RegisterPlace, Request, RequestId, Response, Result, RoleChange, Secrets, Status,
+    Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, ProgramOptions,
+    ProgramReport, Query, RecoveryStats, RegisterPlace, Request, RequestId, Response, Result, RoleChange, Secrets,
+    Status,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -285,9 +286,15 @@ impl Peer {
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.
     pub async fn run(&self, job: ProgramJob, files: Vec<Unnamed>) -> Result<Answer> {
+        self.run_with(job, ProgramOptions::default(), files).await
+    }
+
+    /// Like [`Peer::run`], with further options.
+    pub async fn run_with(&self, job: ProgramJob, options: ProgramOptions, files: Vec<Unnamed>) -> Result<Answer> {
+        options.check(&job)?;
         self.services.require_layout()?;
         self.services.jobs.check_output(job.output.as_ref())?;
-        let Answer { job, updates } = self.services.jobs.start(Work::Program(Arc::new(job)))?;
+        let Answer { job, updates } = self.services.jobs.start(Work::Program(Arc::new(job), options))?;
         let updates = updates.inspect(move |_| {
             // Their chunks are needed until the job is over.
             let _ = &files;
@@ -317,6 +324,22 @@ impl Peer {
             }
         };
         join_all(self.live().into_iter().chain([self.id()]).map(ask)).await.into_iter().flatten().collect()
+    }
+
+    /// What the programs of a finished job have reported, wherever it was coordinated.
+    pub async fn program_report(&self, job: JobId) -> Result<ProgramReport> {
+        if let Some(report) = self.services.jobs.program_report(job) {
+            return Ok(report);
+        }
+        for answer in self.ask_everyone(|| Request::ProgramReport { job }).await {
+            if let Response::ProgramReport(Some(report)) = answer {
+                return Ok(*report);
+            }
+        }
+        Err(Error::not_found(
+            format!("there is no finished job {job} on any peer that answers"),
+            "see the jobs with: shoal job ls",
+        ))
     }
 
     /// The names and patterns of the tables that a statement reads, as it

@@ -84,6 +84,7 @@ impl Services {
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
+            Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }

@@ -129,6 +129,7 @@ fn every_kind_of_value_reads_back_as_it_was_written_and_only_whole() {
         Request::JobList,
         Request::RunsPrograms,
         Request::ProgramLogs { job: JobId::from_bytes([1; 10]) },
+        Request::ProgramReport { job: JobId::from_bytes([1; 10]) },
         Request::JobRelease { job: JobId::from_bytes([1; 10]) },
         Request::IsJobRunning { job: JobId::from_bytes([1; 10]) },
         Request::IsEmpty { replicas: 3 },

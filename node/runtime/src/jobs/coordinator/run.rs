@@ -6,7 +6,7 @@ use shoal_ports::Flow;
 use shoal_types::{FlowHeader, PeerId, Result, TaskReport, TaskSpec, wire};
 
 use crate::jobs::Jobs;
-use crate::jobs::worker::WorkerMsg;
+use crate::jobs::worker::{TaskResult, WorkerMsg};
 
 impl Jobs {
     /// Runs a task on a peer, perhaps this one. `None` if it was cancelled.
@@ -15,8 +15,9 @@ impl Jobs {
         peer: PeerId,
         spec: TaskSpec,
         fragment: Bytes,
+        runs_programs: bool,
         cancelled: oneshot::Receiver<()>,
-    ) -> Option<Result<TaskReport>> {
+    ) -> Option<Result<TaskResult>> {
         let work = std::pin::pin!(async {
             if peer == self.me {
                 let (report, result) = oneshot::channel();
@@ -29,10 +30,15 @@ impl Jobs {
             let header = wire::encode(&FlowHeader::TaskRun(spec))?;
             // The writer stays open: its end would cancel the task.
             let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
-            let report = rpc::first_frame::<TaskReport>(&mut reader, peer).await;
+            let result = async {
+                let report = rpc::first_frame::<TaskReport>(&mut reader, peer).await?;
+                let programs = if runs_programs { reader.next().await? } else { None };
+                Ok(TaskResult { report, programs: programs.map(|frame| wire::decode(&frame)).transpose()? })
+            };
+            let result = result.await;
             // The worker waits for this end; if it is gone, that is fine.
             let _ = writer.finish().await;
-            report
+            result
         });
         match select(work, cancelled).await {
             Either::Left((result, _)) => Some(result),

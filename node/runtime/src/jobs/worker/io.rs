@@ -1,21 +1,32 @@
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::FutureExt;
 use shoal_cluster::common::client_load::ClientRequest;
+use shoal_cluster::common::lock;
 use shoal_ports::{BoxFuture, ByteStream, FrameStream, TaskIo};
-use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, Result};
+use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, Result};
 
 use crate::jobs::Jobs;
 
 /// Reads chunks and outputs of other tasks for a running task.
 pub(crate) struct Io {
     jobs: Arc<Jobs>,
+    /// What the task's programs have reported, by their role.
+    reports: Mutex<BTreeMap<&'static str, ProgramReport>>,
 }
 
 impl Io {
     pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
-        Self { jobs }
+        Self { jobs, reports: Mutex::default() }
+    }
+
+    /// What the task's programs have reported, unless that is nothing.
+    pub(crate) fn program_report(&self) -> Option<Box<ProgramReport>> {
+        let mut total = ProgramReport::default();
+        lock(&self.reports).values().for_each(|report| total.merge(report));
+        (!total.is_empty()).then(|| Box::new(total))
     }
 }
 
@@ -67,5 +78,20 @@ impl TaskIo for Io {
     ) -> BoxFuture<'static, Result<()>> {
         let jobs = self.jobs.clone();
         async move { jobs.publish(job, output, objects).await }.boxed()
+    }
+
+    fn publish_one(
+        &self,
+        job: JobId,
+        folder: String,
+        name: String,
+        manifest: Manifest,
+    ) -> BoxFuture<'static, Result<()>> {
+        let jobs = self.jobs.clone();
+        async move { jobs.publish_one(job, folder, name, manifest).await }.boxed()
+    }
+
+    fn report_programs(&self, role: &'static str, report: ProgramReport) {
+        lock(&self.reports).insert(role, report);
     }
 }

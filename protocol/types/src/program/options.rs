@@ -1,0 +1,109 @@
+use super::{ProgramFile, ProgramInput, ProgramJob};
+use crate::{Error, Result};
+
+/// Further options of a [`ProgramJob`] over text or files. Start from [`Default`], and set fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProgramOptions {
+    /// Whether each part of a split file begins with the file's header.
+    pub repeats_header: bool,
+    /// Whether the job goes on after a process has failed. That process adds no output, and is
+    /// listed in the job's [`ProgramReport`](crate::ProgramReport).
+    pub keeps_going: bool,
+    /// How many more times a failed process is run.
+    pub retries: u32,
+    /// Whether items are skipped that have their output in the output folder.
+    pub resumes: bool,
+    /// A folder in the working directory of each process, whose files become output.
+    pub collect: Option<String>,
+    /// Whether each character of an [`Each`](ProgramInput::Each) line stands for one byte, as in
+    /// Latin-1. This carries lines that are not UTF-8.
+    pub has_byte_lines: bool,
+}
+
+impl ProgramOptions {
+    /// The most retries that a job may ask for.
+    pub const RETRIES_MAX: u32 = 100;
+
+    /// Whether each object of the output appears as soon as its process has ended. Otherwise all
+    /// appear at the end of the job.
+    pub fn publishes_early(&self, job: &ProgramJob) -> bool {
+        let adds = job.output.as_ref().is_some_and(|output| !output.overwrites);
+        adds && job.reduce.is_none() && (self.resumes || self.keeps_going)
+    }
+
+    /// Checks that the job is within its bounds, and that these options fit it.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`], with the option at fault.
+    pub fn check(&self, job: &ProgramJob) -> Result<()> {
+        let refuse = |what: &str, hint: &str| Err(Error::invalid(what, hint));
+        if let Some(reducers) = job.reducers.filter(|reducers| *reducers > ProgramJob::REDUCERS_MAX) {
+            let most = ProgramJob::REDUCERS_MAX;
+            return refuse(&format!("{reducers} reducers are too many"), &format!("ask for at most {most}"));
+        }
+        if self.retries > Self::RETRIES_MAX {
+            let (retries, most) = (self.retries, Self::RETRIES_MAX);
+            return refuse(&format!("{retries} retries are too many"), &format!("ask for at most {most}"));
+        }
+        if matches!(job.input, ProgramInput::Query(_) | ProgramInput::Batches(_)) && *self != Self::default() {
+            return refuse(
+                "a program that reads Arrow takes none of: header, keep_going, retries, resume, collect",
+                "leave them out",
+            );
+        }
+        if self.repeats_header && !matches!(job.input, ProgramInput::Lines(_)) {
+            return refuse("--header is for files that are split, and this input is not", "leave it out");
+        }
+        if job.output.is_none() && (self.resumes || self.collect.is_some()) {
+            return refuse("--resume and --collect need a folder for the output", "name one: --output FOLDER");
+        }
+        if self.resumes && job.reduce.is_some() {
+            return refuse(
+                "a job that reduces cannot be resumed: each of its outputs depends on all input",
+                "map with --output and --resume first, then reduce that output with --map cat",
+            );
+        }
+        if self.resumes && job.output.as_ref().is_some_and(|output| output.overwrites) {
+            return refuse("--resume keeps the output that is there, and --overwrite removes it", "give one of them");
+        }
+        match &self.collect {
+            Some(folder) if folder != "." && !ProgramFile::fits(folder) => refuse(
+                &format!("'{folder}' is not a folder in the working directory of a process"),
+                "name one, as --collect results, or the directory itself: --collect .",
+            ),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ProgramOutput;
+
+    fn stored() -> ProgramJob {
+        let output = ProgramOutput { folder: "out".into(), overwrites: false, ending: "txt".into() };
+        ProgramJob { output: Some(output), ..ProgramJob::new("cat", ProgramInput::Each(vec!["1".into()])) }
+    }
+
+    #[test]
+    fn options_that_do_not_fit_the_job_are_refused_by_name() {
+        let none = ProgramOptions::default;
+        let resumes = || ProgramOptions { resumes: true, ..none() };
+        let rows = ProgramJob { input: ProgramInput::Query("SELECT 1".into()), ..stored() };
+        for (options, job, word) in [
+            (none(), ProgramJob { reducers: Some(ProgramJob::REDUCERS_MAX + 1), ..stored() }, "reducers"),
+            (ProgramOptions { retries: u32::MAX, ..none() }, stored(), "retries"),
+            (ProgramOptions { keeps_going: true, ..none() }, rows, "keep_going"),
+            (ProgramOptions { repeats_header: true, ..none() }, stored(), "--header"),
+            (resumes(), ProgramJob { output: None, ..stored() }, "--resume"),
+            (resumes(), ProgramJob { reduce: Some("cat".into()), ..stored() }, "reduces"),
+            (ProgramOptions { collect: Some("../up".into()), ..none() }, stored(), "../up"),
+        ] {
+            let error = options.check(&job).unwrap_err().to_string();
+            assert!(error.contains(word), "{error}");
+        }
+        assert_eq!(ProgramOptions { collect: Some(".".into()), ..resumes() }.check(&stored()), Ok(()));
+    }
+}
