@@ -37,6 +37,10 @@ impl Folders {
         Self { dir, made: AtomicU64::new(0), marks, census: Arc::default() }
     }
 
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     pub(crate) fn make(&self) -> Result<Folder> {
         loop {
             let number = self.made.fetch_add(1, Ordering::Relaxed);

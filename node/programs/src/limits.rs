@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::family::Family;
 use crate::memory;
-use crate::words::{named, size};
+use crate::messages::{describe, size};
 
 /// How often a program's use is measured.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -37,7 +37,7 @@ pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
         tokio::time::sleep_until(end.map_or(look, |end| end.min(look))).await;
         if end.is_some_and(|end| end <= Instant::now()) {
             return Error::invalid(
-                format!("{} ran for longer than {} s and was ended", named(program), limits.seconds),
+                format!("{} ran for longer than {} s and was ended", describe(program), limits.seconds),
                 "if it needs longer: --timeout SECONDS",
             );
         }
@@ -45,13 +45,17 @@ pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
         match tokio::task::spawn_blocking(move || excess(&family, limits.memory_bytes)).await {
             Ok(Some(Excess::Memory)) => {
                 return Error::invalid(
-                    format!("{} used more than {} of memory and was ended", named(program), size(limits.memory_bytes)),
+                    format!(
+                        "{} used more than {} of memory and was ended",
+                        describe(program),
+                        size(limits.memory_bytes)
+                    ),
                     "if it needs more: --memory SIZE",
                 );
             }
             Ok(Some(Excess::Processes)) => {
                 return Error::invalid(
-                    format!("{} started more than {PROCESSES_MAX} processes and was ended", named(program)),
+                    format!("{} started more than {PROCESSES_MAX} processes and was ended", describe(program)),
                     "look for a loop that starts processes and does not wait for them",
                 );
             }
@@ -74,7 +78,7 @@ pub(crate) fn excess(family: &Family, memory_bytes: u64) -> Option<Excess> {
 pub(crate) fn endless(program: &Program) -> Error {
     let most = size(program.limits.output_bytes);
     Error::invalid(
-        format!("{} wrote more than {most} and was ended", named(program)),
+        format!("{} wrote more than {most} and was ended", describe(program)),
         "if that is right: --max-output SIZE",
     )
 }

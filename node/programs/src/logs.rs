@@ -1,4 +1,4 @@
-//! What programs write to their standard error, kept for those who ask afterwards.
+//! Keeps what programs write to their standard error, for `shoal job logs`.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -6,46 +6,55 @@ use std::sync::{Mutex, PoisonError};
 use shoal_ports::Program;
 use shoal_types::{JobId, ProgramLog};
 
-use crate::words::named;
+use crate::messages::describe;
 
-/// Jobs of which it is kept.
+/// The most jobs whose logs are kept.
 const JOBS_MAX: usize = 64;
 
-/// What is kept of one job, in bytes. It is sent as one answer.
+/// The most bytes that are kept of one job. They are sent as one answer.
 const JOB_BYTES_MAX: usize = 512 << 10;
 
-/// The last jobs that had anything to say.
+/// The logs of the last jobs that had any.
 #[derive(Debug, Default)]
-pub(crate) struct Logs(Mutex<VecDeque<(JobId, VecDeque<ProgramLog>)>>);
+pub(crate) struct Logs(Mutex<VecDeque<JobLogs>>);
+
+#[derive(Debug)]
+struct JobLogs {
+    job: JobId,
+    logs: VecDeque<ProgramLog>,
+    bytes: usize,
+}
 
 impl Logs {
-    /// Keeps what a process has written. The oldest of a job goes first.
+    /// Keeps the log of a process. The oldest logs of its job make room.
     pub(crate) fn add(&self, program: &Program, text: String) {
         if text.is_empty() {
             return;
         }
         let mut jobs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = match jobs.iter().position(|(job, _)| *job == program.job) {
-            Some(at) => at,
-            None => {
-                if jobs.len() >= JOBS_MAX {
-                    jobs.pop_front();
-                }
-                jobs.push_back((program.job, VecDeque::new()));
-                jobs.len() - 1
+        let at = jobs.iter().position(|kept| kept.job == program.job).unwrap_or_else(|| {
+            if jobs.len() >= JOBS_MAX {
+                jobs.pop_front();
             }
-        };
-        let logs = &mut jobs[at].1;
-        logs.push_back(ProgramLog { program: named(program), text });
-        let bytes =
-            |logs: &VecDeque<ProgramLog>| logs.iter().map(|log| log.program.len() + log.text.len()).sum::<usize>();
-        while logs.len() > 1 && bytes(logs) > JOB_BYTES_MAX {
-            logs.pop_front();
+            jobs.push_back(JobLogs { job: program.job, logs: VecDeque::new(), bytes: 0 });
+            jobs.len() - 1
+        });
+        let (kept, log) = (&mut jobs[at], ProgramLog { program: describe(program), text });
+        kept.bytes += bytes_of(&log);
+        while kept.bytes > JOB_BYTES_MAX
+            && let Some(oldest) = kept.logs.pop_front()
+        {
+            kept.bytes -= bytes_of(&oldest);
         }
+        kept.logs.push_back(log);
     }
 
     pub(crate) fn of(&self, job: JobId) -> Vec<ProgramLog> {
         let jobs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        jobs.iter().find(|(known, _)| *known == job).map(|(_, logs)| logs.iter().cloned().collect()).unwrap_or_default()
+        jobs.iter().find(|kept| kept.job == job).map(|kept| kept.logs.iter().cloned().collect()).unwrap_or_default()
     }
+}
+
+fn bytes_of(log: &ProgramLog) -> usize {
+    log.program.len() + log.text.len()
 }

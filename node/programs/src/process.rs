@@ -12,8 +12,8 @@ use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
 use crate::family::Family;
 use crate::folder::Folder;
 use crate::limits::LOOK_EVERY;
+use crate::messages::describe;
 use crate::watchdog::Watchdog;
-use crate::words::named;
 
 /// Holds a command back until a first line of input says that it is marked, and that the
 /// watchdog knows of it. If the peer dies before, the input ends, and the command never begins.
@@ -28,7 +28,7 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 /// The last bytes of its standard error that are kept of a program, and those that an
 /// error repeats.
-const STDERR_BYTES: usize = 64 << 10;
+pub(crate) const STDERR_BYTES: usize = 64 << 10;
 const LAST_WORDS_BYTES: usize = 8 << 10;
 
 /// A process that leads a group. Dropping it kills the group at once, and the rest of its
@@ -54,7 +54,7 @@ impl Process {
     pub(crate) fn start(program: &Program, folder: Folder, watchdog: &Arc<Watchdog>) -> Result<(Self, Pipes)> {
         let failed = |why: &str| {
             let hint = "the machine may have too many processes, or no /bin/sh";
-            Error::invalid(format!("{} cannot be started: {why}", named(program)), hint)
+            Error::invalid(format!("{} cannot be started: {why}", describe(program)), hint)
         };
         let path = std::env::var_os("PATH").unwrap_or_else(|| PATH.into());
         let mut child = Command::new("/bin/sh")
@@ -154,11 +154,15 @@ impl Tail {
     pub(crate) async fn follow(&self, mut stderr: impl AsyncRead + Unpin) {
         let mut piece = [0; 4096];
         while let Ok(bytes @ 1..) = stderr.read(&mut piece).await {
-            let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            kept.extend_from_slice(&piece[..bytes]);
-            let beyond = kept.len().saturating_sub(STDERR_BYTES);
-            kept.drain(..beyond);
+            self.push(&piece[..bytes]);
         }
+    }
+
+    pub(crate) fn push(&self, bytes: &[u8]) {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.extend_from_slice(bytes);
+        let beyond = kept.len().saturating_sub(STDERR_BYTES);
+        kept.drain(..beyond);
     }
 
     /// What is kept.

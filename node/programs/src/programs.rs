@@ -2,20 +2,19 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use close_fds::CloseFdsBuilder;
-use futures::StreamExt;
-use futures::stream;
-use shoal_ports::{AnswerEnd, ByteStream, Program, Programs, TaskIo};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use shoal_ports::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs, TaskIo};
 use shoal_types::{Error, JobId, ProgramLog, Result};
 use tokio::sync::mpsc;
 
 use crate::family::end_programs;
 use crate::files::Files;
 use crate::folder::{Folder, Folders, remove_tree};
+use crate::launch;
 use crate::logs::Logs;
 use crate::mark::Marks;
-use crate::run::run;
 use crate::running_logs::RunningLogs;
 use crate::waiting::{Waiting, Worker};
 use crate::watchdog::Watchdog;
@@ -88,10 +87,24 @@ impl Inner {
 
 impl Programs for LocalPrograms {
     fn run(&self, program: Program, io: Arc<dyn TaskIo>, input: ByteStream) -> ByteStream {
+        let output = self.launch(Launch::new(program), io, input).try_filter_map(async |event| match event {
+            ProgramEvent::Output(bytes) => Ok(Some(bytes)),
+            ProgramEvent::Ended { failure: Some(failure), .. } => Err(failure),
+            ProgramEvent::Ended { failure: None, .. } | ProgramEvent::File { .. } => Ok(None),
+        });
+        output.boxed()
+    }
+
+    fn launch(
+        &self,
+        launch: Launch,
+        io: Arc<dyn TaskIo>,
+        input: ByteStream,
+    ) -> BoxStream<'static, Result<ProgramEvent>> {
         let this = Arc::clone(&self.0);
-        output_of(|output| async move {
-            let folder = this.folder(&program, &io).await?;
-            run(&program, folder, input, output, &this.machine).await
+        output_of(|events| async move {
+            let new_folder = || this.folder(&launch.program, &io);
+            launch::launch(&launch, new_folder, input, events, this.folders.dir(), &this.machine).await
         })
     }
 
@@ -125,8 +138,9 @@ impl Programs for LocalPrograms {
 }
 
 /// What `work` puts out, and at last its error. Dropping the stream ends it.
-fn output_of<F>(work: impl FnOnce(mpsc::Sender<Result<Bytes>>) -> F) -> ByteStream
+fn output_of<T, F>(work: impl FnOnce(mpsc::Sender<Result<T>>) -> F) -> BoxStream<'static, Result<T>>
 where
+    T: Send + 'static,
     F: Future<Output = Result<()>> + Send + 'static,
 {
     let (output, mut arrived) = mpsc::channel(PIECES_AHEAD);

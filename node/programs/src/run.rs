@@ -4,44 +4,70 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::{FutureExt, StreamExt};
-use shoal_ports::{ByteStream, Program};
-use shoal_types::{Error, Result};
+use shoal_ports::{ByteStream, Launch, Program, ProgramEvent};
+use shoal_types::{Error, ProgramReport, Result};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::ChildStdin;
 use tokio::sync::Notify;
-use tokio::sync::mpsc::Sender;
 
 use crate::folder::Folder;
+use crate::launch::{Events, send};
 use crate::limits::{endless, exceeded};
-use crate::process::{Pipes, Process, Tail};
+use crate::messages::{failed, is_success};
+use crate::process::{Pipes, Process};
 use crate::programs::Machine;
-use crate::words::{failed, is_well};
+use crate::spool::Spool;
+use crate::stderr::Stderr;
 
 /// Output is passed on in pieces of up to this many bytes.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// What has left the group of a program may hold its output open for so long after its end.
+/// How long processes that left a program's group may keep its output open after its end.
 const STRAYS_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// Runs `program` in `folder` over `input`; its output goes to `output`.
+/// Where the standard output of a process goes.
+pub(crate) enum Stdout<'a> {
+    Passed(&'a Events),
+    Held(&'a mut Spool),
+}
+
+/// One run of a program that has ended.
+pub(crate) struct Run {
+    /// The process if it has succeeded, which still has its folder; else how it failed.
+    pub(crate) outcome: Result<Process>,
+    /// Its counters and its status.
+    pub(crate) reported: ProgramReport,
+    /// Whether it wrote anything else to its standard error.
+    pub(crate) has_log: bool,
+}
+
+/// Runs a program in `folder` over `input`.
+///
+/// # Errors
+/// The program cannot be started, its input cannot be read, or its output is not wanted any more.
 pub(crate) async fn run(
-    program: &Program,
+    launch: &Launch,
     folder: Folder,
     input: ByteStream,
-    output: Sender<Result<Bytes>>,
+    mut output: Stdout<'_>,
     machine: &Machine,
-) -> Result<()> {
-    let (mut process, Pipes { stdin, stdout, stderr }) = Process::start(program, folder, &machine.watchdog)?;
-    let (family, tail, is_read) = (process.family(), Tail::default(), Notify::new());
+) -> Result<Run> {
+    let program = &launch.program;
+    let scripted = Program { command: script(launch), ..program.clone() };
+    let (mut process, Pipes { stdin, stdout, stderr }) = Process::start(&scripted, folder, &machine.watchdog)?;
+    let (family, mut said, is_read) = (process.family(), Stderr::default(), Notify::new());
     let work = async {
         let mut reader = Reader::new(stdout, program);
         let read = async {
             while let Some(piece) = reader.next().await? {
-                output.send(Ok(piece)).await.map_err(|_| Error::Cancelled)?;
+                match &mut output {
+                    Stdout::Passed(events) => send(events, ProgramEvent::Output(piece)).await?,
+                    Stdout::Held(spool) => spool.push(&piece).await?,
+                }
             }
             Ok(())
         };
-        let read = async { futures::try_join!(read, tail.follow(stderr).map(Ok)).map(|_| is_read.notify_one()) };
+        let read = async { futures::try_join!(read, said.follow(stderr).map(Ok)).map(|_| is_read.notify_one()) };
         // Once the command has ended, and all in its group, the pipes come to their ends.
         let end = async {
             let status = process.ended().await?;
@@ -51,9 +77,9 @@ pub(crate) async fn run(
             Ok(status)
         };
         let (status, ()) = futures::try_join!(end, read)?;
-        match is_well(program, status) {
+        match is_success(program, status) {
             true => Ok(()),
-            false => Err(failed(program, status, &tail.last_words())),
+            false => Err(failed(program, status, &said.last_words())),
         }
     };
     let fed = async {
@@ -64,14 +90,35 @@ pub(crate) async fn run(
         }
     };
     let outcome = tokio::select! {
-        // What has ended is not asked whether it was in time.
+        // A program that has ended is not checked against its limits any more.
         biased;
         done = work => done,
-        error = fed => Err(error),
+        error = fed => return Err(error),
         error = exceeded(program, family) => Err(error),
     };
-    machine.logs.add(program, tail.text());
-    outcome
+    let log = said.log();
+    let has_log = !log.is_empty();
+    machine.logs.add(program, log);
+    match outcome {
+        Err(Error::Cancelled) => Err(Error::Cancelled),
+        outcome => Ok(Run { outcome: outcome.map(|()| process), reported: said.into_report(), has_log }),
+    }
+}
+
+/// The script with what the shell needs before it.
+fn script(launch: &Launch) -> String {
+    let mut script = String::new();
+    if !launch.program.files.is_empty() {
+        // Files that went along are found by their bare names, as in Hadoop, and hide no installed command.
+        script.push_str(r#"PATH="$PATH:$PWD"; "#);
+    }
+    let mut statements = launch.script.split([';', '&', '\n']).map(str::trim);
+    if statements.any(|statement| statement.starts_with("set -") && statement.ends_with("o pipefail")) {
+        // Many versions of /bin/sh lack this option.
+        let quoted = launch.script.replace('\'', r"'\''");
+        script.push_str(&format!("command -v bash >/dev/null && exec bash -c '{quoted}'\n"));
+    }
+    script + &launch.script
 }
 
 /// Writes all input, and then closes the pipe. A program need not read it.

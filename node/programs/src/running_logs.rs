@@ -7,8 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use shoal_ports::Program;
 use shoal_types::{JobId, ProgramLog};
 
+use crate::messages::describe;
 use crate::process::Tail;
-use crate::words::named;
 
 /// The most bytes that are told of one job. They are sent as one answer, with its finished logs.
 const JOB_BYTES_MAX: usize = 256 << 10;
@@ -26,7 +26,7 @@ pub(crate) struct Listed<'a>(&'a RunningLogs, u64);
 impl RunningLogs {
     pub(crate) fn list(&self, program: &Program, tail: &Tail) -> Listed<'_> {
         let number = self.last.fetch_add(1, Ordering::Relaxed);
-        self.logs().insert(number, (program.job, named(program), tail.clone()));
+        self.logs().insert(number, (program.job, describe(program), tail.clone()));
         Listed(self, number)
     }
 

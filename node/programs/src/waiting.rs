@@ -17,10 +17,10 @@ use crate::family::Family;
 use crate::files::Files;
 use crate::folder::Folder;
 use crate::limits::{exceeded, excess};
+use crate::messages::{describe, failed};
 use crate::process::{Pipes, Process, Tail};
 use crate::programs::Machine;
 use crate::run::Reader;
-use crate::words::{failed, named};
 
 /// How long a program waits to be asked again before it is ended.
 const WAITING_TIME_MAX: Duration = Duration::from_secs(60);
@@ -147,7 +147,7 @@ impl Worker {
                 Err(Error::NotReady { peer: PeerId::from_bytes([0; 32]), why: why.into() })
             }
             _ => Err(Error::invalid(
-                format!("{} ended before its answer was whole; {last_words}", named(program)),
+                format!("{} ended before its answer was whole; {last_words}", describe(program)),
                 "it is to answer each Arrow stream with another one, end mark included",
             )),
         }

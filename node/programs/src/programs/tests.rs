@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use futures::TryStreamExt;
+use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::FrameStream;
 use shoal_types::{ChunkId, Etag, Format, InputPin, Manifest, ProgramFile, ProgramLimits};

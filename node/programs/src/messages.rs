@@ -1,4 +1,4 @@
-//! What is said of programs that fail.
+//! Error messages about programs, and which exit codes count as success.
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -6,18 +6,19 @@ use std::process::ExitStatus;
 use shoal_ports::Program;
 use shoal_types::Error;
 
-/// Characters of a command that messages repeat.
+/// Characters of a command, and of what it reads, that messages repeat.
 const COMMAND_CHARS_MAX: usize = 200;
 
 /// `map 'python3 mapper.py' on logs/a.txt`.
-pub(crate) fn named(program: &Program) -> String {
+pub(crate) fn describe(program: &Program) -> String {
     let command: String = program.command.chars().take(COMMAND_CHARS_MAX).collect();
-    let on = if program.reads.is_empty() { String::new() } else { format!(" on {}", program.reads) };
+    let reads: String = program.reads.chars().take(COMMAND_CHARS_MAX).collect();
+    let on = if reads.is_empty() { String::new() } else { format!(" on {reads}") };
     format!("{} '{command}'{on}", program.role)
 }
 
-/// Whether a program has ended well: with exit code 0, or as a `grep` that found nothing.
-pub(crate) fn is_well(program: &Program, status: ExitStatus) -> bool {
+/// Whether a program has succeeded: with exit code 0, or as a `grep` that found nothing.
+pub(crate) fn is_success(program: &Program, status: ExitStatus) -> bool {
     const NOTHING_FOUND: i32 = 1;
     status.success() || status.code() == Some(NOTHING_FOUND) && ends_in_grep(&program.command)
 }
@@ -43,7 +44,7 @@ fn ends_in_grep(command: &str) -> bool {
     matches!(name, Some("grep" | "egrep" | "fgrep" | "zgrep" | "rg"))
 }
 
-/// The error of a program that ended otherwise than well, with its last words.
+/// The error of a failed program, with the end of its standard error.
 pub(crate) fn failed(program: &Program, status: ExitStatus, stderr: &str) -> Error {
     let how = match (status.code(), status.signal()) {
         (Some(code), _) => format!("ended with exit code {code}"),
@@ -61,7 +62,14 @@ pub(crate) fn failed(program: &Program, status: ExitStatus, stderr: &str) -> Err
         _ if lacks_files(stderr) => "what the command does not name goes along by --file FILE, also a whole folder",
         _ => "",
     };
-    Error::invalid(format!("{} {how}{last_words}", named(program)), hint)
+    Error::invalid(format!("{} {how}{last_words}", describe(program)), hint)
+}
+
+/// How a program failed, without its command and its standard error: `ended with exit code 1`.
+pub(crate) fn reason(program: &Program, failure: &Error) -> String {
+    let message = failure.to_string();
+    let how = message.strip_prefix(&describe(program)).unwrap_or(&message);
+    how.lines().next().unwrap_or_default().trim_end_matches(':').trim().to_owned()
 }
 
 /// Whether a program complains of files or modules that are not there, in the words of
