@@ -10,8 +10,8 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
 use shoal_types::{
-    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, Query, Result, TaskReport,
-    TaskSpec, wire,
+    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, ProgramOptions, Query, Result,
+    TaskReport, TaskSpec, wire,
 };
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
@@ -200,8 +200,17 @@ impl Compute for Engine {
     }
 
     fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+        self.plan_program_with(job, ProgramOptions::default(), planning)
+    }
+
+    fn plan_program_with(
+        &self,
+        job: Arc<ProgramJob>,
+        options: ProgramOptions,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
         let workshop = Arc::clone(&self.workshop);
-        self.spawn(async move { workshop.planner.plan_program(&job, planning).await })
+        self.spawn(async move { workshop.planner.plan_program(&job, &options, planning).await })
     }
 
     fn runs_programs(&self) -> bool {

@@ -26,7 +26,7 @@ use super::split::orderings;
 use crate::error::external;
 use crate::exchange::{ExchangeReadExec, Gather, TaskInputs};
 use crate::pins::PinStore;
-use crate::programs::{Runner, Work, WorkExec};
+use crate::programs::{ArgumentList, ArgumentsExec, ProgramExec, Runner, Work};
 use crate::run::RollupExec;
 use crate::scan::{RecordScan, RecordScanExec};
 use crate::semantics::{ApartExec, failing};
@@ -125,6 +125,7 @@ enum Node {
     Scan { scan: RecordScan, table: Vec<u8> },
     Apart,
     Work(Work),
+    Arguments(ArgumentList),
     Rollup,
 }
 
@@ -166,9 +167,11 @@ impl PhysicalExtensionCodec for ShoalCodec {
             Node::Apart
         } else if node.downcast_ref::<RollupExec>().is_some() {
             Node::Rollup
-        } else if let Some(exec) = node.downcast_ref::<WorkExec>() {
+        } else if let Some(exec) = node.downcast_ref::<ProgramExec>() {
             self.is_once.store(true, Ordering::Relaxed);
             Node::Work(Work::clone(&exec.work))
+        } else if let Some(exec) = node.downcast_ref::<ArgumentsExec>() {
+            Node::Arguments(exec.list.clone())
         } else {
             return internal_err!("{} has no encoding", node.name());
         };
@@ -198,8 +201,9 @@ impl PhysicalExtensionCodec for ShoalCodec {
                 Some(rollup) => Ok(Arc::new(rollup)),
                 None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
             },
+            Node::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
             Node::Work(work) => match inputs {
-                [input] => Ok(Arc::new(WorkExec::new(Arc::new(work), Arc::clone(input), self.runner.clone()))),
+                [input] => Ok(Arc::new(ProgramExec::new(Arc::new(work), Arc::clone(input), self.runner.clone()))),
                 _ => internal_err!("a program has one input"),
             },
         }

@@ -8,9 +8,10 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 
 /// Known good: node, and its name in titles (empty: not worth a mention).
-const KNOWN: [(&str, &str); 32] = [
+const KNOWN: [(&str, &str); 33] = [
     ("AggregateExec", "aggregate"),
     ("ApartExec", ""),
+    ("ArgumentsExec", "scan"),
     ("BoundedWindowAggExec", "window"),
     ("CoalesceBatchesExec", ""),
     ("CoalescePartitionsExec", ""),

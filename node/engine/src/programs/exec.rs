@@ -13,22 +13,22 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions,
 };
 
-use super::{Gives, Runner, Work, output, pieces_schema, program, records_schema, rows};
+use super::{Feed, Role, Runner, StepOutput, Work, output, pieces_schema, records_schema, rows, text};
 
 /// Batches that wait for the next operator.
 const BATCHES_AHEAD: usize = 2;
 
-/// Does its [`Work`] with each partition of its input.
+/// Runs a program over each partition of its input, or stores what a program wrote.
 #[derive(Debug)]
-pub(crate) struct WorkExec {
+pub(crate) struct ProgramExec {
     pub work: Arc<Work>,
     input: Arc<dyn ExecutionPlan>,
-    /// There in the task that runs it.
+    /// `None` while it is planned.
     runner: Option<Arc<Runner>>,
     properties: Arc<PlanProperties>,
 }
 
-impl WorkExec {
+impl ProgramExec {
     pub(crate) fn new(work: Arc<Work>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> Self {
         let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(schema_of(&work)),
@@ -42,36 +42,37 @@ impl WorkExec {
 
 fn schema_of(work: &Work) -> SchemaRef {
     match work {
-        Work::Program(step) => match step.gives {
-            Gives::Records => records_schema(),
-            Gives::Pieces(_) | Gives::Parquet => pieces_schema(),
-            Gives::Streams => rows::streams_schema(),
+        Work::Program(step) => match step.output {
+            StepOutput::Records => records_schema(),
+            StepOutput::Pieces(_) | StepOutput::Parquet => pieces_schema(),
+            StepOutput::Streams => rows::streams_schema(),
         },
         Work::Store { .. } => output::stored_schema(),
-        Work::Publish(_) => output::published_schema(),
+        Work::Publish(_) | Work::PublishEach { .. } => output::published_schema(),
     }
 }
 
-impl DisplayAs for WorkExec {
+impl DisplayAs for ProgramExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.work.as_ref() {
             Work::Program(step) => write!(f, "ProgramExec: {} {:?}", step.role.as_str(), step.command),
             Work::Store { folder } => write!(f, "StoreExec: {folder:?}"),
             Work::Publish(output) => write!(f, "PublishExec: {:?}", output.folder),
+            Work::PublishEach { folder } => write!(f, "PublishExec: each into {folder:?}"),
         }
     }
 }
 
-impl ExecutionPlan for WorkExec {
+impl ExecutionPlan for ProgramExec {
     fn name(&self) -> &'static str {
         match self.work.as_ref() {
             Work::Program(step) => match step.role {
-                super::Role::Map => "ProgramExec(map)",
-                super::Role::Combine => "ProgramExec(combine)",
-                super::Role::Reduce => "ProgramExec(reduce)",
+                Role::Map => "ProgramExec(map)",
+                Role::Combine => "ProgramExec(combine)",
+                Role::Reduce => "ProgramExec(reduce)",
             },
             Work::Store { .. } => "StoreExec",
-            Work::Publish(_) => "PublishExec",
+            Work::Publish(_) | Work::PublishEach { .. } => "PublishExec",
         }
     }
 
@@ -113,14 +114,21 @@ impl ExecutionPlan for WorkExec {
         let out = stream.tx();
         stream.spawn(async move {
             let execute = || input.execute(partition, Arc::clone(&context));
-            match work.as_ref() {
-                Work::Program(step) if step.feed == super::Feed::Rows => {
+            let errors = out.clone();
+            let done = match work.as_ref() {
+                Work::Program(step) if step.feed == Feed::Rows => {
                     rows::run(step, &runner, partition, execute, out).await
                 }
-                Work::Program(step) => program::run(step, &runner, partition, execute()?, out).await,
+                Work::Program(step) => text::run(step, &runner, partition, execute()?, out).await,
                 Work::Store { folder } => output::store(folder, &runner, execute()?, out).await,
                 Work::Publish(output) => output::publish(output, &runner, execute()?, out).await,
+                Work::PublishEach { folder } => output::publish_each(folder, &runner, execute()?, out).await,
+            };
+            if let Err(error) = done {
+                // Behind its rows, so that what was finished before is still published. The reader may be gone.
+                let _ = errors.send(Err(error)).await;
             }
+            Ok(())
         });
         Ok(stream.build())
     }

@@ -1,4 +1,4 @@
-//! Stores the output of programs: its bytes task by task, its names all at once.
+//! Stores the output of programs: its bytes task by task, its names all at once or one by one.
 
 use std::sync::Arc;
 
@@ -27,22 +27,9 @@ pub(super) fn published_schema() -> SchemaRef {
 
 /// Stores the bytes of each object, without a name yet.
 pub(super) async fn store(folder: &str, runner: &Runner, input: SendableRecordBatchStream, out: Out) -> DfResult<()> {
-    let job = runner.output.task.job;
     let mut pieces = Pieces::new(input);
     while let Some(object) = pieces.object().await? {
-        let (to_store, body) = channel();
-        let feed = async {
-            let to_store = to_store;
-            while let Some(piece) = pieces.next_of(&object).await? {
-                if to_store.send(Ok(piece)).await.is_err() {
-                    // Its error says why.
-                    return std::future::pending().await;
-                }
-            }
-            Ok(())
-        };
-        let stored = async { runner.io.store(job, folder.into(), object.clone(), body).await.map_err(external) };
-        let ((), manifest) = tokio::try_join!(feed, stored)?;
+        let manifest = store_object(folder, &object, runner, &mut pieces).await?;
         let manifest = wire::encode(&manifest).map_err(external)?;
         let columns =
             vec![column(StringArray::from(vec![object.as_str()])), column(BinaryArray::from_vec(vec![&manifest]))];
@@ -70,9 +57,47 @@ pub(super) async fn publish(
             objects.push((name.unwrap_or_default().to_owned(), manifest));
         }
     }
-    let folder = output.folder.trim_end_matches('/');
+    let published = published(&output.folder, &objects)?;
+    runner.io.publish(runner.output.task.job, output.clone(), objects).await.map_err(external)?;
+    send(&out, published).await
+}
+
+/// Stores each object, and gives it its name at once.
+pub(super) async fn publish_each(
+    folder: &str,
+    runner: &Runner,
+    input: SendableRecordBatchStream,
+    out: Out,
+) -> DfResult<()> {
+    let mut pieces = Pieces::new(input);
+    while let Some(object) = pieces.object().await? {
+        let manifest = store_object(folder, &object, runner, &mut pieces).await?;
+        let published = published(folder, &[(object.clone(), manifest.clone())])?;
+        runner.io.publish_one(runner.output.task.job, folder.into(), object, manifest).await.map_err(external)?;
+        send(&out, published).await?;
+    }
+    Ok(())
+}
+
+async fn store_object(folder: &str, object: &str, runner: &Runner, pieces: &mut Pieces) -> DfResult<Manifest> {
+    let (to_store, body) = channel();
+    let feed = async move {
+        while let Some(piece) = pieces.next_of(object).await? {
+            if to_store.send(Ok(piece)).await.is_err() {
+                // Its error says why.
+                return std::future::pending().await;
+            }
+        }
+        Ok(())
+    };
+    let stored = runner.io.store(runner.output.task.job, folder.into(), object.into(), body);
+    let ((), manifest) = tokio::try_join!(feed, async { stored.await.map_err(external) })?;
+    Ok(manifest)
+}
+
+fn published(folder: &str, objects: &[(String, Manifest)]) -> DfResult<RecordBatch> {
+    let folder = folder.trim_end_matches('/');
     let names = StringArray::from_iter_values(objects.iter().map(|(name, _)| format!("{folder}/{name}")));
     let bytes = Int64Array::from_iter_values(objects.iter().map(|(_, manifest)| manifest.bytes.cast_signed()));
-    runner.io.publish(runner.output.task.job, output.clone(), objects).await.map_err(external)?;
-    send(&out, RecordBatch::try_new(published_schema(), vec![column(names), column(bytes)])?).await
+    Ok(RecordBatch::try_new(published_schema(), vec![column(names), column(bytes)])?)
 }

@@ -1,5 +1,5 @@
 //! Objects as rows: a name, and a piece of the bytes. Pieces of one object stand
-//! one behind the other.
+//! one behind the other. It ends at an empty piece, or where another object begins.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -61,10 +61,10 @@ impl Pieces {
         Ok(self.rows.front().map(|(object, _)| object.clone()))
     }
 
-    /// The next piece if it is of this object.
+    /// The next piece of this object; `None` at its end.
     pub(super) async fn next_of(&mut self, object: &str) -> DfResult<Option<Bytes>> {
         let is_same = self.object().await?.is_some_and(|next| next == object);
-        Ok(self.rows.pop_front_if(|_| is_same).map(|(_, data)| data))
+        Ok(self.rows.pop_front_if(|_| is_same).map(|(_, data)| data).filter(|data| !data.is_empty()))
     }
 }
 
@@ -114,11 +114,11 @@ impl PieceWriter {
         Self { schema: pieces_schema(), out, object: String::new(), buffer: BytesMut::new(), is_begun: false }
     }
 
-    /// What comes now is of this object, perhaps still.
-    pub(super) async fn begin(&mut self, object: String) -> DfResult<()> {
+    /// The next bytes belong to this object, as the last ones may.
+    pub(super) async fn begin(&mut self, object: &str) -> DfResult<()> {
         if self.object != object {
             self.flush().await?;
-            (self.object, self.is_begun) = (object, false);
+            (self.object, self.is_begun) = (object.to_owned(), false);
         }
         Ok(())
     }
@@ -126,6 +126,14 @@ impl PieceWriter {
     pub(super) async fn push(&mut self, bytes: &[u8]) -> DfResult<()> {
         self.buffer.extend_from_slice(bytes);
         if self.buffer.len() >= PIECE_BYTES_TARGET { self.flush().await } else { Ok(()) }
+    }
+
+    /// Ends the object, so that its reader need not wait for the next one.
+    pub(super) async fn end_object(&mut self) -> DfResult<()> {
+        if !self.buffer.is_empty() {
+            self.flush().await?;
+        }
+        send(&self.out, piece(&self.schema, &std::mem::take(&mut self.object), Vec::new())?).await
     }
 
     /// Passes on what is left. An object without bytes has an empty piece.

@@ -18,8 +18,8 @@ use tokio::sync::mpsc;
 
 use super::arrow_end::ArrowEnd;
 use super::pieces::{Out, PieceWriter, channel, column, send};
-use super::program::not_here;
-use super::{Gives, Runner, Step, part};
+use super::step::part;
+use super::{Runner, Step, StepOutput};
 use crate::error::{external, shoal_error};
 use crate::run::{plain_batches, plain_schema};
 
@@ -41,7 +41,7 @@ pub(super) async fn run(
     out: Out,
 ) -> DfResult<()> {
     match ask(step, runner, partition, input()?, &out, false).await {
-        // It had waited, and has ended since.
+        // The idle process has ended since its last answer.
         Err(error) if matches!(shoal_error(&error), Some(Error::NotReady { .. })) && runner.programs.is_some() => {
             ask(step, runner, partition, input()?, &out, true).await
         }
@@ -57,14 +57,14 @@ async fn ask(
     out: &Out,
     is_fresh: bool,
 ) -> DfResult<()> {
-    let programs = runner.programs.as_ref().ok_or_else(not_here)?;
+    let programs = runner.programs()?;
     let (to_program, fed) = channel();
-    let program = runner.program(step, &step.command, partition, &format!("partition {partition}"));
+    let program = runner.program(step, partition, &format!("partition {partition}"));
     let mut end = ArrowEnd::default();
     let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
     let mut answer = programs.ask(program, is_fresh, runner.io.clone(), fed, is_whole);
     let read = async {
-        let mut sink = Sink::new(&step.gives, partition, out.clone());
+        let mut sink = Sink::new(&step.output, partition, out.clone());
         let mut decoder = StreamDecoder::new();
         while let Some(piece) = answer.next().await {
             let mut piece = Buffer::from(piece.map_err(external)?);
@@ -94,7 +94,7 @@ async fn feed(mut input: SendableRecordBatchStream, to_program: mpsc::Sender<Res
         }
     }
     writer.finish()?;
-    // One that has ended reads no more.
+    // The program may end before its input does.
     let _ = to_program.send(Ok(std::mem::take(writer.get_mut()).into())).await;
     Ok(())
 }
@@ -106,10 +106,12 @@ enum Sink {
 }
 
 impl Sink {
-    fn new(gives: &Gives, partition: usize, out: Out) -> Self {
-        match gives {
-            Gives::Parquet => Self::Parquet { pieces: PieceWriter::new(out), writer: None, partition },
-            Gives::Streams | Gives::Records | Gives::Pieces(_) => Self::Streams { out, writer: None, is_begun: false },
+    fn new(output: &StepOutput, partition: usize, out: Out) -> Self {
+        match output {
+            StepOutput::Parquet => Self::Parquet { pieces: PieceWriter::new(out), writer: None, partition },
+            StepOutput::Streams | StepOutput::Records | StepOutput::Pieces(_) => {
+                Self::Streams { out, writer: None, is_begun: false }
+            }
         }
     }
 
@@ -137,7 +139,7 @@ impl Sink {
             Self::Parquet { pieces, writer: writer @ None, partition } => {
                 let properties =
                     WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default())).build();
-                pieces.begin(part(*partition, "parquet")).await?;
+                pieces.begin(&part(*partition, "parquet")).await?;
                 let made = ArrowWriter::try_new(Vec::new(), Arc::clone(schema), Some(properties));
                 *writer = Some(made.map_err(parquet_error)?);
             }
@@ -158,11 +160,11 @@ impl Sink {
     /// Ends the answer. One without rows still tells its columns; of Parquet, only
     /// that of the first task does.
     async fn finish(mut self, schema: Option<SchemaRef>) -> DfResult<()> {
-        let is_told = match &self {
+        let needs_schema = match &self {
             Self::Streams { is_begun, .. } => !is_begun,
             Self::Parquet { partition, .. } => *partition == 0,
         };
-        if let Some(schema) = schema.filter(|_| is_told) {
+        if let Some(schema) = schema.filter(|_| needs_schema) {
             self.begin(&schema).await?;
         }
         match &mut self {

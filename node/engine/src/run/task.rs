@@ -20,7 +20,7 @@ use crate::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
 use crate::fingerprint::Fingerprinter;
 use crate::pins::{ByteSource, Pin, PinStore};
 use crate::plan::{JoinKeys, Part, Planner, ShoalCodec, StageFragment, WholeFragment, decode_plan};
-use crate::programs::{Runner, Work, WorkExec};
+use crate::programs::{ProgramExec, Runner, Work};
 use crate::session::{Surroundings, runtime_env};
 use crate::volatile;
 
@@ -102,7 +102,7 @@ impl TaskRunner {
         let budget = &self.workshop.budget;
         let bound = self.bind(part).await?;
         // Programs may run for hours, and nobody waits for that.
-        let has_program = bound.plan.exists(|node| Ok(node.downcast_ref::<WorkExec>().is_some())).unwrap_or(false);
+        let has_program = bound.plan.exists(|node| Ok(node.downcast_ref::<ProgramExec>().is_some())).unwrap_or(false);
         let turn = if has_program { None } else { Some(budget.turn.read().await) };
         let beside_others = self.within_budget(bound).await?;
         drop(turn);
@@ -184,7 +184,7 @@ impl TaskRunner {
         let plan = with_cached_columns(plan, &self.workshop.columns).map_err(|error| running(error, "a plan"))?;
         let plan = works
             .iter()
-            .fold(plan, |plan, work| Arc::new(WorkExec::new(Arc::new(work.clone()), plan, Some(self.runner()))));
+            .fold(plan, |plan, work| Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, Some(self.runner()))));
         let pins: Vec<_> = whole.tables.iter().flat_map(|table| table.pins.iter().cloned()).collect();
         Ok(Bound {
             plan,

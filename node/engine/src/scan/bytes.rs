@@ -24,7 +24,10 @@ const PIECES_AHEAD: usize = 2;
 /// What is decompressed comes in pieces of up to this size.
 const UNPACKED_PIECE_BYTES: usize = 64 << 10;
 
-/// How a file is compressed, by the ending of its name.
+/// So many bytes at the start of a file tell how it is compressed.
+pub(crate) const MAGIC_BYTES: usize = 10;
+
+/// How a file is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Compression {
     None,
@@ -52,6 +55,23 @@ impl Compression {
             }
         }
         (Self::None, name)
+    }
+
+    /// The compression that the first [`MAGIC_BYTES`] of a file show, if any.
+    pub(crate) fn of_magic(start: &[u8]) -> Option<Self> {
+        match start {
+            [0x1f, 0x8b, 8, ..] => Some(Self::Gzip),
+            // Text may begin with the letters, so the mark of a block or of the end must follow.
+            [b'B', b'Z', b'h', b'1'..=b'9', rest @ ..]
+                if rest.starts_with(b"1AY&SY") || rest.starts_with(b"\x17rE8P\x90") =>
+            {
+                Some(Self::Bzip2)
+            }
+            [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Some(Self::Xz),
+            // A frame, or the skippable one with which pzstd begins.
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50, 0x2a, 0x4d, 0x18, ..] => Some(Self::Zstd),
+            _ => None,
+        }
     }
 
     /// The content of all members, frames or streams that the bytes are.
@@ -118,6 +138,22 @@ pub(super) fn stream_bytes(
         .map_err(external)
         .boxed();
     compression.unpacked(pieces)
+}
+
+/// The bytes of a whole file, decompressed as its first bytes say, or else as `named`.
+pub(super) fn stream_sniffed(
+    store: Arc<PinStore>,
+    pin: Arc<Pin>,
+    named: Compression,
+) -> BoxStream<'static, DfResult<Bytes>> {
+    let range = 0..pin.bytes;
+    let mut stored = stream_bytes(store, pin, range, Compression::None);
+    let sniffed = async move {
+        let first = stored.try_next().await?;
+        let compression = first.as_deref().and_then(Compression::of_magic).unwrap_or(named);
+        Ok::<_, DataFusionError>(compression.unpacked(stream::iter(first.map(Ok)).chain(stored).boxed()))
+    };
+    stream::once(sniffed).try_flatten().boxed()
 }
 
 /// The first bytes of a range, decompressed: at least `bytes` unless there are fewer.

@@ -16,7 +16,7 @@ use datafusion::physical_plan::{
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use super::avro::avro_decoder;
-use super::bytes::{stream_bytes, stream_text};
+use super::bytes::{stream_bytes, stream_sniffed, stream_text};
 use super::csv::CsvDecode;
 use super::ipc::ArrowDecode;
 use super::json::JsonDecode;
@@ -164,6 +164,9 @@ fn read_slice(slice: Slice, scan: Arc<RecordScan>, store: Arc<PinStore>, table: 
     let decoder = decoder(paths.as_ref().map_or(&scan, |paths| &paths.in_files), &table, slice, file, &pin)?;
     let range = slice.start..slice.end;
     let bytes = match scan.reader {
+        Reader::Pieces { is_lines: true } if range == (0..pin.bytes) => {
+            stream_sniffed(Arc::clone(&store), Arc::clone(&pin), file.compression)
+        }
         Reader::Pieces { .. } => stream_bytes(Arc::clone(&store), Arc::clone(&pin), range, file.compression),
         _ => stream_text(Arc::clone(&store), Arc::clone(&pin), range, file.compression, &file.encoding),
     };

@@ -27,7 +27,7 @@ use crate::csv::Dialect;
 use crate::json::NewMembers;
 
 pub(crate) use avro::avro_schema;
-pub(crate) use bytes::{Compression, read_prefix};
+pub(crate) use bytes::{Compression, MAGIC_BYTES, read_prefix};
 pub(crate) use encoding::{Encoding, encoding_hint};
 pub(crate) use exec::RecordScanExec;
 pub(crate) use locate::lines_before;

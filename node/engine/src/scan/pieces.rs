@@ -1,5 +1,3 @@
-use std::sync::Arc;
-
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
@@ -7,24 +5,24 @@ use arrow::error::ArrowError;
 use super::Decode;
 use crate::programs::{piece, pieces_schema};
 
-/// Passes bytes on as they are: rows of a file's name and a piece of it. There is
-/// one at least, which may be empty.
+/// Passes bytes on as they are: rows of a file's name and a piece of it. An empty
+/// piece ends them.
 pub(crate) struct PiecesDecode {
     schema: SchemaRef,
     file: String,
-    is_begun: bool,
 }
 
 impl PiecesDecode {
     pub(crate) fn new(file: String) -> Self {
-        Self { schema: pieces_schema(), file, is_begun: false }
+        Self { schema: pieces_schema(), file }
     }
 }
 
 impl Decode for PiecesDecode {
     fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
-        self.is_begun = true;
-        out.push(piece(&Arc::clone(&self.schema), &self.file, bytes.to_vec())?);
+        if !bytes.is_empty() {
+            out.push(piece(&self.schema, &self.file, bytes.to_vec())?);
+        }
         Ok(())
     }
 
@@ -33,6 +31,7 @@ impl Decode for PiecesDecode {
     }
 
     fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
-        if self.is_begun { Ok(()) } else { self.push(&[], out) }
+        out.push(piece(&self.schema, &self.file, Vec::new())?);
+        Ok(())
     }
 }
