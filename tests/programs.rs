@@ -1,5 +1,9 @@
 //! `shoal run`: programs over data, on a mesh and on this machine alone.
 
+mod hadoop;
+mod recovery;
+mod site;
+
 use std::io::{Cursor, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -276,6 +280,15 @@ fn without_a_mesh_programs_run_over_files_here() {
     let mut left = names(dir.path().to_str().unwrap());
     left.sort();
     assert_eq!(left, ["in", "out"]);
+}
+
+#[test]
+fn lines_that_share_tasks_come_back_in_order_with_their_bytes() {
+    let dir = tempfile::tempdir().unwrap();
+    // More lines than there are tasks.
+    let lines: Vec<u8> = (0..1_100).flat_map(|n| [format!("{n} $(x) ").as_bytes(), b"\xe9\n"].concat()).collect();
+    let output = alone(dir.path(), &["run", "--each", "-", "echo {}"], Some(&lines));
+    assert!(output.stdout == lines, "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]

@@ -26,6 +26,7 @@ pub mod invite;
 pub mod listing;
 pub mod local_mesh;
 mod object_name;
+pub mod program_report;
 mod random;
 mod rebalance_status;
 mod selection;

@@ -8,6 +8,7 @@ use shoal_gateway::view::{EventView, JobStateView, JobView, LogView, TimedEvent}
 use crate::CommandFuture;
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
+use crate::program_report::report_text;
 use crate::target::Target;
 use crate::{stdout, units};
 
@@ -58,7 +59,7 @@ enum JobCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// What the programs of a job wrote to their standard error.
+    /// What the programs of a job wrote to their standard error; then its counters and failed items.
     Logs {
         id: String,
         /// As a JSON array.
@@ -98,7 +99,15 @@ impl JobArgs {
             JobCommand::Logs { id, json, target } => {
                 let client = target.client()?;
                 let logs = client.logs(&id).await?;
-                if json { stdout::json(&logs) } else { print_logs(&logs, &Names::of(&client).await) }
+                if json {
+                    return stdout::json(&logs);
+                }
+                // A job that still runs has no report.
+                let report = report_text(&client.run_report(&id).await.unwrap_or_default());
+                if report.is_empty() || !logs.is_empty() {
+                    print_logs(&logs, &Names::of(&client).await)?;
+                }
+                stdout::text(&report)
             }
             JobCommand::Cancel { id, target } => {
                 target.client()?.cancel(&id).await?;

@@ -1,7 +1,9 @@
+mod each;
+mod ended_job;
 mod files;
 mod output;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
@@ -9,15 +11,18 @@ use clap::Args;
 use shoal_cli::answer::Progress;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
+use shoal_cli::program_report::{logs_text, report_text, tell};
 use shoal_cli::target::Target;
 use shoal_cli::units;
 use shoal_engine::AnswerReader;
-use shoal_gateway::view::{JobStateView, JobView, RunFeed, RunRequest};
+use shoal_gateway::view::{JobStateView, JobView, RunFeed, RunOptions, RunReport, RunRequest};
 use shoal_gateway::{Client, ClientError, SqlUpdate};
 use shoal_host::Embedded;
 use shoal_runtime::Peer;
-use shoal_types::{Error, ProgramFile};
+use shoal_types::{Error, ErrorClass, ProgramFile, ProgramJob, ProgramOptions};
 
+use self::each::EachLines;
+use self::ended_job::EndedJob;
 use self::files::LocalFile;
 use self::output::Output;
 use super::sql::origin::Origin;
@@ -32,6 +37,7 @@ use super::sql::source::{Others, Source, Trouble};
   shoal run --input images/ --whole-files --output small/ './thumb.sh'           a process for each
   shoal run --each seeds.txt --output runs/ 'python3 simulate.py {}'             one for each line
   shoal run --input events/ --file lib --file model.bin 'python3 score.py'       files that go along
+  shoal run --each urls.txt --output pages/ --keep-going --retries 2 --resume 'curl -f {}'
 
 What comes before the first tab of a line that --map prints is its key. --reduce reads the lines sorted, those of \
 one key together.
@@ -60,14 +66,19 @@ pub(crate) struct RunArgs {
     combine: Option<String>,
 
     /// How many processes reduce [default: by the size of the input].
-    #[arg(long, value_name = "N", requires = "reduce", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(long, value_name = "N", requires = "reduce", value_parser = clap::value_parser!(u32).range(1..=i64::from(ProgramJob::REDUCERS_MAX)))]
     reducers: Option<u32>,
 
     /// Give each object as it is to a process of its own. Its output is an object of the same name.
     #[arg(long, conflicts_with = "reduce")]
     whole_files: bool,
 
-    /// Run the command once for each line of a file (- is stdin), which takes the place of {} in it.
+    /// Begin each part of a file that is split with the file's first line, as the header of a CSV.
+    #[arg(long, conflicts_with_all = ["each", "whole_files"])]
+    header: bool,
+
+    /// Run the command once for each line of a file (- is stdin), which takes the place of {} in it. As in GNU
+    /// parallel, {.}, {/}, {//} and {/.} are parts of the line, and {#} is its number.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["input", "whole_files"])]
     each: Option<PathBuf>,
 
@@ -79,6 +90,22 @@ pub(crate) struct RunArgs {
     /// Replace what is in the output folder.
     #[arg(long, requires = "output")]
     overwrite: bool,
+
+    /// Go on when a process fails. It adds no output, it is listed at the end, and the exit code is 1.
+    #[arg(long)]
+    keep_going: bool,
+
+    /// Run a process that fails up to N more times.
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=i64::from(ProgramOptions::RETRIES_MAX)))]
+    retries: u32,
+
+    /// Run only the lines or files that have no output in the output folder yet, and keep each output at once.
+    #[arg(long, requires = "output", conflicts_with = "overwrite")]
+    resume: bool,
+
+    /// Keep the files that a process leaves in this folder of its working directory (. for all), beside its output.
+    #[arg(long, value_name = "FOLDER", requires = "output")]
+    collect: Option<String>,
 
     /// The ending of the objects that are written, by which queries read them: txt, tsv, csv, jsonl.
     #[arg(long, value_name = "ENDING", requires = "output", default_value = "txt")]
@@ -117,17 +144,17 @@ impl RunArgs {
         let commands = [&self.command, &self.map, &self.combine, &self.reduce];
         let commands: Vec<&str> = commands.into_iter().flatten().map(String::as_str).collect();
         let files = files::going_along(&commands, &self.file)?;
-        let request = self.request(&files)?;
+        let (request, options) = self.request(&files)?;
         let client = if self.local { None } else { self.target.client_if_any()? };
         let Some(client) = client else {
             let embedded = Embedded::start().await?;
-            let outcome = interruptible(self.here(&embedded.running.peer, request, files), async || {}).await;
+            let outcome = interruptible(self.here(&embedded.running.peer, request, options, files), async || {}).await;
             // Waits until what a job has not finished is removed.
             embedded.running.peer.stop().await;
             return outcome;
         };
         let current = Mutex::new(None);
-        interruptible(self.on_mesh(client, &request, files, &current), async || {
+        interruptible(self.on_mesh(client, &request, options, files, &current), async || {
             let job: Option<(Client, String)> = current.lock().unwrap_or_else(PoisonError::into_inner).take();
             if let Some((client, job)) = job {
                 // The closed connection cancels it too.
@@ -137,16 +164,24 @@ impl RunArgs {
         .await
     }
 
-    fn request(&self, files: &[LocalFile]) -> Result<RunRequest, Failure> {
+    fn request(&self, files: &[LocalFile]) -> Result<(RunRequest, RunOptions), Failure> {
         let command = self.map.as_ref().or(self.command.as_ref()).cloned().unwrap_or_default();
-        Ok(RunRequest {
+        let each = self.each.as_deref().map(EachLines::read).transpose()?;
+        let mut options = RunOptions::default();
+        options.header = self.header;
+        options.keep_going = self.keep_going;
+        options.retries = self.retries;
+        options.resume = self.resume;
+        options.collect.clone_from(&self.collect);
+        options.each_latin1 = each.as_ref().is_some_and(|each| each.is_latin1);
+        let request = RunRequest {
             map: command,
             combine: self.combine.clone(),
             reduce: self.reduce.clone(),
             reducers: self.reducers,
             feed: if self.whole_files { RunFeed::Objects } else { RunFeed::Lines },
             input: self.input.clone(),
-            each: self.each.as_deref().map(arguments).transpose()?,
+            each: each.map(|each| each.lines),
             files: files.iter().map(LocalFile::view).collect(),
             output: self.output.clone(),
             ending: Some(self.ending.clone()),
@@ -155,20 +190,22 @@ impl RunArgs {
             memory: Some(self.memory),
             max_output: Some(self.max_output),
             ..RunRequest::default()
-        })
+        };
+        Ok((request, options))
     }
 
-    /// Asks a peer; when it is lost on the way, has another that it knew run the job from the beginning, once.
+    /// Runs the job on a peer. If that is lost, another one on this machine runs the job again, once.
     async fn on_mesh(
         &self,
         client: Client,
         request: &RunRequest,
+        mut options: RunOptions,
         files: Vec<LocalFile>,
         current: &Mutex<Option<(Client, String)>>,
     ) -> Result<(), Failure> {
         let (others, mut output) = (Others::of(&client), Output::default());
         let address = client.address().to_owned();
-        let error = match self.ask(client, request, files.clone(), &mut output, current).await {
+        let error = match self.ask(client, request, &options, files.clone(), &mut output, current).await {
             Err(Trouble::Peer(error)) if error.is_peer_lost() => error,
             Err(Trouble::Peer(error @ ClientError::Shoal(Error::NotFound { .. }))) => {
                 let origin = Origin { tables: self.input.clone(), peer: Some(address), has_mesh: true };
@@ -182,7 +219,9 @@ impl RunArgs {
         }
         let Some(other) = others.pick(&address).await else { return Err(error.into()) };
         let has_begun = current.lock().unwrap_or_else(PoisonError::into_inner).is_some();
-        if let Some(folder) = self.output.as_ref().filter(|_| has_begun && !self.overwrite) {
+        if has_begun && self.can_resume() {
+            options.resume = true;
+        } else if let Some(folder) = self.output.as_ref().filter(|_| has_begun && !self.overwrite) {
             let inside = format!("{}/", folder.trim_end_matches('/'));
             if !other.list(&inside, None).await?.objects.is_empty() {
                 let hint =
@@ -191,24 +230,32 @@ impl RunArgs {
             }
         }
         eprintln!("{error}; asking the one at {}", other.address());
-        self.ask(other, request, files, &mut Output::default(), current).await.map_err(Failure::from)
+        self.ask(other, request, &options, files, &mut Output::default(), current).await.map_err(Failure::from)
     }
 
     async fn ask(
         &self,
         client: Client,
         request: &RunRequest,
+        options: &RunOptions,
         files: Vec<LocalFile>,
         output: &mut Output,
         current: &Mutex<Option<(Client, String)>>,
     ) -> Result<(), Trouble> {
-        let rows = client.run(request, files::contents(files)).await?;
+        let rows = client.run_with(request, options, files::contents(files)).await?;
         let job = rows.job().to_owned();
-        *current.lock().unwrap_or_else(PoisonError::into_inner) = Some((client, job));
-        self.receive(Source::Peer(Box::new(rows)), output).await
+        *current.lock().unwrap_or_else(PoisonError::into_inner) = Some((client.clone(), job.clone()));
+        let received = self.receive(Source::Peer(Box::new(rows)), output).await;
+        self.conclude(received, &EndedJob::Mesh(&client, &job), output).await
     }
 
-    async fn here(&self, peer: &Peer, request: RunRequest, files: Vec<LocalFile>) -> Result<(), Failure> {
+    async fn here(
+        &self,
+        peer: &Peer,
+        request: RunRequest,
+        options: RunOptions,
+        files: Vec<LocalFile>,
+    ) -> Result<(), Failure> {
         let (mut along, mut stored) = (Vec::new(), Vec::new());
         for file in files {
             let (path, is_executable) = (file.name.clone(), file.is_executable);
@@ -216,11 +263,13 @@ impl RunArgs {
             along.push(ProgramFile { path, is_executable, is_replaceable: false, content: content.content.clone() });
             stored.push(content);
         }
-        let answer = peer.run(request.job(along, Bytes::new())?, stored).await?;
-        self.receive(Source::Here(answer.updates), &mut Output::default()).await.map_err(Failure::from)
+        let answer = peer.run_with(request.job(along, Bytes::new())?, options.into(), stored).await?;
+        let mut output = Output::default();
+        let received = self.receive(Source::Here(answer.updates), &mut output).await;
+        self.conclude(received, &EndedJob::Here(peer, answer.job), &output).await.map_err(Failure::from)
     }
 
-    async fn receive(&self, mut source: Source, output: &mut Output) -> Result<(), Trouble> {
+    async fn receive(&self, mut source: Source, output: &mut Output) -> Result<Box<JobView>, Trouble> {
         let (mut reader, mut progress) = (AnswerReader::new(), Progress::new());
         while let Some(update) = progress.while_waiting(source.next()).await? {
             match update {
@@ -234,14 +283,70 @@ impl RunArgs {
                 SqlUpdate::Summary(job) => {
                     progress.clear();
                     succeeded(&job)?;
-                    return match &self.output {
-                        Some(folder) => Ok(output.tell(folder, &job, self.json)?),
-                        None => Ok(()),
-                    };
+                    return Ok(job);
                 }
             }
         }
         Err(Error::bug("a job without a summary").into())
+    }
+
+    /// Tells what the programs wrote to their standard error and reported, and what was written.
+    async fn conclude(
+        &self,
+        received: Result<Box<JobView>, Trouble>,
+        ended: &EndedJob<'_>,
+        output: &Output,
+    ) -> Result<(), Trouble> {
+        let job = match received {
+            Err(Trouble::Peer(ClientError::Shoal(error))) if error.class() == ErrorClass::User => {
+                // The error has the log of the process that failed.
+                let (message, mut logs) = (error.to_string(), ended.logs().await);
+                logs.retain(|log| !message.starts_with(&format!("{} ended", log.program)));
+                tell(&logs_text(&logs, 0));
+                return Err(self.with_recovery_hint(error).into());
+            }
+            received => received?,
+        };
+        let report = match ended.report().await {
+            Ok(report) => report,
+            Err(error) if self.keep_going => {
+                let what = format!("the job has ended, but it is not known whether items failed: {error}");
+                return Err(Failure::mesh(what, "run it again, with --resume if it has an --output").into());
+            }
+            // A peer of version 0.2 has logs, but no reports.
+            Err(_) => {
+                tell(&logs_text(&ended.logs().await, 0));
+                RunReport::default()
+            }
+        };
+        if report.logs > 0 {
+            tell(&logs_text(&ended.logs().await, report.logs));
+        }
+        tell(&report_text(&report));
+        if let Some(folder) = &self.output {
+            output.tell(folder, &job, &report, self.json)?;
+        }
+        if report.failed == 0 {
+            return Ok(());
+        }
+        let hint = if self.output.is_some() && self.reduce.is_none() { "--resume runs only those again" } else { "" };
+        let failed = units::counted(report.failed, "item", "items");
+        Err(Failure::request(format!("{failed} failed, whose output is missing"), hint).into())
+    }
+
+    /// Points the user of `--each` to `--keep-going`, where a failed process has no better hint.
+    fn with_recovery_hint(&self, error: Error) -> Error {
+        match error {
+            Error::Invalid { what, hint } if hint.is_empty() && self.each.is_some() && what.starts_with("map '") => {
+                Error::invalid(what, "--keep-going runs the other lines; with --output, --resume runs what is missing")
+            }
+            other => other,
+        }
+    }
+
+    /// Whether outputs are kept one by one, so that another run can go on from them.
+    fn can_resume(&self) -> bool {
+        self.output.is_some() && !self.overwrite && self.reduce.is_none() && (self.resume || self.keep_going)
     }
 }
 
@@ -250,19 +355,5 @@ fn succeeded(job: &JobView) -> Result<(), ClientError> {
         (JobStateView::Failed, Some(error)) => Err(error.into_error().into()),
         (JobStateView::Cancelled, _) => Err(Error::Cancelled.into()),
         _ => Ok(()),
-    }
-}
-
-/// The lines of a file, or of stdin.
-fn arguments(path: &Path) -> Result<Vec<String>, Failure> {
-    let text = match path.as_os_str() == "-" {
-        true => std::io::read_to_string(std::io::stdin()),
-        false => std::fs::read_to_string(path),
-    };
-    let text = text.map_err(|error| Failure::file("read", path, &error))?;
-    let lines: Vec<String> = text.lines().map(ToOwned::to_owned).collect();
-    match lines.is_empty() {
-        true => Err(Failure::usage(format!("'{}' has no lines", path.display()), "each line is a process")),
-        false => Ok(lines),
     }
 }

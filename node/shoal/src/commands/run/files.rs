@@ -1,8 +1,8 @@
 //! The files that go along with a program.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -43,7 +43,9 @@ impl LocalFile {
 /// The files that commands name and that are here, and those that are given.
 pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<LocalFile>, Failure> {
     let mut files = BTreeMap::new();
-    for name in commands.iter().flat_map(|command| words(command)) {
+    let named: BTreeSet<&str> =
+        commands.iter().flat_map(|command| words(command).chain(quoted_names(command))).collect();
+    for &name in &named {
         if Path::new(name).is_file() {
             files.insert(name.to_owned(), PathBuf::from(name));
         }
@@ -56,9 +58,24 @@ pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<Lo
             Some(name) => name.to_string_lossy().into_owned(),
             None => return Err(Failure::usage(format!("--file {text} has no name"), "name a file or a folder")),
         };
+        // Hadoop puts `-file scripts/mapper.py` into the working directory itself.
+        let bare = name.rsplit('/').next().filter(|bare| named.contains(bare) && path.is_file());
+        if let Some(bare) = bare {
+            files.entry(bare.to_owned()).or_insert_with(|| path.clone());
+        }
         add(&mut files, name, path)?;
     }
-    files.into_iter().map(|(name, path)| LocalFile::new(name, path)).collect()
+    let local = |(name, path): (String, PathBuf)| {
+        let is_script = named.contains(name.as_str()) && has_shebang(&path);
+        LocalFile::new(name, path).map(|file| LocalFile { is_executable: file.is_executable || is_script, ..file })
+    };
+    files.into_iter().map(local).collect()
+}
+
+/// Whether a file begins with `#!`. Hadoop runs such a mapper whatever its mode.
+fn has_shebang(path: &Path) -> bool {
+    let mut start = [0; 2];
+    fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"#!"
 }
 
 /// Adds a file, or all that are in a folder.
@@ -90,6 +107,12 @@ fn words(command: &str) -> impl Iterator<Item = &str> {
     command.split(is_between).map(|word| word.trim_start_matches("./")).filter(|word| ProgramFile::fits(word))
 }
 
+/// Texts between quotes, which may be names with blanks in them.
+fn quoted_names(command: &str) -> impl Iterator<Item = &str> {
+    let texts = ['"', '\''].into_iter().flat_map(|quote| command.split(quote).skip(1));
+    texts.map(|text| text.trim_start_matches("./")).filter(|text| ProgramFile::fits(text))
+}
+
 /// The bytes of files, one behind the other.
 pub(super) fn contents(files: Vec<LocalFile>) -> impl Stream<Item = Result<Bytes, Error>> + Send + 'static {
     let pieces = stream::iter(files).map(Ok).and_then(|file| async move {
@@ -114,6 +137,7 @@ mod tests {
             ["java", "-cp", "app.jar", "more.jar", "Main", "f.sh"]
         );
         assert_eq!(found("/usr/bin/env ../a"), [""; 0]);
+        assert!(quoted_names(r#"python3 "./it's mine.py""#).any(|name| name == "it's mine.py"));
     }
 
     #[tokio::test]

@@ -1,11 +1,11 @@
-//! What comes of a job: printed, or written and told.
+//! Prints the output of a job, or says what was written.
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::Int64Type;
 use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::{stdout, units};
-use shoal_gateway::view::JobView;
+use shoal_gateway::view::{JobView, RunReport};
 use shoal_types::Error;
 
 /// The objects or files that were written.
@@ -23,11 +23,12 @@ struct Written {
 
 /// What `--json` prints.
 #[derive(Debug, Serialize)]
-struct Told<'a> {
+struct OutputJson<'a> {
     output: &'a str,
     bytes: i64,
     objects: &'a [Written],
     job: &'a JobView,
+    report: &'a RunReport,
 }
 
 impl Output {
@@ -49,16 +50,16 @@ impl Output {
         Ok(())
     }
 
-    /// Whether there is something that cannot be taken back.
+    /// Whether some output was printed, which cannot be taken back.
     pub(super) fn has_printed(&self) -> bool {
         self.has_printed
     }
 
     /// Says what was written.
-    pub(super) fn tell(&self, folder: &str, job: &JobView, is_json: bool) -> Result<(), Failure> {
+    pub(super) fn tell(&self, folder: &str, job: &JobView, report: &RunReport, is_json: bool) -> Result<(), Failure> {
         let bytes = self.objects.iter().map(|object| object.bytes).sum::<i64>();
         if is_json {
-            return stdout::json(&Told { output: folder, bytes, objects: &self.objects, job });
+            return stdout::json(&OutputJson { output: folder, bytes, objects: &self.objects, job, report });
         }
         let count = units::counted(self.objects.len() as u64, "file", "files");
         eprintln!("{count}, {} in {folder}", units::bytes(bytes.unsigned_abs()));
