@@ -93,9 +93,8 @@ fn words(lines: usize) -> Vec<u8> {
 
 const WORD_COUNT: &str = "SELECT word, count(*) AS n FROM words('texts/*.txt') GROUP BY word ORDER BY n DESC, word";
 
-/// Parts from another peer were compressed otherwise than those made again here, and the query failed.
-#[test]
-fn an_answer_goes_on_when_a_holder_dies_while_it_is_read() {
+/// Kills the other peer of two while a large answer is read, and reads on after `pause`.
+fn check_answer_across_a_death(pause: impl Fn(&Peer)) {
     let mut mesh = Mesh::of(2);
     let lines: String = (0..750_000_u32).map(|n| format!("{}\n", blake3::hash(&n.to_le_bytes()))).collect();
     mesh.peers[0].ok(&["put", &mesh.file("noise.txt", lines.as_bytes()), "texts/noise.txt"]);
@@ -103,8 +102,29 @@ fn an_answer_goes_on_when_a_holder_dies_while_it_is_read() {
     let mut first = vec![0; lines.len() / 4];
     reader.stdout.as_mut().unwrap().read_exact(&mut first).unwrap();
     mesh.peers[1].kill();
+    pause(&mesh.peers[0]);
     let rest = said(&["sql"], reader.wait_with_output().unwrap());
     assert!(String::from_utf8(first).unwrap() + &rest == format!("line\n{lines}"), "another answer");
+}
+
+/// Parts from another peer were compressed otherwise than those made again here, and the query failed.
+#[test]
+fn an_answer_goes_on_when_a_holder_dies_while_it_is_read() {
+    check_answer_across_a_death(|_| {});
+}
+
+/// A second stream of the answer began while the first still waited for the reader.
+#[test]
+fn an_answer_that_is_made_again_while_its_reader_pauses_arrives_once() {
+    check_answer_across_a_death(|coordinator| {
+        wait("the lost outputs to be made again", || {
+            let id = coordinator.json(&["job", "ls", "--json"])[0]["id"].as_str()?.to_owned();
+            let job = coordinator.json(&["job", "show", &id, "--json"]);
+            let has_lost_peer = job["events"].as_array()?.iter().any(|event| event["event"] == "peer_lost");
+            let is_complete = job["stages"].as_array()?.iter().all(|stage| stage["done"] == stage["tasks"]);
+            (job["state"] != "running" || has_lost_peer && is_complete).then_some(())
+        });
+    });
 }
 
 #[test]

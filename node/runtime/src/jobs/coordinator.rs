@@ -27,7 +27,7 @@ use shoal_types::{
 use tokio::sync::mpsc::Sender;
 
 use crate::jobs::answer::Update;
-use crate::jobs::coordinator::answer::Sent;
+use crate::jobs::coordinator::answer::{Delivery, Sent};
 use crate::jobs::coordinator::permissions::Permissions;
 use crate::jobs::executors::{self, Executor};
 use crate::jobs::program_reports::TaskReports;
@@ -96,8 +96,7 @@ pub(crate) struct State {
     buckets: Vec<u32>,
     events: UnboundedSender<Update>,
     frames: Sender<Result<Update>>,
-    /// The part of the answer that its reader has.
-    sent: Sent,
+    delivery: Delivery,
     /// Whether the reader may have part of the answer.
     is_answered: bool,
     submitted_ms: u64,
@@ -147,7 +146,7 @@ impl Actor for Coordinator {
             buckets: Vec::new(),
             events,
             frames,
-            sent: Sent::default(),
+            delivery: Delivery::default(),
             is_answered: false,
             submitted_ms: jobs.ports.clock.wall_ms(),
             started: jobs.ports.clock.now(),
@@ -370,14 +369,17 @@ impl State {
     }
 
     fn streamed(&mut self, myself: &ActorRef<CoordinatorMsg>, result: Result<()>, sent: Sent) -> Vec<Action> {
-        self.sent = sent;
+        let newer_outputs = self.delivery.stream_ended(sent);
         match result {
             Ok(()) => {
                 self.end(myself, JobState::Done);
                 vec![]
             }
             Err(Error::OutputLost { output, .. }) => match &mut self.job {
-                Some(job) => job.handle(Event::AnswerLost { output }),
+                Some(job) => {
+                    let actions = job.handle(Event::AnswerLost { output });
+                    actions.into_iter().chain(newer_outputs.map(Action::Answered)).collect()
+                }
                 None => vec![],
             },
             Err(error) => vec![Action::Failed(error)],
@@ -430,8 +432,8 @@ impl State {
     }
 
     fn answer(&mut self, myself: &ActorRef<CoordinatorMsg>, pins: Vec<InputPin>) {
+        let Some((pins, sent)) = self.delivery.start_stream(pins) else { return };
         let (jobs, frames, myself) = (self.jobs.clone(), self.frames.clone(), myself.clone());
-        let sent = std::mem::take(&mut self.sent);
         self.is_answered = true;
         let runs_programs = self.program.is_some();
         self.jobs.spawn("answer", async move {

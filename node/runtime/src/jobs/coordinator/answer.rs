@@ -19,6 +19,46 @@ pub(crate) struct Sent {
     hash: Box<blake3::Hasher>,
 }
 
+/// Lets one stream at a time send an answer to its reader.
+///
+/// A slow reader keeps a stream open while lost outputs are made again. The job then
+/// has its answer a second time, and the new outputs wait until that stream fails.
+pub(super) enum Delivery {
+    Idle(Sent),
+    Streaming { newer_outputs: Option<Vec<InputPin>> },
+}
+
+impl Default for Delivery {
+    fn default() -> Self {
+        Self::Idle(Sent::default())
+    }
+}
+
+impl Delivery {
+    /// Returns the outputs to stream and the part that the reader has, or `None` while a stream runs.
+    pub(super) fn start_stream(&mut self, outputs: Vec<InputPin>) -> Option<(Vec<InputPin>, Sent)> {
+        match self {
+            Self::Idle(sent) => {
+                let sent = std::mem::take(sent);
+                *self = Self::Streaming { newer_outputs: None };
+                Some((outputs, sent))
+            }
+            Self::Streaming { newer_outputs } => {
+                *newer_outputs = Some(outputs);
+                None
+            }
+        }
+    }
+
+    /// Returns the outputs that were made while the stream ran.
+    pub(super) fn stream_ended(&mut self, sent: Sent) -> Option<Vec<InputPin>> {
+        match std::mem::replace(self, Self::Idle(sent)) {
+            Self::Streaming { newer_outputs } => newer_outputs,
+            Self::Idle(_) => None,
+        }
+    }
+}
+
 impl Jobs {
     /// Sends the outputs of the last stage to the reader, one after the other.
     pub(super) async fn stream_answer(
