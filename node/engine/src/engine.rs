@@ -174,7 +174,7 @@ impl Drop for Engine {
 }
 
 /// Raised with every change of what fragments say, or of what readers make of bytes.
-const PLANS: u32 = 8;
+const PLANS: u32 = 9;
 
 /// What must be the same for a fragment to be understood, and to give the same bits.
 fn version() -> String {

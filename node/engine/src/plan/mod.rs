@@ -312,7 +312,8 @@ impl Planner {
         let task = Some((memory, seed));
         let (state, store, logical) =
             self.logical(&whole.sql, statement, &whole.tables, source, whole.now_us, task).await?;
-        let plan = state.create_physical_plan(&logical).await.map_err(planning_error)?;
+        let logical = state.optimize(&logical).and_then(semantics::check_arithmetic).map_err(planning_error)?;
+        let plan = state.query_planner().create_physical_plan(&logical, &*state).await.map_err(planning_error)?;
         Ok((state, store, prepare::for_one_task(plan).map_err(planning_error)?))
     }
 }

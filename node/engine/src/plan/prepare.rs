@@ -14,7 +14,6 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
 use super::demote::may_broadcast;
 use crate::run::InOrderExec;
-use crate::semantics::failing_plan;
 
 /// First rows that a sort with a limit keeps in memory.
 const TOP_ROWS_MAX: usize = 100_000;
@@ -61,7 +60,7 @@ pub(super) fn many_top_rows(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn Ex
 /// Makes a plan that runs in one task give its rows in the same order every
 /// time: partitions one after the other, equal rows by partition.
 pub(super) fn for_one_task(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let plan = failing_plan(many_top_rows(plan)?)?
+    let plan = many_top_rows(plan)?
         .transform_up(|node| {
             if let Some(coalesce) = node.downcast_ref::<CoalescePartitionsExec>() {
                 let input = Arc::clone(coalesce.input());

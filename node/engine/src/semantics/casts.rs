@@ -2,32 +2,23 @@
 //! DuckDB round. DataFusion cuts the fraction off.
 
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::functions::math::round;
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
+
+use super::rewrite_expressions::rewrite_expressions;
 
 /// Rounds what a query casts to a whole number.
 pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
-        let mut around = DFSchema::empty();
-        node.inputs().into_iter().for_each(|input| around.merge(input.schema()));
-        let names = NamePreserver::new(&node);
-        node.map_expressions(|expr| {
-            let name = names.save(&expr);
-            let changed = expr.transform_up(|mut expr| {
-                let is_changed = match &mut expr {
-                    Expr::Cast(cast) => rounded(&mut cast.expr, cast.field.data_type(), &around),
-                    Expr::TryCast(cast) => rounded(&mut cast.expr, cast.field.data_type(), &around),
-                    _ => false,
-                };
-                Ok(Transformed::new_transformed(expr, is_changed))
-            })?;
-            Ok(changed.update_data(|expr| name.restore(expr)))
-        })
+    rewrite_expressions(plan, |mut expr, inputs| {
+        let is_changed = match &mut expr {
+            Expr::Cast(cast) => rounded(&mut cast.expr, cast.field.data_type(), inputs),
+            Expr::TryCast(cast) => rounded(&mut cast.expr, cast.field.data_type(), inputs),
+            _ => false,
+        };
+        Ok(Transformed::new_transformed(expr, is_changed))
     })
-    .data()
 }
 
 fn rounded(value: &mut Box<Expr>, to: &DataType, around: &DFSchema) -> bool {

@@ -10,6 +10,7 @@
 
 mod apart;
 mod casts;
+mod checked_arithmetic;
 mod clauses;
 mod descriptions;
 mod differences;
@@ -26,6 +27,7 @@ mod overflow;
 mod patterns;
 mod pivots;
 mod quotients;
+mod rewrite_expressions;
 mod single;
 mod subqueries;
 mod sums;
@@ -53,10 +55,11 @@ use shoal_types::Result;
 use crate::json;
 
 pub(crate) use apart::{ApartExec, KeepApart};
+pub(crate) use checked_arithmetic::check_arithmetic;
 pub(crate) use clauses::place;
 pub(crate) use filters::PushFilters;
 pub(crate) use names::{Tables, has_columns};
-pub(crate) use overflow::{ConstantsFit, failing, failing_plan};
+pub(crate) use overflow::{ConstantsFit, failing};
 pub(crate) use single::several_rows;
 pub(crate) use zones::UTC;
 

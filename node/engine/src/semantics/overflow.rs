@@ -1,9 +1,8 @@
 //! `+`, `-` and `*` of whole numbers that fail rather than wrap.
 //!
-//! DataFusion can compute so, but its planner never asks for it, and the
-//! encoding of a plan does not carry it. So it is asked for wherever an
-//! expression is about to run: as a plan is decoded, as one is run whole, and
-//! where constants are computed while planning.
+//! DataFusion can check for overflow, but its planner never asks for it. So the
+//! check is added where a stage is decoded, and where constants are computed while
+//! planning. Single-task plans get it from `checked_arithmetic`.
 
 use std::sync::Arc;
 
@@ -14,18 +13,15 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, DataFusionError, Result as DfResult, ScalarValue};
 use datafusion::execution::context::ExecutionProps;
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{BinaryExpr as LogicalBinary, Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::physical_expr::expressions::BinaryExpr;
 use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
-use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 
-fn can_wrap(op: &Operator) -> bool {
+use super::rewrite_expressions::rewrite_expressions;
+
+pub(super) fn can_wrap(op: &Operator) -> bool {
     matches!(op, Operator::Plus | Operator::Minus | Operator::Multiply)
 }
 
@@ -41,11 +37,6 @@ pub(crate) fn failing(expr: Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
     Arc::new(BinaryExpr::new(left, *binary.op(), Arc::clone(binary.right())).with_fail_on_overflow(true))
 }
 
-fn wraps(expr: &Arc<dyn PhysicalExpr>) -> bool {
-    expr.exists(|expr| Ok(expr.downcast_ref::<BinaryExpr>().is_some_and(|binary| can_wrap(binary.op()))))
-        .unwrap_or(true)
-}
-
 fn failing_within(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr>> {
     Arc::clone(expr)
         .transform_up(|expr| match expr.downcast_ref::<BinaryExpr>() {
@@ -58,61 +49,18 @@ fn failing_within(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr
         .data()
 }
 
-/// The plan with arithmetic that fails, in the nodes that compute most of it.
-pub(crate) fn failing_plan(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
-    plan.transform_up(|node| {
-        let changed: Arc<dyn ExecutionPlan> = if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
-            let exprs = projection
-                .expr()
-                .iter()
-                .map(|item| Ok(ProjectionExpr { expr: failing_within(&item.expr)?, alias: item.alias.clone() }));
-            let exprs = exprs.collect::<DfResult<Vec<_>>>()?;
-            let schema = projection.schema();
-            Arc::new(ProjectionExec::try_new_with_schema_metadata(exprs, Arc::clone(projection.input()), &schema)?)
-        } else if let Some(filter) = node.downcast_ref::<FilterExec>() {
-            Arc::new(FilterExecBuilder::from(filter).with_predicate(failing_within(filter.predicate())?).build()?)
-        } else if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
-            let exprs = aggregate.aggr_expr().iter().map(|expr| {
-                let args = expr.expressions();
-                if !args.iter().any(wraps) {
-                    return Ok(Arc::clone(expr));
-                }
-                let args = args.iter().map(failing_within).collect::<DfResult<Vec<_>>>()?;
-                let order = expr.order_bys().iter().map(|order| Arc::clone(&order.expr)).collect();
-                Ok(expr.with_new_expressions(args, order).map_or_else(|| Arc::clone(expr), Arc::new))
-            });
-            Arc::new(aggregate.with_new_aggr_exprs(exprs.collect::<DfResult<Vec<_>>>()?))
-        } else {
-            return Ok(Transformed::no(node));
-        };
-        Ok(Transformed::yes(changed))
-    })
-    .data()
-}
-
 /// Puts `0 - x` for `-x`, which always wraps.
 pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
-        let mut around = DFSchema::empty();
-        node.inputs().into_iter().for_each(|input| around.merge(input.schema()));
-        let names = NamePreserver::new(&node);
-        node.map_expressions(|expr| {
-            let name = names.save(&expr);
-            let changed = expr.transform_up(|expr| match expr {
-                Expr::Negative(value) => match value.get_type(&around) {
-                    Ok(number) if number.is_signed_integer() => {
-                        let zero = Expr::Literal(ScalarValue::new_zero(&number)?, None);
-                        let binary = LogicalBinary::new(Box::new(zero), Operator::Minus, value);
-                        Ok(Transformed::yes(Expr::BinaryExpr(binary)))
-                    }
-                    _ => Ok(Transformed::no(Expr::Negative(value))),
-                },
-                other => Ok(Transformed::no(other)),
-            })?;
-            Ok(changed.update_data(|expr| name.restore(expr)))
-        })
+    rewrite_expressions(plan, |expr, inputs| match expr {
+        Expr::Negative(value) => match value.get_type(inputs) {
+            Ok(number) if number.is_signed_integer() => {
+                let zero = Expr::Literal(ScalarValue::new_zero(&number)?, None);
+                Ok(Transformed::yes(Expr::BinaryExpr(LogicalBinary::new(Box::new(zero), Operator::Minus, value))))
+            }
+            _ => Ok(Transformed::no(Expr::Negative(value))),
+        },
+        other => Ok(Transformed::no(other)),
     })
-    .data()
 }
 
 /// Refuses constants that do not fit, before the optimizer computes them: it

@@ -7,31 +7,22 @@
 //! constant gets the column's own type. A column of nanoseconds has no such type
 //! to give, and is compared with it in microseconds.
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::expr::InList;
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::disjunction;
 use datafusion::logical_expr::{Between, BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, cast};
 
 use arrow::datatypes::{DataType, TimeUnit};
 
+use super::rewrite_expressions::rewrite_expressions;
+
 pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
-        let mut around = DFSchema::empty();
-        node.inputs().into_iter().for_each(|input| around.merge(input.schema()));
-        let names = NamePreserver::new(&node);
-        node.map_expressions(|expr| {
-            let name = names.save(&expr);
-            let changed = expr.transform_up(|mut expr| {
-                let is_completed = completed(&mut expr, &around);
-                let compared = compared(expr, &around);
-                Ok(Transformed::new_transformed(compared.data, compared.transformed || is_completed))
-            })?;
-            Ok(changed.update_data(|expr| name.restore(expr)))
-        })
+    rewrite_expressions(plan, |mut expr, inputs| {
+        let is_completed = completed(&mut expr, inputs);
+        let compared = compared(expr, inputs);
+        Ok(Transformed::new_transformed(compared.data, compared.transformed || is_completed))
     })
-    .data()
 }
 
 /// Completes the constants of an expression that are compared with a time, or cast to one.

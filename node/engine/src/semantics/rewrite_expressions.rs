@@ -1,0 +1,25 @@
+//! The loop over all expressions of a logical plan, shared by the rules that rewrite them.
+
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::{DFSchema, Result as DfResult};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{Expr, LogicalPlan};
+
+/// Applies `rewrite` to each expression, bottom up and in subqueries too. Columns keep their names.
+///
+/// `rewrite` also gets the columns of the inputs of the node that holds the expression.
+pub(super) fn rewrite_expressions(
+    plan: LogicalPlan,
+    rewrite: fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>,
+) -> DfResult<LogicalPlan> {
+    plan.transform_up_with_subqueries(|node| {
+        let mut inputs = DFSchema::empty();
+        node.inputs().into_iter().for_each(|input| inputs.merge(input.schema()));
+        let names = NamePreserver::new(&node);
+        node.map_expressions(|expr| {
+            let name = names.save(&expr);
+            Ok(expr.transform_up(|expr| rewrite(expr, &inputs))?.update_data(|expr| name.restore(expr)))
+        })
+    })
+    .data()
+}
