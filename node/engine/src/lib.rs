@@ -43,6 +43,7 @@ mod tables;
 mod tests;
 mod tpch;
 mod volatile;
+mod walk;
 
 pub use config::EngineConfig;
 pub use cut::{CutLimits, cutter};

@@ -8,22 +8,20 @@ use std::sync::LazyLock;
 use datafusion::sql::sqlparser::ast::{
     Expr, Fetch, Function, FunctionArguments, GroupByExpr, GroupByWithModifier, LimitClause, OrderByExpr, OrderByKind,
     OrderByOptions, Query, Select, SelectFlavor, SelectItem, SetExpr, Statement, TableFactor, TableWithJoins, Value,
-    VisitMut, VisitorMut,
+    VisitorMut,
 };
 use shoal_types::{Error, Result};
 
 use super::grammar::written;
 use crate::semantics::has_columns;
+use crate::walk::walk;
 
 /// Makes sure that all of a query counts.
 ///
 /// # Errors
 /// Each part that would not is refused by name.
 pub(super) fn understood(statement: &mut Statement) -> Result<()> {
-    match statement.visit(&mut Dialect) {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(error) => Err(error),
-    }
+    walk(statement, &mut Dialect)
 }
 
 struct Dialect;

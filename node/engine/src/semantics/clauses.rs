@@ -5,19 +5,17 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, JoinOperator, LimitClause, Query, Select, Spanned, TableFactor, TopQuantity, VisitMut, VisitorMut,
+    Expr, JoinOperator, LimitClause, Query, Select, Spanned, TableFactor, TopQuantity, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
 use super::{pivots, tuples};
+use crate::walk::walk;
 
 pub(super) fn reworded(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
-    match statement.visit(&mut Clauses) {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(error) => Err(error),
-    }
+    walk(statement, &mut Clauses)
 }
 
 /// The place in the query as messages name it; nothing where it is not known.

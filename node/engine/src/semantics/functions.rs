@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    ObjectName, Query, Select, Value, VisitMut, VisitorMut, visit_expressions_mut,
+    ObjectName, Query, Select, Value, VisitorMut,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use shoal_types::{Error, Result};
@@ -16,6 +16,7 @@ use shoal_types::{Error, Result};
 use super::{intervals, outputs, templates};
 use crate::json;
 use crate::plan::Grammar;
+use crate::walk::{rewrite_expressions, walk};
 
 /// What a call stands for. A number of arguments that is not here is left to
 /// DataFusion, which knows some of the names too.
@@ -136,10 +137,7 @@ static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
 /// A column of an answer keeps the name that the call has given it.
 pub(super) fn reworded(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
-    match statement.visit(&mut Calls) {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(error) => Err(error),
-    }
+    walk(statement, &mut Calls)
 }
 
 struct Calls;
@@ -173,7 +171,9 @@ impl VisitorMut for Calls {
             plain_type(data_type);
         }
         if let Some(mut several) = several_percentiles(expr) {
-            several.visit(self)?;
+            if let Err(error) = walk(&mut several, self) {
+                return ControlFlow::Break(error);
+            }
             *expr = several;
             return ControlFlow::Continue(());
         }
@@ -275,7 +275,7 @@ const UNITS: [&str; 9] = ["microsecond", "millisecond", "second", "minute", "hou
 fn meaning(call: &Function, rule: &Rule) -> Result<Expr> {
     let given = arguments(call).unwrap_or_default();
     let mut meant = rule.meaning.clone();
-    let _ = visit_expressions_mut(&mut meant, |part| {
+    rewrite_expressions(&mut meant, |part| {
         if let Expr::Identifier(name) = part
             && let Some(at) = rule.parameters.iter().position(|parameter| *parameter == name.value)
         {
@@ -284,7 +284,6 @@ fn meaning(call: &Function, rule: &Rule) -> Result<Expr> {
                 other => Expr::Nested(Box::new(other.clone())),
             };
         }
-        ControlFlow::<()>::Continue(())
     });
     with_clauses(call, &mut meant)?;
     Ok(match meant {

@@ -1,14 +1,12 @@
 //! What the columns of an answer are called that the query gives no name: as
 //! the query writes them. DataFusion's names tell of types and of whole paths.
 
-use std::ops::ControlFlow;
-
 use datafusion::sql::sqlparser::ast::{
     Distinct, Expr, Ident, ObjectNamePart, OrderByKind, Query, Select, SelectItem, SetExpr, Value,
-    visit_expressions_mut,
 };
 
 use super::has_columns;
+use crate::walk::rewrite_expressions;
 
 /// Names each expression of the select list that is not a column alone; the
 /// second of two that are the same gets a number.
@@ -68,7 +66,7 @@ pub(super) fn ordered(query: &mut Query) {
 /// The expression as text, with the names of functions in small letters.
 pub(super) fn written(expr: &Expr) -> String {
     let mut expr = expr.clone();
-    let _ = visit_expressions_mut(&mut expr, |part| {
+    rewrite_expressions(&mut expr, |part| {
         if let Expr::Function(call) = part {
             for name in call.name.0.iter_mut() {
                 if let ObjectNamePart::Identifier(name) = name {
@@ -76,7 +74,6 @@ pub(super) fn written(expr: &Expr) -> String {
                 }
             }
         }
-        ControlFlow::<()>::Continue(())
     });
     expr.to_string()
 }

@@ -3,11 +3,12 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, ExprWithAlias, Ident, NullInclusion, PivotValueSource, TableFactor, Value, visit_expressions,
+    Expr, ExprWithAlias, Ident, NullInclusion, PivotValueSource, TableFactor, Value,
 };
 use shoal_types::{Error, Result};
 
 use crate::plan::written;
+use crate::walk::visit_expressions;
 
 /// Puts a query in the place of the table.
 pub(super) fn reworded(table: &mut TableFactor) -> Result<()> {

@@ -10,9 +10,10 @@ use std::sync::LazyLock;
 
 use datafusion::functions_aggregate::all_default_aggregate_functions;
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{Expr, visit_expressions, visit_expressions_mut};
+use datafusion::sql::sqlparser::ast::Expr;
 
 use super::outputs::written;
+use crate::walk::{rewrite_expressions, visit_expressions};
 
 static AGGREGATES: LazyLock<BTreeSet<String>> =
     LazyLock::new(|| all_default_aggregate_functions().iter().map(|function| function.name().to_owned()).collect());
@@ -30,13 +31,12 @@ pub(super) fn reworded(statement: &mut Statement) {
     });
     let twins = spellings.into_values().filter(|spellings| spellings.len() > 1);
     let wraps: BTreeMap<String, usize> = twins.flat_map(|spellings| spellings.into_iter().zip(1..)).collect();
-    let _ = visit_expressions_mut(statement, |expr| {
+    rewrite_expressions(statement, |expr| {
         if is_aggregate(expr)
             && let Some(times) = wraps.get(&written(expr))
         {
             (0..*times).for_each(|_| wrap_casts(expr));
         }
-        GO_ON
     });
 }
 
@@ -47,21 +47,19 @@ fn is_aggregate(expr: &Expr) -> bool {
 
 fn without_casts(expr: &Expr) -> String {
     let mut expr = expr.clone();
-    let _ = visit_expressions_mut(&mut expr, |part| {
+    rewrite_expressions(&mut expr, |part| {
         if let Expr::Cast { expr: inner, .. } | Expr::Nested(inner) = part {
             *part = inner.as_ref().clone();
         }
-        GO_ON
     });
     written(&expr)
 }
 
 fn wrap_casts(expr: &mut Expr) {
-    let _ = visit_expressions_mut(expr, |part| {
+    rewrite_expressions(expr, |part| {
         // Some places take nothing but a constant.
         if matches!(part, Expr::Cast { expr, .. } if !matches!(**expr, Expr::Value(_))) {
             *part = super::call("coalesce", [part.clone()]);
         }
-        GO_ON
     });
 }

@@ -6,9 +6,9 @@
 //! DataFusion makes a cast of both, which keeps a zone on the first, so that
 //! whatever is done with it next is off by hours (apache/datafusion#25175).
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use crate::walk::rewrite_expressions;
 use arrow::array::timezone::Tz;
 use arrow::array::{Array, ArrayRef, AsArray, PrimitiveArray, StringArray};
 use arrow::compute::cast;
@@ -23,7 +23,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{Expr as SqlExpr, visit_expressions_mut};
+use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
 
 /// The zone of times that have one and do not say which.
 pub(crate) const UTC: &str = "+00:00";
@@ -33,12 +33,11 @@ const NAME: &str = "at_time_zone";
 /// Makes calls of our function of every AT TIME ZONE.
 pub(super) fn reworded(statement: &mut Statement) {
     let Statement::Statement(statement) = statement else { return };
-    let _ = visit_expressions_mut(statement.as_mut(), |expr| {
+    rewrite_expressions(statement.as_mut(), |expr| {
         if let SqlExpr::AtTimeZone { timestamp, time_zone } = expr {
             let args = [timestamp.as_ref().clone(), time_zone.as_ref().clone()];
             *expr = super::call(NAME, args);
         }
-        ControlFlow::<()>::Continue(())
     });
 }
 

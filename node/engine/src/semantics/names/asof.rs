@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, ExcludeSelectItem, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, SelectItem,
-    Spanned, TableAlias, TableFactor, Value, WildcardAdditionalOptions, visit_expressions,
+    Spanned, TableAlias, TableFactor, Value, WildcardAdditionalOptions,
 };
 use shoal_types::{Error, Result};
 
@@ -20,6 +20,7 @@ use super::Resolver;
 use super::scope::{self, Relation, Scope};
 use crate::plan::written;
 use crate::semantics::place;
+use crate::walk::visit_expressions;
 
 /// The column that says until when a row holds; no star shows it.
 const UNTIL: &str = "__until";

@@ -10,13 +10,13 @@ use std::ops::ControlFlow;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, IdentWithAlias,
     RenameSelectItem, SelectItem, SelectItemQualifiedWildcardKind, Spanned, Value, WildcardAdditionalOptions,
-    visit_expressions, visit_expressions_mut,
 };
 use regex::Regex;
 use shoal_types::{Error, Result};
 
 use super::scope::{self, Scope, Shown};
 use crate::semantics::place;
+use crate::walk::{rewrite_expressions, visit_expressions};
 
 const WANTED: &str = "COLUMNS takes a regular expression, COLUMNS('^price'), names, COLUMNS(['a', 'b']), or a star, COLUMNS(* EXCLUDE (a))";
 
@@ -134,11 +134,10 @@ fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
     }
     let one = |chosen: Chosen| {
         let mut expr = expr.clone();
-        let _ = visit_expressions_mut(&mut expr, |part| {
+        rewrite_expressions(&mut expr, |part| {
             if call(part).is_some() {
                 *part = chosen.column.meant.clone();
             }
-            ControlFlow::<()>::Continue(())
         });
         (chosen, expr)
     };

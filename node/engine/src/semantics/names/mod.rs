@@ -27,6 +27,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::Result;
 
+use crate::walk::walk;
 pub(crate) use columns::has_columns;
 use scope::{Column, Relation, Scope, spelled};
 
@@ -271,10 +272,7 @@ impl Resolver<'_> {
 
     fn visit(&mut self, part: &mut impl VisitMut, first: First) -> Result<()> {
         let mut names = Names { resolver: self, first, subqueries: Vec::new(), parameters: Vec::new() };
-        match part.visit(&mut names) {
-            ControlFlow::Continue(()) => Ok(()),
-            ControlFlow::Break(error) => Err(error),
-        }
+        walk(part, &mut names)
     }
 }
 
