@@ -9,7 +9,7 @@ use datafusion::common::DataFusionError;
 use parquet::errors::ParquetError;
 use shoal_types::Error;
 
-pub(crate) use words::{only_here, stopped, syntax};
+pub(crate) use words::{only_here, place, stopped, syntax};
 
 /// A mesh error on its way through DataFusion.
 pub(crate) fn external(error: Error) -> DataFusionError {

@@ -20,6 +20,7 @@
 //! are read in fixed order, a task has a fixed memory budget, and `random()`
 //! and `now()` are fixed by the job. [`fingerprint`] shows it.
 
+mod batches;
 mod bloom;
 mod columns;
 mod config;
@@ -29,12 +30,15 @@ mod engine;
 mod error;
 mod exchange;
 mod fingerprint;
+mod function_names;
 mod json;
+mod object_pieces;
 mod pins;
 mod plan;
 mod programs;
 mod run;
 mod scan;
+mod schema_codec;
 mod script;
 mod semantics;
 mod session;

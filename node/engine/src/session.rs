@@ -10,6 +10,7 @@ use datafusion::execution::cache::cache_manager::{CacheManagerConfig, FileMetada
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
 use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::optimizer::Optimizer;
@@ -17,14 +18,12 @@ use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use object_store::ObjectStore;
 
+use crate::batches::BATCH_ROWS;
 use crate::config::EngineConfig;
 use crate::pins::STORE_URL;
 use crate::plan::{DemoteBroadcast, JoinOrder};
 use crate::run::TaskMemory;
-use crate::{semantics, volatile};
-
-/// Rows per batch.
-pub(crate) const BATCH_ROWS: usize = 8192;
+use crate::{json, semantics, volatile};
 
 /// A build side of a join up to this size is sent to every task instead of
 /// shuffling both sides. Each peer builds its hash table once.
@@ -128,7 +127,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
         .with_physical_optimizer_rules(rules)
         .build();
     volatile::register(&mut state, volatile::UNSEEDED);
-    semantics::register(&mut state);
+    register_functions(&mut state);
     // Without it, TIMESTAMP WITH TIME ZONE would be a time without one. It is
     // set after the functions are made: to_timestamp() would promise a zone
     // that it does not always give.
@@ -140,8 +139,16 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
 pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut state =
         SessionStateBuilder::new().with_config(settings()).with_runtime_env(env).with_default_features().build();
-    semantics::register(&mut state);
+    register_functions(&mut state);
     state
+}
+
+fn register_functions(state: &mut SessionState) {
+    semantics::register(state);
+    for function in json::functions() {
+        // Registering fails only where functions cannot be registered at all.
+        let _ = state.register_udf(function);
+    }
 }
 
 /// DataFusion by itself, for those who may not name it.

@@ -24,8 +24,8 @@ use parquet::file::metadata::ParquetMetaData;
 use super::access::wanted;
 use super::cache::{ColumnCache, ColumnKey, DecodedColumn, Held};
 use super::key_range::KeyRange;
+use crate::batches::BatchStream;
 use crate::bloom::Sieve;
-use crate::exchange::BatchStream;
 
 /// Where pages with at most this share of a row group's rows are wanted, only
 /// they are read.

@@ -5,7 +5,7 @@ use memchr::memmem;
 
 use super::Dialect;
 use super::empties::{Empties, empty_in_quotes};
-use crate::session::BATCH_ROWS;
+use crate::batches::BATCH_ROWS;
 
 /// Room that is made for fields at a time.
 const FIELDS_STEP: usize = 1 << 10;

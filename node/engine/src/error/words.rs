@@ -9,8 +9,6 @@ use datafusion::common::{Column, DataFusionError, SchemaError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Span};
 use shoal_types::Error;
 
-use crate::semantics::place;
-
 const LOOK: &str = "see what a table holds with: SELECT * FROM '…' LIMIT 5";
 
 /// Columns that a message names.
@@ -34,6 +32,14 @@ pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
         other => plan(&other.strip_backtrace()),
     };
     Error::invalid(format!("{what}{at}"), hint)
+}
+
+/// The place in the query as messages name it; nothing where it is not known.
+pub(crate) fn place(span: Span) -> String {
+    match (span.start.line, span.start.column) {
+        (0, _) => String::new(),
+        (line, column) => format!(" (line {line}, column {column})"),
+    }
 }
 
 /// The error of a text that is no statement.

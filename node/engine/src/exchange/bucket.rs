@@ -11,7 +11,7 @@ use super::frames::FrameEncoder;
 use super::outputs::{Bucket, MemoryShare, Output, Outputs};
 use super::size::row_bytes;
 use super::spill::{SpillDir, SpillWriter};
-use crate::session::BATCH_ROWS;
+use crate::batches::BATCH_ROWS;
 
 /// Rows of a bucket are put together into batches of about this many bytes
 /// (or [`BATCH_ROWS`] rows): smaller ones cost more than they hold.

@@ -112,3 +112,62 @@ pub(crate) fn output_frames(
 fn bug(error: ArrowError) -> Error {
     Error::bug(format!("writing an exchange frame: {error}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{Int64Array, StringViewArray};
+    use shoal_types::wire::FRAME_BYTES_MAX;
+
+    use super::*;
+    use crate::exchange::{AnswerReader, read_frames};
+
+    #[test]
+    fn a_value_longer_than_a_frame_comes_through_in_several() {
+        let noise: String = (0..3 * FRAME_BYTES_MAX as u64)
+            .map(|at| char::from(b'a' + (at.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as u8 % 26))
+            .collect();
+        let batch = RecordBatch::try_from_iter([
+            ("n", Arc::new(Int64Array::from(vec![1, 2])) as _),
+            ("s", Arc::new(StringViewArray::from(vec![noise.as_str(), "short"])) as _),
+        ])
+        .unwrap();
+        let (mut encoder, mut frames) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(encoder.encode(&batch).unwrap());
+        assert!(frames.len() > 2 && frames.iter().all(|frame| frame.len() <= FRAME_BYTES_MAX));
+        let (schema, back) = read_frames(frames).unwrap();
+        assert_eq!(schema, batch.schema());
+        assert_eq!(arrow::compute::concat_batches(&schema, &back).unwrap(), batch);
+    }
+
+    #[test]
+    fn rows_without_columns_are_counted() {
+        let schema = Arc::new(arrow::datatypes::Schema::empty());
+        let options = arrow::array::RecordBatchOptions::new().with_row_count(Some(7));
+        let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), vec![], &options).unwrap();
+        let (mut encoder, mut frames) = FrameEncoder::new(&schema).unwrap();
+        frames.extend(encoder.encode(&batch).unwrap());
+        assert_eq!(read_frames(frames).unwrap().1, [batch]);
+    }
+
+    #[test]
+    fn frames_of_two_producers_are_one_stream_without_the_second_schema() {
+        let batch = RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from(vec![1, 2])) as _)]).unwrap();
+        let (mut first, mut frames) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(first.encode(&batch).unwrap());
+        let (mut second, _) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(second.encode(&batch).unwrap());
+        assert_eq!(read_frames(frames).unwrap().1.len(), 2);
+    }
+
+    #[test]
+    fn frames_that_stop_in_the_middle_are_an_error() {
+        let batch = RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from(vec![1, 2])) as _)]).unwrap();
+        let (mut encoder, mut frames) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(encoder.encode(&batch).unwrap());
+        let last = frames.pop().unwrap();
+        frames.push(last.slice(0..last.len() / 2));
+        assert!(matches!(read_frames(frames), Err(Error::BadFrame { .. })));
+        let garbage = AnswerReader::new().push(Bytes::from_static(b"garbage in, error out"));
+        assert!(matches!(garbage, Err(Error::BadFrame { .. })));
+    }
+}

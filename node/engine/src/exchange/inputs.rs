@@ -3,7 +3,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
 use datafusion::common::Result as DfResult;
@@ -18,6 +17,7 @@ use super::borders::Borders;
 use super::fetch::Fetch;
 use super::frames::spilled_frames;
 use super::outputs::{Bucket, Output, Outputs};
+use crate::batches::BatchStream;
 use crate::error::external;
 
 /// A group is fetched from at most this many peers, by one flow from each.
@@ -36,8 +36,6 @@ struct Group {
     /// The outputs that other peers hold.
     remote: BTreeMap<PeerId, Vec<OutputId>>,
 }
-
-pub(crate) type BatchStream = BoxStream<'static, DfResult<RecordBatch>>;
 
 /// What a task reads of other tasks: for each input of its stage, the pinned
 /// outputs in the fixed order of their partitions.

@@ -25,7 +25,7 @@ pub(crate) use compact::compact;
 #[cfg(test)]
 pub(crate) use frames::FrameEncoder;
 pub(crate) use frames::output_frames;
-pub(crate) use inputs::{BatchStream, TaskInputs, local};
+pub(crate) use inputs::{TaskInputs, local};
 pub(crate) use outputs::{KEYS_BUCKET, Output, Outputs};
 pub(crate) use read::{ExchangeReadExec, Gather, limited};
 pub(crate) use size::{VIEW_BYTES, row_bytes, value_bytes};

@@ -11,18 +11,15 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 
 use super::text::Peek;
 use super::{Text, Trouble};
+use crate::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 
 /// Characters of a value that an error shows.
 const SHOWN_CHARS_MAX: usize = 60;
 
-/// The names under which `->` and `->>` are called.
-pub(crate) const EXTRACT: &str = "json_extract";
-pub(crate) const EXTRACT_TEXT: &str = "json_extract_string";
-
 pub(crate) fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
     const ALL: [(What, &str, &[&str]); 6] = [
-        (What::Extract, EXTRACT, &["json_extract_path"]),
-        (What::ExtractText, EXTRACT_TEXT, &["json_extract_path_text", "json_value", "json_extract_scalar"]),
+        (What::Extract, JSON_EXTRACT, &["json_extract_path"]),
+        (What::ExtractText, JSON_EXTRACT_TEXT, &["json_extract_path_text", "json_value", "json_extract_scalar"]),
         (What::Length, "json_array_length", &[]),
         (What::Keys, "json_keys", &["json_object_keys"]),
         (What::IsValid, "json_valid", &[]),

@@ -13,7 +13,7 @@ mod objects;
 mod text;
 
 pub(crate) use column::{Members, NewMembers};
-pub(crate) use functions::{EXTRACT, EXTRACT_TEXT, functions};
+pub(crate) use functions::functions;
 pub(crate) use kind::{Kind, complete, has_lines, sampled};
 pub(crate) use objects::{Objects, line_end, may_be_cut};
 pub(crate) use text::Text;

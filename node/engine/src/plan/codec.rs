@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use arrow::compute::SortOptions;
-use arrow::datatypes::{Schema, SchemaRef};
+use arrow::datatypes::Schema;
 use bytes::Bytes;
-use datafusion::common::{DataFusionError, Result as DfResult, Statistics, internal_datafusion_err, internal_err};
+use datafusion::common::{Result as DfResult, Statistics, internal_datafusion_err, internal_err};
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, PhysicalSortExpr};
@@ -29,6 +29,7 @@ use crate::pins::PinStore;
 use crate::programs::{ArgumentList, ArgumentsExec, ProgramExec, Runner, Work};
 use crate::run::RollupExec;
 use crate::scan::{RecordScan, RecordScanExec};
+use crate::schema_codec::{schema_bytes, schema_of, undecodable};
 use crate::semantics::{ApartExec, failing};
 use crate::tables::with_believed_statistics;
 use crate::volatile;
@@ -314,18 +315,4 @@ impl ShoalCodec {
             inputs: self.inputs.clone(),
         }))
     }
-}
-
-pub(crate) fn schema_bytes(schema: &Schema) -> DfResult<Vec<u8>> {
-    let proto: protobuf::Schema = schema.try_into()?;
-    Ok(proto.encode_to_vec())
-}
-
-pub(crate) fn schema_of(bytes: &[u8]) -> DfResult<SchemaRef> {
-    let proto = protobuf::Schema::decode(bytes).map_err(undecodable)?;
-    Ok(Arc::new((&proto).try_into()?))
-}
-
-fn undecodable(error: prost::DecodeError) -> DataFusionError {
-    internal_datafusion_err!("a plan's bytes do not decode: {error}")
 }

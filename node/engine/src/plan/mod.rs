@@ -52,12 +52,11 @@ use shoal_ports::Planning;
 use shoal_types::{Error, JobPlan, Query, Result, StagePlan, wire};
 
 pub(crate) use cache::PlanCache;
-pub(crate) use codec::{ShoalCodec, decode_plan, schema_bytes, schema_of};
+pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use demote::{DemoteBroadcast, may_broadcast};
 pub(crate) use fragment::{Fragment, JoinKeys, Part, StageFragment, WholeFragment};
 pub(crate) use grammar::{Grammar, written};
 pub(crate) use join_order::JoinOrder;
-pub(crate) use nodes::has_dictionary;
 pub(crate) use sessions::Sessions;
 pub(crate) use statement::tables_of;
 pub(crate) use types::name_of;

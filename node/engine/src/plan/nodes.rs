@@ -7,6 +7,8 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 
+use crate::batches::has_dictionary;
+
 /// Known good: node, and its name in titles (empty: not worth a mention).
 const KNOWN: [(&str, &str); 33] = [
     ("AggregateExec", "aggregate"),
@@ -85,24 +87,6 @@ trait Partitions {
 impl Partitions for dyn ExecutionPlan + '_ {
     fn output_partitioning_count(&self) -> usize {
         self.properties().output_partitioning().partition_count()
-    }
-}
-
-/// Whether values of the type share a dictionary, which streams of several
-/// producers cannot.
-pub(crate) fn has_dictionary(data_type: &arrow::datatypes::DataType) -> bool {
-    use arrow::datatypes::DataType;
-    match data_type {
-        DataType::Dictionary(_, _) | DataType::RunEndEncoded(_, _) => true,
-        DataType::List(item)
-        | DataType::LargeList(item)
-        | DataType::ListView(item)
-        | DataType::LargeListView(item)
-        | DataType::FixedSizeList(item, _)
-        | DataType::Map(item, _) => has_dictionary(item.data_type()),
-        DataType::Struct(fields) => fields.iter().any(|field| has_dictionary(field.data_type())),
-        DataType::Union(fields, _) => fields.iter().any(|(_, field)| has_dictionary(field.data_type())),
-        _ => false,
     }
 }
 

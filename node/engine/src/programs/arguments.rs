@@ -16,7 +16,7 @@ use datafusion::physical_plan::{
 use futures::stream;
 use serde::{Deserialize, Serialize};
 
-use super::{piece, pieces_schema};
+use crate::object_pieces::{piece, pieces_schema};
 
 /// Numbered lines, in partitions.
 ///

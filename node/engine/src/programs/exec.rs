@@ -13,7 +13,8 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions,
 };
 
-use super::{Feed, Role, Runner, StepOutput, Work, output, pieces_schema, records_schema, rows, text};
+use super::{Feed, Role, Runner, StepOutput, Work, output, records_schema, rows, text};
+use crate::object_pieces::pieces_schema;
 
 /// Batches that wait for the next operator.
 const BATCHES_AHEAD: usize = 2;

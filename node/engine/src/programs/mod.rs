@@ -26,7 +26,6 @@ mod text;
 
 pub(crate) use arguments::{ArgumentList, ArgumentsExec};
 pub(crate) use exec::ProgramExec;
-pub(crate) use pieces::{piece, pieces_schema};
 pub(crate) use placeholders::Template;
 pub(crate) use records::records_schema;
 pub(crate) use runner::Runner;

@@ -4,10 +4,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, BinaryArray, RecordBatch, StringArray};
-use arrow::buffer::{Buffer, OffsetBuffer};
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
-use arrow::error::ArrowError;
+use arrow::array::{Array, ArrayRef, AsArray, BinaryArray, RecordBatch};
+use arrow::buffer::Buffer;
+use arrow::datatypes::SchemaRef;
 use bytes::{Bytes, BytesMut};
 use datafusion::common::{DataFusionError, Result as DfResult, internal_datafusion_err};
 use datafusion::execution::SendableRecordBatchStream;
@@ -16,24 +15,13 @@ use shoal_ports::ByteStream;
 use shoal_types::Result;
 use tokio::sync::mpsc;
 
+use crate::object_pieces::{piece, pieces_schema};
+
 /// Pieces of output are put together up to this many bytes.
 const PIECE_BYTES_TARGET: usize = 1 << 20;
 
 /// Pieces that wait to be read.
 const PIECES_AHEAD: usize = 2;
-
-/// Columns `object` and `data`.
-pub(crate) fn pieces_schema() -> SchemaRef {
-    let columns = [Field::new("object", DataType::Utf8, false), Field::new("data", DataType::Binary, false)];
-    Arc::new(Schema::new(columns.to_vec()))
-}
-
-/// One piece of an object.
-pub(crate) fn piece(schema: &SchemaRef, object: &str, data: Vec<u8>) -> Result<RecordBatch, ArrowError> {
-    let offsets = OffsetBuffer::from_lengths([data.len()]);
-    let data = BinaryArray::try_new(offsets, Buffer::from_vec(data), None)?;
-    RecordBatch::try_new(Arc::clone(schema), vec![Arc::new(StringArray::from(vec![object])), Arc::new(data)])
-}
 
 /// Reads pieces, object by object.
 pub(super) struct Pieces {

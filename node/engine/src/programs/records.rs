@@ -9,9 +9,9 @@ use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use shoal_types::Error;
 
 use super::pieces::{Out, column, send};
+use crate::batches::BATCH_ROWS;
+use crate::batches::RECORD_BYTES_MAX;
 use crate::error::external;
-use crate::scan::RECORD_BYTES_MAX;
-use crate::session::BATCH_ROWS;
 
 /// A batch ends early once its lines have this many bytes.
 const BATCH_BYTES_MAX: usize = 4 << 20;

@@ -23,17 +23,15 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{JobId, TaskSpec};
 
+use super::grace_join::table_bytes;
 use super::per_stage::PerStage;
 use crate::bloom::{Bloom, KEYS_MAX, key_hashes};
 use crate::columns::{KeyRange, has_range, narrowed};
-use crate::exchange::{ExchangeReadExec, row_bytes};
+use crate::exchange::ExchangeReadExec;
 use crate::plan::may_broadcast;
 
 /// A shared hash table takes at most this share of a task's memory.
 const SHARED_SHARE: u64 = 3;
-
-/// What a hash table needs for each row.
-const TABLE_ROW_BYTES: usize = 32;
 
 /// Joins without a probe side whose hash tables are made, by the input of the
 /// stage that they were made of.
@@ -94,11 +92,6 @@ async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) 
     let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
     let made = join.execute(0, Arc::clone(context))?.try_next().await;
     if room.is_exceeded() { Ok(None) } else { made.map(|_| Some(Arc::new(join))) }
-}
-
-/// The bytes of these rows in a hash table. They are the same on every peer.
-pub(super) fn table_bytes(batch: &RecordBatch) -> usize {
-    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
 }
 
 /// Whether a join uses a hash table that was made for all tasks of its stage.

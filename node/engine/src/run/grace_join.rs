@@ -7,7 +7,7 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use arrow::array::UInt32Array;
+use arrow::array::{RecordBatch, UInt32Array};
 use arrow::compute::take_record_batch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
@@ -23,9 +23,9 @@ use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, StreamExt, TryStreamExt};
 
-use super::build_sides::{is_shared, table_bytes};
+use crate::batches::BatchStream;
 use crate::error::external;
-use crate::exchange::{BatchStream, BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local};
+use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local, row_bytes};
 use crate::plan::may_broadcast;
 
 /// A build side takes at most this share of its task's memory. It is copied
@@ -38,15 +38,25 @@ const PART_BITS: u32 = 4;
 /// How often parts are split again. Rows of one key never come apart.
 const DEPTH_MAX: u64 = 3;
 
-/// The plan with hash joins that spill, unless they must keep an order.
+/// What a hash table needs for each row.
+const TABLE_ROW_BYTES: usize = 32;
+
+/// The bytes of these rows in a hash table. They are the same on every peer.
+pub(super) fn table_bytes(batch: &RecordBatch) -> usize {
+    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
+}
+
+/// The plan with hash joins that spill, unless they must keep an order or `is_shared`
+/// says that their hash table serves several tasks.
 pub(super) fn with_grace_joins(
     plan: Arc<dyn ExecutionPlan>,
+    is_shared: fn(&HashJoinExec) -> bool,
     task_memory_bytes: u64,
     outputs: &Arc<Outputs>,
     spill_dir: &Arc<SpillDir>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|join| {
-        if !join.downcast_ref().is_some_and(may_split) {
+        if !join.downcast_ref().is_some_and(|join| may_split(join) && !is_shared(join)) {
             return Ok(Transformed::no(join));
         }
         let (outputs, spill_dir) = (Arc::clone(outputs), Arc::clone(spill_dir));
@@ -60,7 +70,7 @@ fn may_split(join: &HashJoinExec) -> bool {
     let is_by_itself = *join.partition_mode() == PartitionMode::Partitioned
         || join.properties().partitioning.partition_count() == 1
         || is_broadcast(join);
-    is_by_itself && !is_shared(join) && !join.null_aware && join.properties().output_ordering().is_none()
+    is_by_itself && !join.null_aware && join.properties().output_ordering().is_none()
 }
 
 /// Whether each partition can read the build side for itself, and gets the same rows.

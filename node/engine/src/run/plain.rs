@@ -11,8 +11,8 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use arrow::error::ArrowError;
 
+use crate::batches::has_dictionary;
 use crate::fingerprint::plain_type;
-use crate::plan::has_dictionary;
 
 /// The schema of what a task gives to others, or as the answer.
 pub(crate) fn plain_schema(schema: &SchemaRef, is_answer: bool) -> SchemaRef {

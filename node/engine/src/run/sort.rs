@@ -29,10 +29,11 @@ pub(crate) use self::buffer::SORTED_ROW_BYTES;
 pub(super) use self::buffer::sort_fields;
 
 use self::buffer::Buffer;
+use crate::batches::BATCH_ROWS;
+use crate::batches::BatchStream;
+use crate::batches::has_dictionary;
 use crate::error::external;
-use crate::exchange::{BATCH_BYTES_TARGET, BatchStream, BucketWriter, Outputs, SpillDir, local, row_bytes};
-use crate::plan::has_dictionary;
-use crate::session::BATCH_ROWS;
+use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, Outputs, SpillDir, local, row_bytes};
 
 /// What a merge holds of each run: two batches, and their keys.
 const MERGED_RUN_BYTES: usize = 4 * BATCH_BYTES_TARGET;

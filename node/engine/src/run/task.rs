@@ -25,7 +25,7 @@ use crate::session::{Surroundings, runtime_env};
 use crate::volatile;
 
 use super::budget::{Account, Budget};
-use super::build_sides::{BuildSides, Built, with_build_sides};
+use super::build_sides::{BuildSides, Built, is_shared, with_build_sides};
 use super::dealer::Dealer;
 use super::grace_join::with_grace_joins;
 use super::join_keys::{KeyWriter, in_scan, published};
@@ -231,7 +231,8 @@ impl TaskRunner {
             Joins::Own => with_build_sides(plan, &Built::new())?,
             Joins::AsPlanned => plan,
         };
-        let plan = with_grace_joins(stoppable(plan, &self.stop)?, self.task.memory_bytes, outputs, spill_dir)?;
+        let plan =
+            with_grace_joins(stoppable(plan, &self.stop)?, is_shared, self.task.memory_bytes, outputs, spill_dir)?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 

@@ -8,8 +8,8 @@ use arrow_avro::reader::ReaderBuilder;
 
 use super::Decode;
 use super::ipc::as_table;
+use crate::batches::BATCH_ROWS;
 use crate::cut::avro_bytes;
-use crate::session::BATCH_ROWS;
 
 /// The columns of an Avro file, by its head.
 pub(crate) fn avro_schema(head: &[u8]) -> Result<SchemaRef, ArrowError> {

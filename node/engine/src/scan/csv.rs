@@ -6,10 +6,10 @@ use arrow::error::ArrowError;
 
 use super::fault::Fault;
 use super::{Decode, RecordScan, ScanFile, encoding_hint};
+use crate::batches::BATCH_ROWS;
 use crate::csv::values::{holds, widened};
 use crate::csv::{Column, Dialect, Records, column, shown, type_name};
 use crate::cut::Quotes;
-use crate::session::BATCH_ROWS;
 
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;

@@ -24,9 +24,10 @@ use super::locate::located;
 use super::paths::PathValues;
 use super::pieces::PiecesDecode;
 use super::text::TextDecode;
-use super::{Decode, RECORD_BYTES_MAX, Reader, RecordScan, ScanFile, Slice};
+use super::{Decode, Reader, RecordScan, ScanFile, Slice};
+use crate::batches::BatchStream;
+use crate::batches::RECORD_BYTES_MAX;
 use crate::error::external;
-use crate::exchange::BatchStream;
 use crate::pins::{Pin, PinStore};
 
 /// A leaf that reads CSV, JSON lines, lines or words.

@@ -5,10 +5,11 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 use arrow::error::ArrowError;
 
 use super::fault::Fault;
-use super::{Decode, RECORD_BYTES_MAX, RecordScan};
+use super::{Decode, RecordScan};
+use crate::batches::BATCH_ROWS;
+use crate::batches::RECORD_BYTES_MAX;
 use crate::csv::type_name;
 use crate::json::{Kind, Members, NewMembers, Objects, Text, Trouble, line_end, may_be_cut};
-use crate::session::BATCH_ROWS;
 
 /// A batch ends early once its objects have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;

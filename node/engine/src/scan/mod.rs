@@ -32,13 +32,6 @@ pub(crate) use encoding::{Encoding, encoding_hint};
 pub(crate) use exec::RecordScanExec;
 pub(crate) use locate::lines_before;
 
-/// A record that goes on for more than this, give or take the piece of bytes
-/// in which it began, is refused: what has come of it is kept in memory, a few
-/// times, and of what is compressed any number of bytes may follow. It is as
-/// much as a chunk that is not compressed may have. (Fewer in tests, lest they
-/// take long.)
-pub(crate) const RECORD_BYTES_MAX: usize = if cfg!(test) { 8 << 20 } else { 64 << 20 };
-
 /// What a scan reads, as its plan carries it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RecordScan {

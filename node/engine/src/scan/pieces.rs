@@ -3,7 +3,8 @@ use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
 
 use super::Decode;
-use crate::programs::{piece, pieces_schema};
+use crate::object_pieces::piece;
+use crate::object_pieces::pieces_schema;
 
 /// Passes bytes on as they are: rows of a file's name and a piece of it. An empty
 /// piece ends them.

@@ -8,7 +8,7 @@ use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 
 use super::Decode;
-use crate::session::BATCH_ROWS;
+use crate::batches::BATCH_ROWS;
 
 /// A batch ends early once its text has this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;

@@ -11,19 +11,12 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
 use super::{pivots, tuples};
+use crate::error::place;
 use crate::walk::walk;
 
 pub(super) fn reworded(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     walk(statement, &mut Clauses)
-}
-
-/// The place in the query as messages name it; nothing where it is not known.
-pub(crate) fn place(span: Span) -> String {
-    match (span.start.line, span.start.column) {
-        (0, _) => String::new(),
-        (line, column) => format!(" (line {line}, column {column})"),
-    }
 }
 
 /// That a clause is not there, and what to write instead.

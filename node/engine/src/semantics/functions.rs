@@ -13,8 +13,8 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::parser::Parser;
 use shoal_types::{Error, Result};
 
-use super::{intervals, outputs, templates};
-use crate::json;
+use super::{interval_arithmetic, outputs, templates};
+use crate::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 use crate::plan::Grammar;
 use crate::walk::{rewrite_expressions, walk};
 
@@ -159,7 +159,7 @@ impl VisitorMut for Calls {
         if let Expr::BinaryOp { left, op, right } = expr
             && matches!(op, BinaryOperator::Arrow | BinaryOperator::LongArrow)
         {
-            let name = if *op == BinaryOperator::Arrow { json::EXTRACT } else { json::EXTRACT_TEXT };
+            let name = if *op == BinaryOperator::Arrow { JSON_EXTRACT } else { JSON_EXTRACT_TEXT };
             *expr = super::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
             return ControlFlow::Continue(());
         }
@@ -182,7 +182,7 @@ impl VisitorMut for Calls {
         {
             return ControlFlow::Break(error);
         }
-        intervals::reworded(expr);
+        interval_arithmetic::reworded(expr);
         unit_as_text(expr);
         bucket_of_months(expr);
         let Some(rule) = rule(expr) else { return ControlFlow::Continue(()) };

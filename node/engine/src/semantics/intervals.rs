@@ -7,52 +7,13 @@ use arrow::array::{AsArray, PrimitiveArray};
 use arrow::datatypes::{DataType, Float64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit};
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Interval, Value};
 
-const SCALED: &str = "scaled_interval";
+use crate::function_names::SCALED_INTERVAL;
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
 const DAY_NS: f64 = 86_400e9;
 const DAYS_OF_MONTH: f64 = 30.0;
-
-/// Puts calls in the place of intervals that are computed.
-pub(super) fn reworded(expr: &mut Expr) {
-    match expr {
-        Expr::Interval(Interval { value, leading_field, .. }) => {
-            if let Expr::Value(number) = value.as_mut()
-                && let Value::Number(digits, _) = &number.value
-            {
-                // Frames of windows take texts alone.
-                number.value = Value::SingleQuotedString(digits.clone());
-            } else if !matches!(value.as_ref(), Expr::Value(_)) && leading_field.is_some() {
-                let one = Box::new(Expr::value(Value::SingleQuotedString("1".to_owned())));
-                let count = std::mem::replace(value, one);
-                *expr = super::call(SCALED, [expr.clone(), *count]);
-            }
-        }
-        Expr::BinaryOp { left, op: BinaryOperator::Multiply, right } => {
-            let (interval, count) = if is_interval(left) {
-                (left, right)
-            } else if is_interval(right) {
-                (right, left)
-            } else {
-                return;
-            };
-            *expr = super::call(SCALED, [interval.as_ref().clone(), count.as_ref().clone()]);
-        }
-        _ => {}
-    }
-}
-
-fn is_interval(expr: &Expr) -> bool {
-    match expr {
-        Expr::Interval(_) => true,
-        Expr::Nested(inner) => is_interval(inner),
-        Expr::Function(call) => call.name.to_string() == SCALED,
-        _ => false,
-    }
-}
 
 pub(super) fn scaled_interval() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(Scaled { signature: Signature::user_defined(Volatility::Immutable) }))
@@ -65,7 +26,7 @@ struct Scaled {
 
 impl ScalarUDFImpl for Scaled {
     fn name(&self) -> &'static str {
-        SCALED
+        SCALED_INTERVAL
     }
 
     fn signature(&self) -> &Signature {
@@ -86,7 +47,7 @@ impl ScalarUDFImpl for Scaled {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
-        let [interval, count] = &args.args[..] else { return exec_err!("{SCALED} takes two arguments") };
+        let [interval, count] = &args.args[..] else { return exec_err!("{SCALED_INTERVAL} takes two arguments") };
         let constant = args.args.iter().all(|arg| matches!(arg, ColumnarValue::Scalar(_)));
         let rows = if constant { 1 } else { args.number_rows };
         let (intervals, counts) = (interval.to_array(rows)?, count.to_array(rows)?);

@@ -13,12 +13,14 @@ mod casts;
 mod checked_arithmetic;
 mod clauses;
 mod descriptions;
+mod desugar;
 mod differences;
 mod extracts;
 mod extremes;
 mod filters;
 mod formats;
 mod functions;
+mod interval_arithmetic;
 mod intervals;
 mod multisets;
 mod names;
@@ -36,6 +38,7 @@ mod times;
 mod tuples;
 mod twins;
 mod whole;
+mod zone_calls;
 mod zones;
 
 use std::sync::Arc;
@@ -46,19 +49,13 @@ use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::expr::NullTreatment;
 use datafusion::logical_expr::{Expr as PlanExpr, LogicalPlan};
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
-};
-use shoal_types::Result;
-
-use crate::json;
 
 pub(crate) use apart::{ApartExec, KeepApart};
 pub(crate) use checked_arithmetic::check_arithmetic;
-pub(crate) use clauses::place;
+use desugar::call;
+pub(crate) use desugar::reworded;
 pub(crate) use filters::PushFilters;
-pub(crate) use names::{Tables, has_columns};
+pub(crate) use names::{Tables, has_columns, resolved};
 pub(crate) use overflow::{ConstantsFit, failing};
 pub(crate) use single::several_rows;
 pub(crate) use zones::UTC;
@@ -78,7 +75,7 @@ pub(crate) fn register(state: &mut SessionState) {
         formats::printf(),
         extracts::all_matches(),
     ];
-    for function in functions.into_iter().chain(json::functions()) {
+    for function in functions {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);
     }
@@ -101,21 +98,6 @@ pub(crate) fn register_quotients(state: &mut SessionState) {
     let _ = state.register_udf(quotients::quotient());
     let _ = state.register_udaf(quotients::average());
     let _ = state.register_expr_planner(Arc::new(quotients::Divisions));
-}
-
-/// Puts a statement into words that DataFusion's planner takes as they are
-/// meant, or refuses what it would overlook.
-pub(crate) fn reworded(statement: &mut Statement) -> Result<()> {
-    functions::reworded(statement)?;
-    clauses::reworded(statement)?;
-    zones::reworded(statement);
-    twins::reworded(statement);
-    Ok(())
-}
-
-/// Puts the column that is meant in the place of each name.
-pub(crate) fn resolved(statement: &mut Statement, tables: &Tables) -> Result<()> {
-    names::resolved(statement, tables)
 }
 
 /// The plan of a query, meaning what the standard says.
@@ -148,19 +130,4 @@ pub(crate) fn narrows_windows(plan: &LogicalPlan) -> DfResult<bool> {
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(found)
-}
-
-/// A call as a statement writes it.
-fn call<const N: usize>(name: &str, args: [Expr; N]) -> Expr {
-    let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
-    Expr::Function(Function {
-        name: ObjectName::from(vec![Ident::new(name)]),
-        uses_odbc_syntax: false,
-        parameters: FunctionArguments::None,
-        args: FunctionArguments::List(FunctionArgumentList { duplicate_treatment: None, args, clauses: vec![] }),
-        filter: None,
-        null_treatment: None,
-        over: None,
-        within_group: vec![],
-    })
 }

@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use crate::walk::rewrite_expressions;
 use arrow::array::timezone::Tz;
 use arrow::array::{Array, ArrayRef, AsArray, PrimitiveArray, StringArray};
 use arrow::compute::cast;
@@ -22,24 +21,11 @@ use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, exec_
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
+
+use crate::function_names::AT_TIME_ZONE as NAME;
 
 /// The zone of times that have one and do not say which.
 pub(crate) const UTC: &str = "+00:00";
-
-const NAME: &str = "at_time_zone";
-
-/// Makes calls of our function of every AT TIME ZONE.
-pub(super) fn reworded(statement: &mut Statement) {
-    let Statement::Statement(statement) = statement else { return };
-    rewrite_expressions(statement.as_mut(), |expr| {
-        if let SqlExpr::AtTimeZone { timestamp, time_zone } = expr {
-            let args = [timestamp.as_ref().clone(), time_zone.as_ref().clone()];
-            *expr = super::call(NAME, args);
-        }
-    });
-}
 
 pub(super) fn at_time_zone() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(AtTimeZone { signature: Signature::user_defined(Volatility::Immutable) }))

@@ -14,10 +14,11 @@ use super::records::bad;
 use super::supertype::united;
 use super::types::table_schema;
 use super::{Guesses, Layout, OpenTable, PathColumns, PinnedTable, Unit};
+use crate::batches::RECORD_BYTES_MAX;
 use crate::csv::Dialect;
 use crate::cut::avro_bytes;
 use crate::pins::{Pin, PinStore};
-use crate::scan::{Compression, Encoding, RECORD_BYTES_MAX, Reader, ScanFile, avro_schema, read_prefix};
+use crate::scan::{Compression, Encoding, Reader, ScanFile, avro_schema, read_prefix};
 
 /// Heads read at the same time.
 const HEADS_AT_ONCE: usize = 16;

@@ -9,11 +9,11 @@ use super::Doubt;
 use super::doubts::DOUBTS_MAX;
 use super::records::{Opened, bad};
 use super::types::merge;
+use crate::batches::BATCH_ROWS;
 use crate::csv::values::{float, holds, integer, widened};
 use crate::csv::{ColumnRef, Head, Options, Records, Spelling, line_of, shown, type_name};
 use crate::pins::Pin;
 use crate::scan::encoding_hint;
-use crate::session::BATCH_ROWS;
 
 /// Finds out by the first records how a file is written and what its columns are called.
 pub(super) fn begin(opened: &mut Opened, pin: &Pin, text: &[u8], separator: u8, told: &Options) -> Result<()> {

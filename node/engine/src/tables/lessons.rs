@@ -19,7 +19,7 @@ use shoal_types::{Error, Result, wire};
 
 use super::Doubt;
 use super::types::merge;
-use crate::plan::{schema_bytes, schema_of};
+use crate::schema_codec::{schema_bytes, schema_of};
 
 /// Queries of which lessons are kept; the oldest is forgotten.
 const QUERIES_MAX: usize = 256;

@@ -15,11 +15,12 @@ use super::types::{merge, table_schema};
 use super::{
     Doubt, Guesses, Layout, Lesson, OpenTable, PathColumns, PinnedTable, ReadOptions, Unit, csv, format_of, json,
 };
+use crate::batches::RECORD_BYTES_MAX;
 use crate::csv::{Dialect, separator};
 use crate::cut::Quotes;
 use crate::json::complete;
 use crate::pins::{Pin, PinSource, PinStore};
-use crate::scan::{Compression, Encoding, RECORD_BYTES_MAX, Reader, ScanFile, read_prefix};
+use crate::scan::{Compression, Encoding, Reader, ScanFile, read_prefix};
 
 /// Types are guessed from this many bytes at the beginning of a part.
 const SAMPLE_BYTES: usize = 512 << 10;

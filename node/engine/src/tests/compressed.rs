@@ -5,7 +5,7 @@ use shoal_types::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::mesh::Mesh;
-use crate::scan::RECORD_BYTES_MAX;
+use crate::batches::RECORD_BYTES_MAX;
 
 const ENDINGS: [&str; 6] = ["gz", "bgz", "bz2", "xz", "zst", "zstd"];
 
@@ -71,14 +71,14 @@ async fn a_record_that_does_not_end_is_refused_before_it_takes_all_memory() {
     for table in ["'b/x.txt.gz'", "words('b/x.txt.gz')", "'b/plain.csv.zst'", "'b/quoted.csv.zst'", "'b/x.jsonl.zst'"] {
         let failed = mesh.sql(&format!("SELECT * FROM {table}")).await.map(|answer| answer.rows());
         assert!(
-            matches!(&failed, Err(Error::BadData { what, .. }) if what.contains("a record is longer than 8 MiB")),
+            matches!(&failed, Err(Error::BadData { what, .. }) if what.contains("a record is longer than 64 MiB")),
             "{table} {failed:?}"
         );
     }
     // Many that do end are none the worse for it.
-    let lines = "x\n".repeat(zeros.len() / 2);
+    let lines = format!("{}\n", "x".repeat(1023)).repeat(zeros.len() / 1024);
     mesh.put("b/many.txt.zst", packed("zst", lines.as_bytes()).await);
     mesh.put("b/blank.csv.zst", packed("zst", format!("a\n1\n{}", "\n".repeat(zeros.len())).as_bytes()).await);
-    assert_eq!(mesh.sql("SELECT count(*) FROM 'b/many.txt.zst'").await.unwrap().text().matches("4718592").count(), 1);
+    assert_eq!(mesh.sql("SELECT count(*) FROM 'b/many.txt.zst'").await.unwrap().text().matches("66560").count(), 1);
     assert_eq!(mesh.sql("SELECT a FROM 'b/blank.csv.zst'").await.unwrap().rows(), 1);
 }

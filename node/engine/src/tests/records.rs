@@ -4,7 +4,7 @@ use shoal_types::Error;
 
 use super::compressed::packed;
 use super::mesh::Mesh;
-use crate::scan::RECORD_BYTES_MAX;
+use crate::batches::RECORD_BYTES_MAX;
 use crate::{CutLimits, EngineConfig};
 
 /// Chunks that are longer than a sample.
@@ -84,7 +84,7 @@ async fn a_file_whose_first_record_is_longer_than_any_sample_is_refused_beside_o
     for table in ["'b/*.csv*'", "'b/c.csv*'", "'b/*.jsonl*'"] {
         let failed = mesh.sql(&format!("SELECT id FROM {table}")).await.map(|answer| answer.text());
         assert!(
-            matches!(&failed, Err(Error::BadData { what, .. }) if what == "its first record is longer than 8 MiB"),
+            matches!(&failed, Err(Error::BadData { what, .. }) if what == "its first record is longer than 64 MiB"),
             "{table} {failed:?}"
         );
     }

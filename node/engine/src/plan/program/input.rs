@@ -18,8 +18,9 @@ use super::splits::{Splitter, group_by_count};
 use crate::csv::Dialect;
 use crate::error::{only_here, planning as planning_error};
 use crate::json::NewMembers;
+use crate::object_pieces::pieces_schema;
 use crate::pins::{ByteSource, Pin, PinStore};
-use crate::programs::{ArgumentList, ArgumentsExec, Feed, OutputNames, Template, pieces_schema};
+use crate::programs::{ArgumentList, ArgumentsExec, Feed, OutputNames, Template};
 use crate::scan::{Compression, Encoding, Reader, RecordScan, RecordScanExec, ScanFile, Slice};
 use crate::tables::{TABLE_FILES_MAX, Unit};
 

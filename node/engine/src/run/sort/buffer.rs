@@ -12,7 +12,8 @@ use datafusion::physical_expr::LexOrdering;
 use datafusion::physical_expr::expressions::Column;
 use futures::stream::{self, StreamExt};
 
-use crate::exchange::{BatchStream, compact, row_bytes, value_bytes};
+use crate::batches::BatchStream;
+use crate::exchange::{compact, row_bytes, value_bytes};
 use crate::run::prefix::{PREFIX_BYTES, Prefix};
 
 /// What sorting a row takes besides its values.

@@ -18,8 +18,8 @@ use shoal_types::{Error, Result};
 
 use super::Resolver;
 use super::scope::{self, Relation, Scope};
+use crate::error::place;
 use crate::plan::written;
-use crate::semantics::place;
 use crate::walk::visit_expressions;
 
 /// The column that says until when a row holds; no star shows it.

@@ -15,7 +15,7 @@ use regex::Regex;
 use shoal_types::{Error, Result};
 
 use super::scope::{self, Scope, Shown};
-use crate::semantics::place;
+use crate::error::place;
 use crate::walk::{rewrite_expressions, visit_expressions};
 
 const WANTED: &str = "COLUMNS takes a regular expression, COLUMNS('^price'), names, COLUMNS(['a', 'b']), or a star, COLUMNS(* EXCLUDE (a))";

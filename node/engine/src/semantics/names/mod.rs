@@ -35,7 +35,7 @@ use scope::{Column, Relation, Scope, spelled};
 pub(crate) type Tables = HashMap<Vec<String>, SchemaRef>;
 
 /// Puts the column that is meant in the place of each name.
-pub(super) fn resolved(statement: &mut Statement, tables: &Tables) -> Result<()> {
+pub(crate) fn resolved(statement: &mut Statement, tables: &Tables) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
     let mut resolver = Resolver { tables, common: Vec::new(), scopes: Vec::new() };

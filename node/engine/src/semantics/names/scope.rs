@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
-use crate::semantics::place;
+use crate::error::place;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Column {
