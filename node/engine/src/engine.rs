@@ -10,8 +10,8 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
 use shoal_types::{
-    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, ProgramOptions, Query, Result,
-    TaskReport, TaskSpec, wire,
+    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, ProgramOptions, Query,
+    QuerySource, Result, TaskReport, TaskSpec, wire,
 };
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
@@ -21,10 +21,12 @@ use crate::columns::ColumnCache;
 use crate::config::EngineConfig;
 use crate::cut::{CutLimits, cutter, ends_record};
 use crate::exchange::{Outputs, SpillDir, output_frames};
-use crate::plan::{Fragment, PlanCache, Planner, Sessions, tables_of};
+use crate::front_end::{FrontEnd, FrontEnds};
+use crate::plan::{Fragment, PlanCache, Planner, Sessions, check_reading, tables_of};
 use crate::run::{Budget, BuildSides, PerStage, Stop, TaskRunner, Workshop};
 use crate::session::{Surroundings, running_state, runtime_env};
-use crate::tables::{Lessons, check_reading};
+use crate::statements::plan_statement;
+use crate::tables::Lessons;
 
 /// Frames of an output that wait for the transport.
 const FRAMES_AHEAD: usize = 4;
@@ -50,6 +52,15 @@ struct Threads {
 impl Engine {
     /// An engine for `peer`. Empties its spill directory.
     pub fn new(config: EngineConfig, peer: PeerId) -> Result<Arc<Self>> {
+        Self::with_front_ends(config, peer, Vec::new())
+    }
+
+    /// An engine that also plans the queries of these front ends, beside SQL.
+    pub fn with_front_ends(
+        config: EngineConfig,
+        peer: PeerId,
+        front_ends: Vec<Arc<dyn FrontEnd>>,
+    ) -> Result<Arc<Self>> {
         let disk = |why: String| Error::DiskFailed { peer, why };
         let spill_dir = Arc::new(SpillDir::new(config.spill_dir.join("outputs"), peer)?);
         let operators = config.spill_dir.join("operators");
@@ -75,6 +86,7 @@ impl Engine {
             config,
             footers,
             version: version(),
+            front_ends: FrontEnds::new(front_ends),
             lessons: Lessons::default(),
             plans: PlanCache::default(),
             sessions: Sessions::default(),
@@ -196,7 +208,17 @@ impl Compute for Engine {
 
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         let workshop = Arc::clone(&self.workshop);
-        self.spawn(async move { workshop.planner.plan(query, planning).await })
+        self.spawn(async move { plan_statement(&workshop.planner, query, &planning).await })
+    }
+
+    fn plan_source(
+        &self,
+        source: QuerySource,
+        task_memory_bytes: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let workshop = Arc::clone(&self.workshop);
+        self.spawn(async move { workshop.planner.plan_source(source, task_memory_bytes, &planning).await })
     }
 
     fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
@@ -226,8 +248,12 @@ impl Compute for Engine {
     }
 
     fn learn(&self, query: &Query, failure: &Error) -> bool {
+        self.learn_source(&QuerySource::sql(&query.sql), failure)
+    }
+
+    fn learn_source(&self, source: &QuerySource, failure: &Error) -> bool {
         let Error::WrongGuess { notes, .. } = failure else { return false };
-        match self.workshop.planner.lessons.learn(&query.sql, notes) {
+        match self.workshop.planner.lessons.learn(source, notes) {
             Ok(()) => true,
             Err(error) => {
                 tracing::warn!(%error, "what a task found out is not understood");

@@ -6,7 +6,7 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
     ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob, ProgramLog,
-    ProgramOptions, ProgramOutput, ProgramReport, Query, Result, TaskReport, TaskSpec,
+    ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, Result, TaskReport, TaskSpec,
 };
 
 use crate::ByteStream;
@@ -29,6 +29,17 @@ pub trait Compute: Send + Sync {
     /// The plan of a query. What is random or depends on the time is fixed
     /// here. Partition counts depend on data and query alone.
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>>;
+
+    /// The plan of a query of any front end, as [`Compute::plan`] of SQL.
+    fn plan_source(
+        &self,
+        source: QuerySource,
+        _task_memory_bytes: u64,
+        _: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let what = format!("this engine has no front end '{}'", source.front_end);
+        futures::future::ready(Err(Error::invalid(what, "send the query as SQL"))).boxed()
+    }
 
     /// The plan of a job that runs a program, as [`Compute::plan`] of a query.
     fn plan_program(&self, _: Arc<ProgramJob>, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
@@ -70,6 +81,11 @@ pub trait Compute: Send + Sync {
     ///
     /// A task says so by [`Error::WrongGuess`](shoal_types::Error::WrongGuess).
     fn learn(&self, _query: &Query, _failure: &Error) -> bool {
+        false
+    }
+
+    /// As [`Compute::learn`], for a plan of [`Compute::plan_source`].
+    fn learn_source(&self, _source: &QuerySource, _failure: &Error) -> bool {
         false
     }
 

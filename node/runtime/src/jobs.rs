@@ -35,7 +35,8 @@ use shoal_objects::gc::holds::Hold;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_types::{
-    Error, FragmentId, JobId, JobPlan, JobSummary, PeerId, ProgramJob, ProgramOptions, ProgramReport, Query, Result,
+    Error, FragmentId, JobId, JobPlan, JobSummary, PeerId, ProgramJob, ProgramOptions, ProgramReport, Query,
+    QuerySource, Result,
 };
 use tokio::sync::mpsc::Receiver;
 
@@ -51,6 +52,11 @@ const FRAMES_MAX: usize = 8;
 /// The work of a job.
 pub(crate) enum Work {
     Query(Query),
+    /// A query of another front end than SQL.
+    Source {
+        source: QuerySource,
+        task_memory_bytes: u64,
+    },
     Program(Arc<ProgramJob>, ProgramOptions),
     /// A part of a query with its plan.
     Plan(JobPlan, Query),

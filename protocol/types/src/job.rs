@@ -31,6 +31,23 @@ impl Query {
     }
 }
 
+/// A query in the language of one of the engine's front ends.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuerySource {
+    /// The name of the front end that can read `bytes`.
+    pub front_end: String,
+    pub bytes: Bytes,
+}
+
+impl QuerySource {
+    /// The name of the front end for SQL text.
+    pub const SQL: &str = "sql";
+
+    pub fn sql(text: &str) -> Self {
+        Self { front_end: Self::SQL.into(), bytes: Bytes::copy_from_slice(text.as_bytes()) }
+    }
+}
+
 /// A job's plan: stages in an order in which every input comes before its
 /// consumer; the last one's output is the answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -40,8 +40,8 @@ pub use former_names::*;
 pub use hashed::HashedChunk;
 pub use ids::{ChunkId, FragmentId, JobId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId};
 pub use job::{
-    Fingerprint, InputPin, JobEvent, JobPlan, JobState, JobSummary, OutputId, Query, StageInput, StagePlan,
-    StageProgress, TaskReport, TaskSpec,
+    Fingerprint, InputPin, JobEvent, JobPlan, JobState, JobSummary, OutputId, Query, QuerySource, StageInput,
+    StagePlan, StageProgress, TaskReport, TaskSpec,
 };
 pub use layout::{Layout, LayoutId, Member};
 pub use merkle_tree::MerkleTree;

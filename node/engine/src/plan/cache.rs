@@ -4,9 +4,9 @@ use datafusion::logical_expr::expr::{Expr, ScalarFunction};
 use datafusion::logical_expr::{LogicalPlan, Volatility};
 use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
-use shoal_types::{ChunkId, FragmentId, JobPlan, Query, Result, StagePlan, wire};
+use shoal_types::{ChunkId, FragmentId, JobPlan, Result, StagePlan, wire};
 
-use crate::tables::PinnedTable;
+use super::PreparedQuery;
 
 /// Bytes of plans that are kept.
 const BYTES_MAX: u64 = 32 << 20;
@@ -37,8 +37,8 @@ impl Default for PlanCache {
 
 impl PlanCache {
     /// What a plan follows from: the query, and the contents of its tables.
-    pub(super) fn key(query: &Query, tables: &[PinnedTable]) -> Result<FragmentId> {
-        let of = (&query.sql, query.task_memory_bytes, tables);
+    pub(super) fn key(query: &PreparedQuery, task_memory_bytes: u64) -> Result<FragmentId> {
+        let of = (&query.source, task_memory_bytes, &query.tables);
         Ok(FragmentId::of(&wire::encode(&of)?))
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, StagePlan, wire};
+use shoal_types::{Error, QuerySource, StagePlan, wire};
 
 use super::codec::{ShoalCodec, decode_plan, encode_plan};
 use super::difference::difference;
@@ -62,7 +62,7 @@ pub(crate) enum JoinKeys {
 /// A query that one task plans and runs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct WholeFragment {
-    pub sql: String,
+    pub source: QuerySource,
     pub tables: Vec<PinnedTable>,
     /// When it was planned, in µs since the epoch: what `now()` gives.
     pub now_us: i64,

@@ -55,7 +55,7 @@ pub(super) async fn look_for(
         }
         let source = ByteSource::Planning(Arc::clone(planning));
         let (state, store, ..) =
-            planner.state(std::slice::from_ref(table), source, None, now_us, &DataType::Utf8View).await?;
+            planner.open_session(std::slice::from_ref(table), source, None, now_us, &DataType::Utf8View).await?;
         let open = open_table(table, &store, &planner.footers, planner.config.scan_bytes_target).await?;
         if !open.guesses.may_have_more {
             continue;

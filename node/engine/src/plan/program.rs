@@ -17,21 +17,20 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use shoal_ports::Planning;
-use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, Query, Result};
+use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
 
 use self::input::MapInput;
 use self::resume::ExistingOutput;
-use super::statement::{self, Parsed, Wanted};
-use super::{Obstacle, Planned, Planner, Scope, spelling, title_of};
-use crate::error::{only_here, planning as planning_error};
+use super::statement::Wanted;
+use super::{Obstacle, Planned, Planner, Scope, title_of};
+use crate::error::planning as planning_error;
+use crate::front_end::SqlQuery;
 use crate::programs::{Feed, OutputNames, ProgramExec, Role, Step, StepOutput, Work, records_schema};
-use crate::semantics;
 use crate::session::Surroundings;
-use crate::tables::{pin_tables, references};
 
 /// What is done to the rows of a plan, one after the other.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Works(pub(super) Vec<Work>);
+pub(crate) struct Works(pub(super) Vec<Work>);
 
 impl Works {
     pub(super) fn over(&self, plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
@@ -71,22 +70,11 @@ impl Planner {
     }
 
     async fn over_query(&self, request: Request<'_>, sql: &str, planning: Arc<dyn Planning>) -> Result<Planned> {
-        let query = Query { task_memory_bytes: request.job.task_memory_bytes, ..Query::new(sql) };
-        let Parsed { mut statement, wanted } = statement::parse(sql)?;
-        if wanted != Wanted::Rows {
+        let (parsed, Wanted::Rows) = SqlQuery::parse(sql)? else {
             return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
-        }
-        semantics::reworded(&mut statement)?;
-        let written = spelling::as_written(&statement);
-        let references = spelling::found(references(&mut statement)?, &written, &planning).await?;
-        only_here(references.iter().flat_map(|reference| reference.patterns.iter().map(String::as_str)))?;
-        let tables = pin_tables(references, &planning, &self.lessons.of(sql)).await?;
-        let (now_us, works) = (Utc::now().timestamp_micros(), request.map_rows());
-        match self.distribute(&query, statement, &tables, &planning, now_us, works.clone()).await {
-            Ok(planned) => Ok(planned),
-            Err(Obstacle::Failed(error)) => Err(error),
-            Err(Obstacle::Whole(why)) => self.whole(&query, tables, now_us, &why, works),
-        }
+        };
+        let query = self.prepare(QuerySource::sql(sql), parsed, &planning).await?;
+        self.plan_job(&query, request.job.task_memory_bytes, &planning, request.map_rows()).await
     }
 
     async fn over_pieces(

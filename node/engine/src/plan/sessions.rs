@@ -85,7 +85,7 @@ mod tests {
 
     use super::*;
     use crate::EngineConfig;
-    use crate::plan::statement::register;
+    use crate::plan::logical_plan::register;
 
     #[test]
     fn a_session_keeps_nothing_of_the_query_before() {

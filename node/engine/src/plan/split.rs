@@ -37,6 +37,17 @@ pub(super) struct Draft {
 }
 
 impl Draft {
+    /// The operators of a stage, one in each line.
+    pub(super) fn display(&self) -> String {
+        let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);
+        match self.join_keys {
+            JoinKeys::FilteredBy(input) => {
+                format!("Bloom filter: keys of stage {}\n{plan}", self.inputs[input].stage())
+            }
+            JoinKeys::Unused | JoinKeys::Published => plan.to_string(),
+        }
+    }
+
     pub(super) fn partitions(&self) -> usize {
         self.plan.output_partitioning().partition_count()
     }

@@ -1,23 +1,14 @@
-//! Statements: which are taken, and where their tables are looked up.
+//! Parses a statement, and tells its kind.
 
-use std::sync::Arc;
-
-use datafusion::catalog::{
-    CatalogProvider, MemoryCatalogProvider, MemorySchemaProvider, SchemaProvider, TableProvider,
-};
-use datafusion::common::{Result as DfResult, TableReference};
-use datafusion::execution::context::SQLOptions;
-use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use shoal_types::{Error, Result};
 
 use super::grammar::Grammar;
+use super::table_refs::table_refs;
 use super::{dialect, shorthand};
 use crate::error::syntax;
 use crate::script::{blank, leading_words, statements};
-use crate::tables::references;
 
 /// How deep expressions and subqueries may nest.
 const NESTING_MAX: usize = 100;
@@ -25,11 +16,12 @@ const NESTING_MAX: usize = 100;
 /// The longest query, in bytes.
 const QUERY_BYTES_MAX: usize = 1 << 20;
 
-const ONLY_QUERIES: &str = "statements only read: SELECT, WITH, VALUES, FROM, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN; \
+/// The hint for a statement that would change something.
+pub(crate) const ONLY_QUERIES: &str = "statements only read: SELECT, WITH, VALUES, FROM, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN; \
                             objects are put and removed with: shoal put, shoal rm";
 
 /// A statement that can be planned.
-pub(super) struct Parsed {
+pub(crate) struct Parsed {
     /// The query, of which something is wanted.
     pub statement: Statement,
     pub wanted: Wanted,
@@ -37,7 +29,7 @@ pub(super) struct Parsed {
 
 /// What a statement wants of its query.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(crate) enum Wanted {
     Rows,
     /// EXPLAIN.
     Plan,
@@ -53,7 +45,7 @@ pub(super) enum Wanted {
 }
 
 /// The one statement in `sql`.
-pub(super) fn parse(sql: &str) -> Result<Parsed> {
+pub(crate) fn parse(sql: &str) -> Result<Parsed> {
     if sql.len() > QUERY_BYTES_MAX {
         return Err(Error::invalid(
             format!("the query has {} bytes", sql.len()),
@@ -88,7 +80,7 @@ pub(super) fn parse(sql: &str) -> Result<Parsed> {
 
 /// The names and patterns of the tables that a statement reads; none where it is wrong.
 pub(crate) fn tables_of(sql: &str) -> Vec<String> {
-    let found = parse(sql).and_then(|mut parsed| references(&mut parsed.statement));
+    let found = parse(sql).and_then(|mut parsed| table_refs(&mut parsed.statement));
     found.map(|found| found.into_iter().flat_map(|table| table.patterns).collect()).unwrap_or_default()
 }
 
@@ -175,38 +167,6 @@ fn query(mut statement: Statement) -> Result<Statement> {
             Err(Error::invalid(format!("{} is not a query", kind.join(" ")), ONLY_QUERIES))
         }
     }
-}
-
-/// Refuses a plan that would change something.
-pub(super) fn only_reads(plan: &LogicalPlan) -> Result<()> {
-    let options = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
-    options.verify_plan(plan).map_err(|_| Error::invalid("the statement is not a query", ONLY_QUERIES))
-}
-
-/// Makes a table known under its name, and the schema and catalog in which
-/// the query looks for it.
-pub(super) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
-    let defaults = &state.config_options().catalog;
-    let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);
-    let catalogs = state.catalog_list();
-    let catalog: Arc<dyn CatalogProvider> = match catalogs.catalog(&resolved.catalog) {
-        Some(catalog) => catalog,
-        None => {
-            let catalog = Arc::new(MemoryCatalogProvider::new());
-            catalogs.register_catalog(resolved.catalog.to_string(), Arc::clone(&catalog) as _);
-            catalog
-        }
-    };
-    let schema: Arc<dyn SchemaProvider> = match catalog.schema(&resolved.schema) {
-        Some(schema) => schema,
-        None => {
-            let schema = Arc::new(MemorySchemaProvider::new());
-            catalog.register_schema(&resolved.schema, Arc::clone(&schema) as _)?;
-            schema
-        }
-    };
-    schema.register_table(resolved.table.to_string(), table)?;
-    Ok(())
 }
 
 #[cfg(test)]

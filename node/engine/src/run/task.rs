@@ -180,7 +180,7 @@ impl TaskRunner {
         let seed = volatile::seed(self.task.output.task);
         let planner = &self.workshop.planner;
         let (memory, account) = self.memory();
-        let (state, store, plan) = planner.plan_whole(whole, source, &memory, seed).await?;
+        let (state, store, plan) = planner.plan_in_task(whole, source, &memory, seed).await?;
         let plan = with_cached_columns(plan, &self.workshop.columns).map_err(|error| running(error, "a plan"))?;
         let plan = works
             .iter()

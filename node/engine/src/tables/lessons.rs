@@ -15,7 +15,7 @@ use std::sync::{Mutex, PoisonError};
 use arrow::datatypes::Schema;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result, wire};
+use shoal_types::{Error, QuerySource, Result, wire};
 
 use super::Doubt;
 use super::types::merge;
@@ -60,11 +60,11 @@ pub(crate) struct Lessons {
 
 impl Lessons {
     /// Takes the notes of an error in.
-    pub(crate) fn learn(&self, sql: &str, notes: &[u8]) -> Result<()> {
-        let sql = blake3::hash(sql.as_bytes());
+    pub(crate) fn learn(&self, source: &QuerySource, notes: &[u8]) -> Result<()> {
+        let query = key_of(source);
         let lesson: Lesson = wire::decode(notes)?;
         let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = queries.iter().position(|(known, _)| *known == sql).and_then(|at| queries.remove(at));
+        let known = queries.iter().position(|(known, _)| *known == query).and_then(|at| queries.remove(at));
         let mut lessons = known.map(|(_, lessons)| lessons).unwrap_or_default();
         match lessons.iter_mut().find(|known| known.file == lesson.file) {
             Some(known) => {
@@ -77,7 +77,7 @@ impl Lessons {
             }
             None => lessons.push(lesson),
         }
-        queries.push_back((sql, lessons));
+        queries.push_back((query, lessons));
         if queries.len() > QUERIES_MAX {
             queries.pop_front();
         }
@@ -85,9 +85,9 @@ impl Lessons {
     }
 
     /// Has a query that another one is made into begin with what that has learned.
-    pub(crate) fn share(&self, from: &str, to: &str) {
+    pub(crate) fn share(&self, from: &QuerySource, to: &QuerySource) {
         let lessons = self.of(from);
-        let to = blake3::hash(to.as_bytes());
+        let to = key_of(to);
         let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
         queries.retain(|(known, _)| *known != to);
         if !lessons.is_empty() {
@@ -95,11 +95,15 @@ impl Lessons {
         }
     }
 
-    pub(crate) fn of(&self, sql: &str) -> Vec<Lesson> {
-        let sql = blake3::hash(sql.as_bytes());
+    pub(crate) fn of(&self, source: &QuerySource) -> Vec<Lesson> {
+        let query = key_of(source);
         let queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
-        queries.iter().find(|(known, _)| *known == sql).map(|(_, lessons)| lessons.clone()).unwrap_or_default()
+        queries.iter().find(|(known, _)| *known == query).map(|(_, lessons)| lessons.clone()).unwrap_or_default()
     }
+}
+
+fn key_of(source: &QuerySource) -> blake3::Hash {
+    blake3::Hasher::new().update(source.front_end.as_bytes()).update(&[0]).update(&source.bytes).finalize()
 }
 
 #[cfg(test)]
@@ -119,11 +123,11 @@ mod tests {
             (DataType::Int64, DataType::Float64),
             (DataType::Utf8View, DataType::Utf8View),
         ] {
-            lessons.learn("one", &of(more)).unwrap();
-            assert_eq!(lessons.of("one")[0].columns().unwrap().field(0).data_type(), &all);
+            lessons.learn(&QuerySource::sql("one"), &of(more)).unwrap();
+            assert_eq!(lessons.of(&QuerySource::sql("one"))[0].columns().unwrap().field(0).data_type(), &all);
         }
-        assert!(lessons.of("two").is_empty());
-        (0..QUERIES_MAX).for_each(|n| lessons.learn(&n.to_string(), &of(DataType::Int64)).unwrap());
-        assert!(lessons.of("one").is_empty());
+        assert!(lessons.of(&QuerySource::sql("two")).is_empty());
+        (0..QUERIES_MAX).for_each(|n| lessons.learn(&QuerySource::sql(&n.to_string()), &of(DataType::Int64)).unwrap());
+        assert!(lessons.of(&QuerySource::sql("one")).is_empty());
     }
 }

@@ -18,20 +18,19 @@ mod provider;
 mod records;
 mod reference;
 mod supertype;
-mod told;
 mod types;
 
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
-use datafusion::common::{ColumnStatistics, Statistics, TableReference};
+use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use serde::{Deserialize, Serialize};
-use shoal_ports::Planning;
 use shoal_types::{Error, Format, Result};
 
 use crate::pins::{Pin, PinStore};
 use crate::scan::{Compression, Reader, ScanFile};
+use crate::table_kind::TableKind;
 
 pub(crate) use align::aligned;
 pub(crate) use doubts::{Doubt, explained};
@@ -40,9 +39,7 @@ pub(crate) use options::ReadOptions;
 pub(crate) use parquet::with_believed_statistics;
 pub(crate) use paths::PathColumns;
 pub(crate) use provider::MeshTable;
-pub(crate) use reference::{Reference, TableKind, references};
-pub(crate) use told::check as check_reading;
-pub use told::lines_above_rows;
+pub(crate) use reference::Reference;
 pub(crate) use types::widen;
 
 /// Files of which a table may be made.
@@ -143,42 +140,6 @@ impl Unit {
     }
 }
 
-/// The files that the references of a query stand for.
-pub(crate) async fn pin_tables(
-    references: Vec<Reference>,
-    planning: &Arc<dyn Planning>,
-    lessons: &[Lesson],
-) -> Result<Vec<PinnedTable>> {
-    let mut tables = Vec::with_capacity(references.len());
-    for mut reference in references {
-        let mut files = Vec::new();
-        for pattern in &reference.patterns {
-            let found = planning.resolve(pattern.clone()).await?;
-            if found.is_empty() {
-                let what = format!("there is nothing named '{pattern}'");
-                return Err(Error::not_found(what, "see what there is with: shoal ls"));
-            }
-            files.extend(found);
-        }
-        if files.len() > TABLE_FILES_MAX {
-            return Err(Error::invalid(
-                format!(
-                    "'{}' stands for {} files; a table has at most {TABLE_FILES_MAX}",
-                    reference.patterns.join(", "),
-                    files.len()
-                ),
-                "name fewer of them, or put them together into larger ones",
-            ));
-        }
-        reference.take_told(&files)?;
-        let pins = files.into_iter().map(Pin::new).collect::<Result<Vec<_>>>()?;
-        let is_of = |lesson: &&Lesson| pins.iter().any(|pin| pin.key == lesson.file);
-        let lessons = lessons.iter().filter(is_of).cloned().collect();
-        tables.push(PinnedTable { reference, pins, lessons });
-    }
-    Ok(tables)
-}
-
 /// Finds out a table's columns, statistics and units.
 pub(crate) async fn open_table(
     table: &PinnedTable,
@@ -250,16 +211,5 @@ fn format_of(pin: &Pin) -> Format {
             format => format,
         },
         _ => by_name,
-    }
-}
-
-impl Reference {
-    /// The reference as DataFusion keeps it.
-    pub(crate) fn table_reference(&self) -> TableReference {
-        match &self.path[..] {
-            [schema, table] => TableReference::partial(schema.as_str(), table.as_str()),
-            [catalog, schema, table] => TableReference::full(catalog.as_str(), schema.as_str(), table.as_str()),
-            path => TableReference::bare(path.join(".")),
-        }
     }
 }

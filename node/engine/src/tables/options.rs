@@ -4,11 +4,11 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, FunctionArg, Functio
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use super::TableKind;
 use super::types::sql_type;
 use crate::csv::values::Decimal;
 use crate::csv::{ColumnRef, Options};
 use crate::scan::{Compression, Encoding};
+use crate::table_kind::TableKind;
 
 /// How the files of a table are written, as far as the query says it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,8 +63,15 @@ const PARQUET: &[&str] = &["filename", "hive_partitioning", "union_by_name"];
 const TEXT: &[&str] = &["encoding", "compression"];
 
 impl ReadOptions {
+    /// Reads the arguments that follow the files in a call of `function`.
+    pub(crate) fn from_arguments(kind: TableKind, function: &str, arguments: &[FunctionArg]) -> Result<Self> {
+        let mut options = Self::default();
+        arguments.iter().try_for_each(|argument| options.take(kind, function, argument))?;
+        Ok(options)
+    }
+
     /// Takes one argument in, as `delim => ';'`.
-    pub(crate) fn take(&mut self, kind: TableKind, function: &str, argument: &FunctionArg) -> Result<()> {
+    fn take(&mut self, kind: TableKind, function: &str, argument: &FunctionArg) -> Result<()> {
         let (name, value) = match argument {
             FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (name.value.clone(), value),
             FunctionArg::ExprNamed { name: Expr::Identifier(name), arg: FunctionArgExpr::Expr(value), .. } => {

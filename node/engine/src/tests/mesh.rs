@@ -17,7 +17,7 @@ use shoal_types::{
 };
 use tempfile::TempDir;
 
-use crate::{CutLimits, Engine, EngineConfig, cutter, read_frames};
+use crate::{CutLimits, Engine, EngineConfig, FrontEnd, cutter, read_frames};
 
 /// Chunks are small here, so that little data has many.
 pub(super) const CUTS: CutLimits = CutLimits { target_bytes: 16 << 10, max_bytes: 1 << 20, min_bytes: 256 };
@@ -81,11 +81,19 @@ impl Mesh {
     }
 
     pub(super) fn with(peers: usize, change: impl Fn(EngineConfig) -> EngineConfig) -> Arc<Self> {
+        Self::with_front_ends(peers, change, &[])
+    }
+
+    pub(super) fn with_front_ends(
+        peers: usize,
+        change: impl Fn(EngineConfig) -> EngineConfig,
+        front_ends: &[Arc<dyn FrontEnd>],
+    ) -> Arc<Self> {
         let dirs: Vec<_> = (0..peers).map(|_| TempDir::new().unwrap()).collect();
         let engines = dirs
             .iter()
             .enumerate()
-            .map(|(at, dir)| Engine::new(change(small_config(dir)), peer(at)).unwrap())
+            .map(|(at, dir)| Engine::with_front_ends(change(small_config(dir)), peer(at), front_ends.to_vec()).unwrap())
             .collect();
         Arc::new(Self {
             engines,

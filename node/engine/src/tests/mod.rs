@@ -5,6 +5,7 @@ mod blocks;
 mod compressed;
 mod csv;
 mod formats;
+mod front_end;
 mod json;
 mod memory;
 mod mesh;

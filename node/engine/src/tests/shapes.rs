@@ -479,7 +479,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
     let fragment = crate::plan::Fragment {
         engine: "shoal 0.0.0".into(),
         part: crate::plan::Part::Whole(crate::plan::WholeFragment {
-            sql: "SELECT 1".into(),
+            source: shoal_types::QuerySource::sql("SELECT 1"),
             tables: vec![],
             now_us: 0,
         }),

@@ -22,7 +22,7 @@ use shoal_job::{Action, Event, Job, JobConfig};
 use shoal_ports::TaskHandle;
 use shoal_types::{
     ChunkId, Error, ErrorClass, Fingerprint, FragmentId, InputPin, JobEvent, JobId, JobPlan, JobState, JobSummary,
-    OutputId, PeerId, ProgramInput, ProgramJob, ProgramOptions, Query, Result, StageId, TaskSpec,
+    OutputId, PeerId, ProgramInput, ProgramJob, ProgramOptions, Query, QuerySource, Result, StageId, TaskSpec,
 };
 use tokio::sync::mpsc::Sender;
 
@@ -84,6 +84,8 @@ pub(crate) struct State {
     jobs: Arc<Jobs>,
     id: JobId,
     query: Query,
+    /// What is planned in the place of the SQL of `query`.
+    source: Option<QuerySource>,
     /// The programs that it runs, and the peers that allow them.
     program: Option<(Arc<ProgramJob>, Permissions)>,
     program_options: ProgramOptions,
@@ -122,9 +124,14 @@ impl Actor for Coordinator {
 
     async fn pre_start(&self, myself: ActorRef<Self::Msg>, start: Start) -> Result<State, ActorProcessingErr> {
         let Start { jobs, id, work, events, frames } = start;
-        let mut program_options = ProgramOptions::default();
+        let (mut program_options, mut source) = (ProgramOptions::default(), None);
         let (title, query, planned, program) = match work {
             Work::Query(query) => (query.sql.clone(), query, None, None),
+            Work::Source { source: given, task_memory_bytes } => {
+                let title = format!("a query of the front end {}", given.front_end);
+                source = Some(given);
+                (title, Query { task_memory_bytes, ..Query::new("") }, None, None)
+            }
             Work::Plan(plan, query) => (plan.title.clone(), query, Some(plan), None),
             Work::Program(job, options) => {
                 program_options = options;
@@ -159,6 +166,7 @@ impl Actor for Coordinator {
             involved: BTreeSet::new(),
             watch: jobs.watch_members(&myself),
             query,
+            source,
             jobs,
         };
         match planned {
@@ -211,13 +219,14 @@ impl State {
         self.plans += 1;
         let (jobs, query, myself) = (self.jobs.clone(), self.query.clone(), myself.clone());
         let program = self.program.as_ref().map(|(job, _)| (job.clone(), self.program_options.clone()));
+        let source = self.source.clone();
         self.jobs.spawn("plan", async move {
             let tables = Arc::new(Tables::of(&jobs, query.clone()));
-            let plan = match program {
-                Some((program, options)) => {
-                    jobs.ports.compute.plan_program_with(program, options, tables.clone()).await
-                }
-                None => jobs.ports.compute.plan(query, tables.clone()).await,
+            let compute = &jobs.ports.compute;
+            let plan = match (program, source) {
+                (Some((program, options)), _) => compute.plan_program_with(program, options, tables.clone()).await,
+                (None, Some(source)) => compute.plan_source(source, query.task_memory_bytes, tables.clone()).await,
+                (None, None) => compute.plan(query, tables.clone()).await,
             };
             let _ = myself.cast(CoordinatorMsg::Planned(plan.map(|plan| (plan, Some(tables)))));
         });
@@ -228,7 +237,11 @@ impl State {
     fn plan_again(&mut self, myself: &ActorRef<CoordinatorMsg>, failure: &Error) -> bool {
         let may = self.elapsed.is_none() && !self.is_answered && (1..PLANS_MAX).contains(&self.plans);
         let compute = &self.jobs.ports.compute;
-        if !may || !compute.learn(&self.query, failure) {
+        let learn = || match &self.source {
+            Some(source) => compute.learn_source(source, failure),
+            None => compute.learn(&self.query, failure),
+        };
+        if !may || !learn() {
             return false;
         }
         tracing::debug!(job = %self.id, %failure, "planning the query again");
@@ -265,6 +278,9 @@ impl State {
             Ok(job) => job,
             Err(error) => return vec![Action::Failed(Error::bug(format!("a plan that cannot be run: {}", error.0)))],
         };
+        if self.source.is_some() {
+            self.title.clone_from(&plan.title);
+        }
         let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
         self.fragments =
             plan.stages.iter().map(|stage| (FragmentId::of(&stage.fragment), stage.fragment.clone())).collect();

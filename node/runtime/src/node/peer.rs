@@ -24,8 +24,8 @@ use shoal_ports::{Inbound, Ports};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Error, Etag, Format, JobId, JobSummary,
     Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, ProgramOptions,
-    ProgramReport, Query, RecoveryStats, RegisterPlace, Request, RequestId, Response, Result, RoleChange, Secrets,
-    Status,
+    ProgramReport, Query, QuerySource, RecoveryStats, RegisterPlace, Request, RequestId, Response, Result, RoleChange,
+    Secrets, Status,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -282,6 +282,12 @@ impl Peer {
     pub async fn query(&self, query: Query) -> Result<Answer> {
         self.services.require_layout()?;
         self.services.jobs.start(Work::Query(query))
+    }
+
+    /// Runs a query of any front end that the engine has. This peer coordinates it.
+    pub async fn query_source(&self, source: QuerySource, task_memory_bytes: u64) -> Result<Answer> {
+        self.services.require_layout()?;
+        self.services.jobs.start(Work::Source { source, task_memory_bytes })
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.

@@ -1,21 +1,29 @@
+//! `EXPLAIN`: the stages of a query and their operators.
+
 use std::sync::Arc;
 
 use arrow::array::{Int64Array, RecordBatch, StringArray};
 use arrow::datatypes::{DataType, Field, Schema};
-use datafusion::datasource::memory::MemorySourceConfig;
-use datafusion::physical_plan::displayable;
-use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan, wire};
+use shoal_ports::Planning;
+use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan};
 
-use super::codec::{ShoalCodec, encode_plan};
-use super::fragment::{Fragment, JoinKeys, Part, StageFragment};
-use super::split::Draft;
-use super::{Planned, title_of};
+use crate::plan::{Planned, Planner, PreparedQuery, Works};
+
+pub(super) async fn plan(
+    planner: &Planner,
+    query: &PreparedQuery,
+    task_memory_bytes: u64,
+    planning: &Arc<dyn Planning>,
+) -> Result<JobPlan> {
+    let planned = planner.plan_job(query, task_memory_bytes, planning, Works::default()).await?;
+    planner.constant_job(query.parsed.text(), &plan_rows(&planned)?, planning)
+}
 
 /// The text of a job's plan: a row per line, with the number of its stage.
 ///
 /// Scalar subqueries have been run by then: the plan that follows from their
 /// values is the one that is shown.
-pub(super) fn text(planned: &Planned) -> Result<RecordBatch> {
+fn plan_rows(planned: &Planned) -> Result<RecordBatch> {
     let mut numbers = Vec::new();
     let mut lines = Vec::new();
     for (at, (stage, display)) in planned.job.stages.iter().zip(&planned.displays).enumerate() {
@@ -32,41 +40,6 @@ pub(super) fn text(planned: &Planned) -> Result<RecordBatch> {
     ]));
     let columns = vec![Arc::new(Int64Array::from(numbers)) as _, Arc::new(StringArray::from(lines)) as _];
     RecordBatch::try_new(schema, columns).map_err(|error| Error::bug(format!("writing a plan as rows: {error}")))
-}
-
-/// The operators of a stage, one in each line.
-pub(super) fn stage(draft: &Draft) -> String {
-    let plan = displayable(draft.plan.as_ref()).indent(false);
-    match draft.join_keys {
-        JoinKeys::FilteredBy(input) => format!("Bloom filter: keys of stage {}\n{plan}", draft.inputs[input].stage()),
-        JoinKeys::Unused | JoinKeys::Published => plan.to_string(),
-    }
-}
-
-/// A job whose answer is these rows, which are known without one.
-pub(super) fn constant(title: &str, rows: &RecordBatch, version: &str, codec: &ShoalCodec) -> Result<JobPlan> {
-    let failed = |what: String| Error::bug(format!("writing rows into a plan: {what}"));
-    let plan = MemorySourceConfig::try_new_exec(&[vec![rows.clone()]], rows.schema(), None)
-        .map_err(|error| failed(error.to_string()))?;
-    let fragment = StageFragment {
-        plan: encode_plan(&(plan as _), codec).map_err(|error| failed(error.to_string()))?,
-        dealt: false,
-        join_keys: JoinKeys::Unused,
-        bucket_offset: 0,
-        buckets: 1,
-        answer: true,
-        pins: Vec::new(),
-    };
-    let fragment = wire::encode(&Fragment { engine: version.to_owned(), part: Part::Stage(fragment) })?;
-    let stage = StagePlan {
-        title: "what is known".into(),
-        fragment,
-        partitions: 1,
-        buckets: 1,
-        inputs: Vec::new(),
-        chunks: vec![Vec::new()],
-    };
-    Ok(JobPlan { title: title_of(title), stages: vec![stage], engine: version.to_owned() })
 }
 
 fn heading(job: &JobPlan, stage: &StagePlan, last: bool) -> String {

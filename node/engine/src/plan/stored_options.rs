@@ -3,18 +3,19 @@
 //! They are kept beside the object's manifest as they were written, and count
 //! wherever a query does not say itself how the file is read.
 
-use datafusion::sql::sqlparser::ast::{Expr, FunctionArg, FunctionArguments};
+use datafusion::sql::sqlparser::ast::{Expr, FunctionArguments};
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use shoal_ports::{TableFile, TableSource};
 use shoal_types::{Error, Format, Manifest, Result};
 
-use super::{ReadOptions, Reference, TableKind};
 use crate::plan::Grammar;
 use crate::scan::Compression;
+use crate::table_kind::TableKind;
+use crate::tables::{ReadOptions, Reference};
 
 /// Refuses options with which a file of that name and format cannot be read.
-pub(crate) fn check(name: &str, format: Format, text: &str) -> Result<()> {
+pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()> {
     if text.len() > Manifest::READING_BYTES_MAX {
         let what = format!("the options for '{name}' have {} bytes", text.len());
         return Err(Error::invalid(what, format!("they may have {}", Manifest::READING_BYTES_MAX)));
@@ -61,56 +62,49 @@ fn parsed(kind: TableKind, text: &str) -> Result<ReadOptions> {
     if parser.peek_token_ref().token != Token::EOF || list.args.is_empty() || !list.clauses.is_empty() {
         return Err(wrong());
     }
-    let mut options = ReadOptions::default();
-    list.args.iter().try_for_each(|argument: &FunctionArg| options.take(kind, function, argument))?;
-    Ok(options)
+    ReadOptions::from_arguments(kind, function, &list.args)
 }
 
-impl Reference {
-    /// Takes the options of its files, if the query gives none.
-    pub(super) fn take_told(&mut self, files: &[TableFile]) -> Result<()> {
-        let may_be_told = matches!(self.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
-        if !may_be_told || self.options != ReadOptions::default() {
-            return Ok(());
-        }
-        let told = |file: &TableFile| match &file.source {
-            TableSource::Object(_, manifest) => manifest.reading.clone(),
-            TableSource::Local { .. } => None,
-        };
-        let Some((first, others)) = files.split_first() else { return Ok(()) };
-        let reading = told(first);
-        if let Some(other) = others.iter().find(|other| told(other) != reading) {
-            let said = |reading: Option<String>| reading.map_or("no options".into(), |reading| format!("({reading})"));
-            let what = format!(
-                "{} was put with {}, and {} with {}: no table of both",
-                first.name,
-                said(reading),
-                other.name,
-                said(told(other))
-            );
-            return Err(Error::invalid(
-                what,
-                "say how all are read: read_csv('…', delim => ';'); or put them again alike",
-            ));
-        }
-        let Some(reading) = reading else { return Ok(()) };
-        let kind = match (self.kind, Format::of_name(Compression::of_name(&first.name).1), first.manifest()) {
-            (TableKind::ByName, by_name, manifest) => match manifest.map_or(by_name, |manifest| manifest.format) {
-                Format::Json => TableKind::Json,
-                Format::Text => TableKind::Text,
-                Format::Csv => TableKind::Csv,
-                _ if by_name == Format::Json => TableKind::Json,
-                _ if by_name == Format::Text => TableKind::Text,
-                _ => TableKind::Csv,
-            },
-            (kind, ..) => kind,
-        };
-        // Those of another format than the query reads it as are not for it.
-        if let Ok(options) = parsed(kind, &reading) {
-            self.options = options;
-        }
-        Ok(())
+/// Gives a table the options of its files, if the query gives none.
+pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile]) -> Result<()> {
+    let may_be_told = matches!(reference.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
+    if !may_be_told || reference.options != ReadOptions::default() {
+        return Ok(());
     }
+    let told = |file: &TableFile| match &file.source {
+        TableSource::Object(_, manifest) => manifest.reading.clone(),
+        TableSource::Local { .. } => None,
+    };
+    let Some((first, others)) = files.split_first() else { return Ok(()) };
+    let reading = told(first);
+    if let Some(other) = others.iter().find(|other| told(other) != reading) {
+        let said = |reading: Option<String>| reading.map_or("no options".into(), |reading| format!("({reading})"));
+        let what = format!(
+            "{} was put with {}, and {} with {}: no table of both",
+            first.name,
+            said(reading),
+            other.name,
+            said(told(other))
+        );
+        return Err(Error::invalid(what, "say how all are read: read_csv('…', delim => ';'); or put them again alike"));
+    }
+    let Some(reading) = reading else { return Ok(()) };
+    let kind = match (reference.kind, Format::of_name(Compression::of_name(&first.name).1), first.manifest()) {
+        (TableKind::ByName, by_name, manifest) => match manifest.map_or(by_name, |manifest| manifest.format) {
+            Format::Json => TableKind::Json,
+            Format::Text => TableKind::Text,
+            Format::Csv => TableKind::Csv,
+            _ if by_name == Format::Json => TableKind::Json,
+            _ if by_name == Format::Text => TableKind::Text,
+            _ => TableKind::Csv,
+        },
+        (kind, ..) => kind,
+    };
+    // Those of another format than the query reads it as are not for it.
+    if let Ok(options) = parsed(kind, &reading) {
+        reference.options = options;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -119,9 +113,9 @@ mod tests {
 
     #[test]
     fn options_are_those_of_the_function_for_the_format() {
-        assert!(check("b/x.csv", Format::Csv, "delim => ';', types => {'zip': 'VARCHAR'}").is_ok());
-        assert!(check("b/x.csv.gz", Format::Gzip, "header = false").is_ok());
-        assert!(check("b/x.jsonl", Format::Json, "encoding => 'latin-1'").is_ok());
+        assert!(check_reading("b/x.csv", Format::Csv, "delim => ';', types => {'zip': 'VARCHAR'}").is_ok());
+        assert!(check_reading("b/x.csv.gz", Format::Gzip, "header = false").is_ok());
+        assert!(check_reading("b/x.jsonl", Format::Json, "encoding => 'latin-1'").is_ok());
         for (name, format, text) in [
             ("b/x.csv", Format::Csv, "delimm => ';'"),
             ("b/x.csv", Format::Csv, "';'"),
@@ -130,9 +124,9 @@ mod tests {
             ("b/x.txt", Format::Text, "delim => ';'"),
             ("b/x.parquet", Format::Parquet, "header => true"),
         ] {
-            assert!(matches!(check(name, format, text), Err(Error::Invalid { .. })), "{name} {text}");
+            assert!(matches!(check_reading(name, format, text), Err(Error::Invalid { .. })), "{name} {text}");
         }
-        assert!(check("b/x.csv", Format::Csv, &format!("nullstr => '{}'", "x".repeat(1000))).is_err());
+        assert!(check_reading("b/x.csv", Format::Csv, &format!("nullstr => '{}'", "x".repeat(1000))).is_err());
         assert_eq!(lines_above_rows("header => false, skip => 2").unwrap(), (Some(false), 2));
     }
 }

@@ -1,0 +1,90 @@
+//! Front ends: the languages in which a query can arrive.
+//!
+//! ```text
+//! QuerySource ─▶ FrontEnd::parse ─▶ ParsedQuery::tables ─▶ (the engine takes snapshots
+//!                                                            and registers the tables)
+//!                                   ParsedQuery::logical_plan ─▶ the planner
+//! ```
+//!
+//! The planner knows no query language. A job that runs in one task carries its
+//! [`QuerySource`], so every peer needs the same front ends.
+
+mod sql;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use shoal_types::{Error, QuerySource, Result};
+
+use crate::table_kind::TableKind;
+use crate::tables::{ReadOptions, Reference};
+
+use self::sql::SqlFrontEnd;
+pub(crate) use self::sql::SqlQuery;
+
+/// Reads the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
+pub trait FrontEnd: Send + Sync {
+    /// The name by which a [`QuerySource`] chooses this front end.
+    fn name(&self) -> &str;
+
+    /// Parses a query. The same bytes must give the same query on every peer.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the bytes are no query.
+    fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>>;
+}
+
+/// A query whose tables are named and not yet opened.
+#[async_trait]
+pub trait ParsedQuery: Send + Sync {
+    /// The query as people read it, for the job's title and for hints in errors.
+    fn text(&self) -> &str;
+
+    /// The tables that the query reads.
+    fn tables(&self) -> &[TableRequest];
+
+    /// Builds the logical plan in a session that has these tables. It may be called several times.
+    ///
+    /// The front end applies its own analyzer rules, since languages differ in
+    /// what a cast or a subquery means.
+    async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan>;
+}
+
+/// A table that a query asks for.
+#[derive(Debug, Clone)]
+pub struct TableRequest {
+    pub(crate) reference: Reference,
+    /// Another name to try if nothing matches the first.
+    pub(crate) fallback: Option<String>,
+}
+
+impl TableRequest {
+    /// Asks for the files that match `patterns`, as the session's table `name`.
+    pub fn new(name: impl Into<String>, patterns: Vec<String>) -> Self {
+        let (path, options) = (vec![name.into()], ReadOptions::default());
+        Self { reference: Reference { path, patterns, kind: TableKind::ByName, options }, fallback: None }
+    }
+}
+
+/// The front ends of an engine. SQL is always one of them.
+pub(crate) struct FrontEnds(Vec<Arc<dyn FrontEnd>>);
+
+impl FrontEnds {
+    pub(crate) fn new(others: Vec<Arc<dyn FrontEnd>>) -> Self {
+        Self([Arc::new(SqlFrontEnd) as _].into_iter().chain(others).collect())
+    }
+
+    pub(crate) fn parse(&self, source: &QuerySource) -> Result<Box<dyn ParsedQuery>> {
+        let Some(front_end) = self.0.iter().find(|front_end| front_end.name() == source.front_end) else {
+            let names: Vec<&str> = self.0.iter().map(|front_end| front_end.name()).collect();
+            return Err(Error::invalid(
+                format!("this peer has no front end '{}'", source.front_end),
+                format!("it has: {}; all peers of a mesh need the same", names.join(", ")),
+            ));
+        };
+        front_end.parse(&source.bytes)
+    }
+}

@@ -1,0 +1,86 @@
+//! The front end for SQL text: the one place where a query is parsed, rewritten and bound.
+//!
+//! ```text
+//! text ─▶ parse ─▶ desugar ─▶ table_refs ─▶ bind ─▶ DataFusion's logical plan ─▶ analyze
+//! ```
+
+use async_trait::async_trait;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::sql::parser::Statement;
+use shoal_types::{Error, QuerySource, Result};
+
+use super::{FrontEnd, ParsedQuery, TableRequest};
+use crate::error::external;
+use crate::plan::{Parsed, TableRef, Wanted, parse, table_refs};
+use crate::semantics::{Tables, corrected, resolved, reworded};
+use crate::tables::{ReadOptions, Reference};
+
+pub(super) struct SqlFrontEnd;
+
+impl FrontEnd for SqlFrontEnd {
+    fn name(&self) -> &str {
+        QuerySource::SQL
+    }
+
+    fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
+        let sql = str::from_utf8(bytes).map_err(|_| Error::invalid("the query is not UTF-8", "send it as UTF-8"))?;
+        match SqlQuery::parse(sql)? {
+            (query, Wanted::Rows) => Ok(query),
+            _ => Err(Error::invalid("the statement is not a query", "for example SELECT * FROM 'trips/*.csv'")),
+        }
+    }
+}
+
+/// A desugared SQL query.
+pub(crate) struct SqlQuery {
+    text: String,
+    statement: Statement,
+    tables: Vec<TableRequest>,
+}
+
+impl SqlQuery {
+    /// Returns the query within a statement, and what the statement wants of it.
+    pub(crate) fn parse(sql: &str) -> Result<(Box<Self>, Wanted)> {
+        let Parsed { mut statement, wanted } = parse(sql)?;
+        reworded(&mut statement)?;
+        let tables = table_refs(&mut statement)?.into_iter().map(table_request).collect::<Result<_>>()?;
+        Ok((Box::new(Self { text: sql.to_owned(), statement, tables }), wanted))
+    }
+
+    async fn columns_by_table(&self, session: &SessionState) -> DfResult<Tables> {
+        let mut columns = Tables::with_capacity(self.tables.len());
+        for TableRequest { reference, .. } in &self.tables {
+            let name = reference.table_reference();
+            if let Some(table) = session.schema_for_ref(name.clone())?.table(name.table()).await? {
+                columns.insert(reference.path.clone(), table.schema());
+            }
+        }
+        Ok(columns)
+    }
+}
+
+#[async_trait]
+impl ParsedQuery for SqlQuery {
+    fn text(&self) -> &str {
+        &self.text
+    }
+
+    fn tables(&self) -> &[TableRequest] {
+        &self.tables
+    }
+
+    async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+        let columns = self.columns_by_table(session).await?;
+        let mut statement = self.statement.clone();
+        resolved(&mut statement, &columns).map_err(external)?;
+        corrected(session.statement_to_plan(statement).await?)
+    }
+}
+
+fn table_request(table: TableRef) -> Result<TableRequest> {
+    let TableRef { path, patterns, spelling, kind, function, options } = table;
+    let options = ReadOptions::from_arguments(kind, &function, &options)?;
+    Ok(TableRequest { reference: Reference { path, patterns, kind, options }, fallback: spelling })
+}

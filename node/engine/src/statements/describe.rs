@@ -1,0 +1,34 @@
+//! `DESCRIBE`: the names and types of the columns of a query, without running it.
+
+use std::sync::Arc;
+
+use arrow::array::{RecordBatch, StringArray};
+use arrow::datatypes::SchemaRef;
+use shoal_ports::Planning;
+use shoal_types::{JobPlan, Result};
+
+use super::batch;
+use crate::pins::ByteSource;
+use crate::plan::{Planner, PreparedQuery, name_of};
+
+pub(super) async fn plan(planner: &Planner, query: &PreparedQuery, planning: &Arc<dyn Planning>) -> Result<JobPlan> {
+    let schema = schema_of_query(planner, query, planning).await?;
+    planner.constant_job(query.parsed.text(), &column_rows(&schema)?, planning)
+}
+
+pub(super) async fn schema_of_query(
+    planner: &Planner,
+    query: &PreparedQuery,
+    planning: &Arc<dyn Planning>,
+) -> Result<SchemaRef> {
+    let (_, _, plan) = planner.logical_plan(query, ByteSource::Planning(Arc::clone(planning)), None).await?;
+    Ok(Arc::clone(plan.schema().inner()))
+}
+
+fn column_rows(schema: &SchemaRef) -> Result<RecordBatch> {
+    let fields = schema.fields().iter();
+    let names = StringArray::from_iter_values(fields.clone().map(|field| field.name().clone()));
+    let types = StringArray::from_iter_values(fields.clone().map(|field| name_of(field.data_type())));
+    let nulls = StringArray::from_iter_values(fields.map(|field| if field.is_nullable() { "YES" } else { "NO" }));
+    batch([("column_name", Arc::new(names)), ("column_type", Arc::new(types)), ("null", Arc::new(nulls))])
+}

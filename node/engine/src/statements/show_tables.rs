@@ -1,0 +1,111 @@
+//! `SHOW TABLES`: the files and folders that a query can read by name.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arrow::array::{Int64Array, RecordBatch, StringArray};
+use arrow::compute::{filter_record_batch, like};
+use shoal_ports::{Planning, TableFile, TableSource};
+use shoal_types::{Error, Format, Result};
+
+use super::batch;
+
+/// Lists the tables below a prefix whose names match a `LIKE` pattern.
+pub(super) async fn rows(
+    below: Option<&str>,
+    pattern: Option<&str>,
+    planning: &Arc<dyn Planning>,
+) -> Result<RecordBatch> {
+    let rows = listed(tables(below, planning).await?.into_iter().collect())?;
+    let Some(pattern) = pattern else { return Ok(rows) };
+    like(rows.column(0), &StringArray::new_scalar(pattern))
+        .and_then(|matches| filter_record_batch(&rows, &matches))
+        .map_err(|error| {
+            Error::invalid(format!("LIKE '{pattern}' is not understood: {error}"), "% is any text, _ any letter")
+        })
+}
+
+/// What of a folder or the mesh is one line of SHOW TABLES.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Listed {
+    formats: Vec<&'static str>,
+    files: i64,
+    bytes: i64,
+}
+
+/// Folders below each other that are looked into where no prefix is named.
+const LOCAL_PATTERNS: [&str; 2] = ["*", "*/*"];
+
+/// The files of the folder, or the objects of the mesh: each by its name, and
+/// those in folders below by the folder's, under which they are one table.
+async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTreeMap<String, Listed>> {
+    let prefix = below.map_or_else(String::new, |below| format!("{}/", below.trim_end_matches('/')));
+    let mut files: Vec<TableFile> = Vec::new();
+    let mut patterns: Vec<String> = LOCAL_PATTERNS.iter().map(|pattern| format!("{prefix}{pattern}")).collect();
+    // In the mesh, the first part of a name is its bucket, and a listing costs the same for any depth.
+    patterns.push(format!("{prefix}*/*/**"));
+    let mut depth = 1;
+    for pattern in patterns {
+        let is_deep = pattern.ends_with("**");
+        if is_deep && files.iter().any(|file| matches!(file.source, TableSource::Local { .. })) {
+            break;
+        }
+        match planning.resolve(pattern).await {
+            Ok(found) => files.extend(found),
+            Err(Error::NotFound { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    // What a query cannot read by its name is no table.
+    files.retain(|file| format_of(file) != Format::Bytes);
+    if let (Some(below), true) = (below, files.is_empty()) {
+        return Err(Error::not_found(
+            format!("there is no table below '{below}'"),
+            "see what there is with: SHOW TABLES",
+        ));
+    }
+    if below.is_none() && files.iter().any(|file| file.manifest().is_some()) {
+        depth = 2;
+    }
+    let mut listed: BTreeMap<String, Listed> = BTreeMap::new();
+    for file in files {
+        let (format, bytes) = (format_of(&file), bytes_of(&file));
+        let rest = file.name.strip_prefix(&prefix).unwrap_or(&file.name);
+        let parts: Vec<&str> = rest.split('/').collect();
+        let name = match parts.len() > depth {
+            true => format!("{prefix}{}/", parts[..depth].join("/")),
+            false => file.name.clone(),
+        };
+        let entry = listed.entry(name).or_default();
+        entry.files += 1;
+        entry.bytes = entry.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
+        if !entry.formats.contains(&format.as_str()) {
+            entry.formats.push(format.as_str());
+        }
+    }
+    Ok(listed)
+}
+
+fn format_of(file: &TableFile) -> Format {
+    file.manifest().map_or_else(|| Format::of_name(&file.name), |manifest| manifest.format)
+}
+
+fn bytes_of(file: &TableFile) -> u64 {
+    match &file.source {
+        TableSource::Object(_, manifest) => manifest.bytes,
+        TableSource::Local { bytes, .. } => *bytes,
+    }
+}
+
+fn listed(tables: Vec<(String, Listed)>) -> Result<RecordBatch> {
+    let names = StringArray::from_iter_values(tables.iter().map(|(name, _)| name));
+    let formats = StringArray::from_iter_values(tables.iter().map(|(_, listed)| listed.formats.join(", ")));
+    let files = Int64Array::from_iter_values(tables.iter().map(|(_, listed)| listed.files));
+    let bytes = Int64Array::from_iter_values(tables.iter().map(|(_, listed)| listed.bytes));
+    batch([
+        ("name", Arc::new(names)),
+        ("format", Arc::new(formats)),
+        ("files", Arc::new(files)),
+        ("bytes", Arc::new(bytes)),
+    ])
+}
