@@ -1,10 +1,13 @@
-use std::collections::{BTreeMap, BTreeSet};
+mod task_placement;
+
+use std::collections::BTreeMap;
 
 use shoal_types::{
     Error, ErrorClass, InputPin, JobEvent, JobId, JobPlan, OutputId, PeerId, StageId, StageInput, StageProgress,
     TaskId, TaskReport,
 };
 
+use self::task_placement::{Reach, spread};
 use crate::graph::{self, GraphError};
 use crate::task::{Task, TaskState};
 
@@ -104,16 +107,6 @@ enum Phase {
     Running,
     Answered,
     Over,
-}
-
-/// The peers that may get a task.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Reach {
-    /// The first of its preferred peers: it is the same for every query, so it
-    /// may still have what the last one decoded.
-    First,
-    Preferred,
-    Anyone,
 }
 
 /// One job as its coordinator drives it.
@@ -379,7 +372,7 @@ impl Job {
             if self.workers.values().all(|worker| worker.running >= worker.slots) {
                 return;
             }
-            let Some(peer) = self.choose(at, partition, reach) else {
+            let Some(peer) = self.choose_peer(at, partition, reach) else {
                 continue;
             };
             let task = &mut self.stages[at].tasks[partition];
@@ -394,27 +387,6 @@ impl Job {
             actions.push(Action::Happened(JobEvent::Started { output, peer }));
             actions.push(Action::Run { output, peer, inputs: inputs.clone() });
         }
-    }
-
-    /// The least loaded peer with a free slot, of those that `reach` allows.
-    /// Ties among all go round by partition, so that the tasks of a stage spread.
-    fn choose(&self, at: usize, partition: usize, reach: Reach) -> Option<PeerId> {
-        let preferred = &self.stages[at].preferred[partition];
-        let known = |peer: &PeerId| self.workers.get(peer).map(|worker| (*peer, worker));
-        let candidates: Vec<(PeerId, &Worker)> = match reach {
-            Reach::First => preferred.first().and_then(known).into_iter().collect(),
-            Reach::Preferred => preferred.iter().filter_map(known).collect(),
-            Reach::Anyone => self.workers.iter().map(|(peer, worker)| (*peer, worker)).collect(),
-        };
-        let count = candidates.len();
-        // The last stage is best where the answer is wanted: an order of its own.
-        let turn = if reach == Reach::Anyone { partition } else { 0 };
-        candidates
-            .into_iter()
-            .enumerate()
-            .filter(|(_, (_, worker))| worker.running < worker.slots)
-            .min_by_key(|(n, (_, worker))| (worker.running, (n + count - turn % count) % count))
-            .map(|(_, (peer, _))| peer)
     }
 
     /// The accepted outputs of a stage, by partition.
@@ -432,24 +404,6 @@ impl Job {
             })
             .collect()
     }
-}
-
-/// The preferred peers of a stage's tasks, with no peer the first of more than
-/// its share. The others keep theirs, so that a peer mostly has the same parts
-/// of a table from one query to the next, and finds them in its caches.
-fn spread(mut preferred: Vec<Vec<PeerId>>) -> Vec<Vec<PeerId>> {
-    let peers: BTreeSet<PeerId> = preferred.iter().flatten().copied().collect();
-    let share = preferred.len().div_ceil(peers.len().max(1));
-    let mut firsts: BTreeMap<PeerId, usize> = BTreeMap::new();
-    for peers in &mut preferred {
-        if let Some(at) = peers.iter().position(|peer| firsts.get(peer).is_none_or(|count| *count < share)) {
-            peers[..=at].rotate_right(1);
-        }
-        if let Some(first) = peers.first() {
-            *firsts.entry(*first).or_default() += 1;
-        }
-    }
-    preferred
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ mod answer;
 mod permissions;
 mod release;
 mod run;
+mod task_placement;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,19 +17,19 @@ use std::time::Duration;
 use futures::channel::mpsc::UnboundedSender;
 use futures::channel::oneshot;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
-use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Event, Job, JobConfig};
 use shoal_ports::TaskHandle;
 use shoal_types::{
-    ChunkId, Error, ErrorClass, Fingerprint, FragmentId, InputPin, JobEvent, JobId, JobPlan, JobState, JobSummary,
-    OutputId, PeerId, ProgramInput, ProgramJob, ProgramOptions, Query, QuerySource, Result, StageId, TaskSpec,
+    Error, ErrorClass, Fingerprint, FragmentId, InputPin, JobEvent, JobId, JobPlan, JobState, JobSummary, OutputId,
+    PeerId, ProgramInput, ProgramJob, ProgramOptions, Query, QuerySource, Result, StageId, TaskSpec,
 };
 use tokio::sync::mpsc::Sender;
 
 use crate::jobs::answer::Update;
 use crate::jobs::coordinator::answer::{Delivery, Sent};
 use crate::jobs::coordinator::permissions::Permissions;
+use crate::jobs::coordinator::task_placement::TaskPlacement;
 use crate::jobs::executors::{self, Executor};
 use crate::jobs::program_reports::TaskReports;
 use crate::jobs::tables::{KeptCopies, Tables};
@@ -41,9 +42,6 @@ const EXCLUDE_FOR: Duration = Duration::from_secs(2);
 /// How often a query is planned if its data refutes the plan. Each plan knows more: few
 /// queries need a third.
 const PLANS_MAX: u32 = 32;
-
-/// Of many peers that run programs, so many are looked at for each task without data.
-const PROGRAM_PEERS_PREFERRED: usize = 8;
 
 /// More than a task can have attempts under one plan.
 const ATTEMPTS_PER_PLAN: u32 = 1_000;
@@ -256,22 +254,12 @@ impl State {
     }
 
     fn planned(&mut self, myself: &ActorRef<CoordinatorMsg>, plan: JobPlan, kept: &KeptCopies) -> Vec<Action> {
-        let stages = plan.stages.len();
         let jobs = self.jobs.clone();
         let layout = jobs.layout();
         let program_peers = self.program.as_ref().map(|_| jobs.program_peers.in_turn(self.id)).unwrap_or_default();
-        let preferred = |stage: usize, partition: usize| match (plan.stages[stage].chunks.get(partition), &layout) {
-            (Some(chunks), Some(layout)) if !chunks.is_empty() => holders(layout, chunks, kept),
-            // Programs take longer than their answer takes to come here.
-            _ if plan.stages[stage].inputs.is_empty() && !program_peers.is_empty() => {
-                (0..program_peers.len().min(PROGRAM_PEERS_PREFERRED))
-                    .map(|n| program_peers[(partition + n) % program_peers.len()])
-                    .collect()
-            }
-            // The answer is needed here.
-            _ if stage + 1 == stages => vec![jobs.me],
-            _ => vec![],
-        };
+        let placement =
+            TaskPlacement { plan: &plan, layout: layout.as_deref(), kept, program_peers, coordinator: jobs.me };
+        let preferred = |stage, partition| placement.preferred_peers(stage, partition);
         let first_attempt = self.plans.saturating_sub(1) * ATTEMPTS_PER_PLAN;
         let config = JobConfig { first_attempt, ..JobConfig::default() };
         let job = match Job::new(self.id, &plan, config, preferred) {
@@ -290,7 +278,7 @@ impl State {
         self.jobs.planned(self.id, self.fragments.iter().cloned().collect(), hold);
         self.job = Some(job);
         self.state = JobState::Running;
-        self.happened(JobEvent::Planned { stages: stages as u32, tasks });
+        self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
         self.members(myself)
     }
 
@@ -590,21 +578,4 @@ impl Jobs {
             }
         })
     }
-}
-
-/// The peers that own most of a partition's chunks.
-fn holders(layout: &ClusterMap, chunks: &[ChunkId], kept: &KeptCopies) -> Vec<PeerId> {
-    let mut counts: Vec<(PeerId, usize)> = Vec::new();
-    for chunk in chunks {
-        let copies = kept.get(chunk).copied().unwrap_or_default();
-        for owner in layout.owners_of(*chunk, copies).current {
-            match counts.iter_mut().find(|(peer, _)| *peer == owner) {
-                Some((_, count)) => *count += 1,
-                None => counts.push((owner, 1)),
-            }
-        }
-    }
-    let most = counts.iter().map(|(_, count)| *count).max().unwrap_or(0);
-    // A peer with fewer of the chunks would read the rest from others.
-    counts.into_iter().filter(|(_, count)| *count == most).map(|(peer, _)| peer).collect()
 }

@@ -1,0 +1,55 @@
+//! Names the peers on which a task runs best. [`shoal_job::Job`] then chooses by their free slots.
+
+use shoal_cluster::common::cluster_map::ClusterMap;
+use shoal_types::{ChunkId, JobPlan, PeerId};
+
+use crate::jobs::tables::KeptCopies;
+
+/// A program's task without data prefers this many of the peers that run programs.
+const PROGRAM_PEERS_PREFERRED: usize = 8;
+
+/// What decides where the tasks of a job run best.
+pub(super) struct TaskPlacement<'a> {
+    pub(super) plan: &'a JobPlan,
+    pub(super) layout: Option<&'a ClusterMap>,
+    pub(super) kept: &'a KeptCopies,
+    /// The peers that run programs, if the job has any.
+    pub(super) program_peers: Vec<PeerId>,
+    pub(super) coordinator: PeerId,
+}
+
+impl TaskPlacement<'_> {
+    /// Returns the preferred peers of a task, first choice first; none if any peer will do.
+    pub(super) fn preferred_peers(&self, stage: usize, partition: usize) -> Vec<PeerId> {
+        let Self { plan, program_peers, .. } = self;
+        match (plan.stages[stage].chunks.get(partition), self.layout) {
+            (Some(chunks), Some(layout)) if !chunks.is_empty() => holders(layout, chunks, self.kept),
+            // Programs take longer than their answer takes to come here.
+            _ if plan.stages[stage].inputs.is_empty() && !program_peers.is_empty() => {
+                (0..program_peers.len().min(PROGRAM_PEERS_PREFERRED))
+                    .map(|n| program_peers[(partition + n) % program_peers.len()])
+                    .collect()
+            }
+            // The answer is needed here.
+            _ if stage + 1 == plan.stages.len() => vec![self.coordinator],
+            _ => vec![],
+        }
+    }
+}
+
+/// The peers that own most of a partition's chunks.
+fn holders(layout: &ClusterMap, chunks: &[ChunkId], kept: &KeptCopies) -> Vec<PeerId> {
+    let mut counts: Vec<(PeerId, usize)> = Vec::new();
+    for chunk in chunks {
+        let copies = kept.get(chunk).copied().unwrap_or_default();
+        for owner in layout.owners_of(*chunk, copies).current {
+            match counts.iter_mut().find(|(peer, _)| *peer == owner) {
+                Some((_, count)) => *count += 1,
+                None => counts.push((owner, 1)),
+            }
+        }
+    }
+    let most = counts.iter().map(|(_, count)| *count).max().unwrap_or(0);
+    // A peer with fewer of the chunks would read the rest from others.
+    counts.into_iter().filter(|(_, count)| *count == most).map(|(peer, _)| peer).collect()
+}

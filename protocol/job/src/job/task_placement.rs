@@ -1,0 +1,58 @@
+//! Chooses the peer that runs a task: one that holds its chunks, or else any with a free slot.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shoal_types::PeerId;
+
+use super::{Job, Worker};
+
+/// The peers that may get a task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// The first of its preferred peers: it is the same for every query, so it
+    /// may still have what the last one decoded.
+    First,
+    Preferred,
+    Anyone,
+}
+
+impl Job {
+    /// The least loaded peer with a free slot, of those that `reach` allows.
+    /// Ties among all go round by partition, so that the tasks of a stage spread.
+    pub(super) fn choose_peer(&self, at: usize, partition: usize, reach: Reach) -> Option<PeerId> {
+        let preferred = &self.stages[at].preferred[partition];
+        let known = |peer: &PeerId| self.workers.get(peer).map(|worker| (*peer, worker));
+        let candidates: Vec<(PeerId, &Worker)> = match reach {
+            Reach::First => preferred.first().and_then(known).into_iter().collect(),
+            Reach::Preferred => preferred.iter().filter_map(known).collect(),
+            Reach::Anyone => self.workers.iter().map(|(peer, worker)| (*peer, worker)).collect(),
+        };
+        let count = candidates.len();
+        // The last stage is best where the answer is wanted: an order of its own.
+        let turn = if reach == Reach::Anyone { partition } else { 0 };
+        candidates
+            .into_iter()
+            .enumerate()
+            .filter(|(_, (_, worker))| worker.running < worker.slots)
+            .min_by_key(|(n, (_, worker))| (worker.running, (n + count - turn % count) % count))
+            .map(|(_, (peer, _))| peer)
+    }
+}
+
+/// The preferred peers of a stage's tasks, with no peer the first of more than
+/// its share. The others keep theirs, so that a peer mostly has the same parts
+/// of a table from one query to the next, and finds them in its caches.
+pub(super) fn spread(mut preferred: Vec<Vec<PeerId>>) -> Vec<Vec<PeerId>> {
+    let peers: BTreeSet<PeerId> = preferred.iter().flatten().copied().collect();
+    let share = preferred.len().div_ceil(peers.len().max(1));
+    let mut firsts: BTreeMap<PeerId, usize> = BTreeMap::new();
+    for peers in &mut preferred {
+        if let Some(at) = peers.iter().position(|peer| firsts.get(peer).is_none_or(|count| *count < share)) {
+            peers[..=at].rotate_right(1);
+        }
+        if let Some(first) = peers.first() {
+            *firsts.entry(*first).or_default() += 1;
+        }
+    }
+    preferred
+}
