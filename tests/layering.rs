@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 23] = [
+const ALLOWED: [(&str, &[&str]); 28] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -18,7 +18,15 @@ const ALLOWED: [(&str, &[&str]); 23] = [
     ("shoal-ports", &["shoal-types"]),
     ("shoal-net", &["shoal-types", "shoal-ports"]),
     ("shoal-store", &["shoal-types", "shoal-ports"]),
-    ("shoal-engine", &["shoal-types", "shoal-ports"]),
+    ("shoal-arrow", &["shoal-types"]),
+    ("shoal-sql", &["shoal-types", "shoal-arrow"]),
+    ("shoal-optimizer", &["shoal-types", "shoal-arrow"]),
+    ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow"]),
+    ("shoal-exec", &["shoal-types", "shoal-ports", "shoal-arrow"]),
+    (
+        "shoal-engine",
+        &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-sql", "shoal-optimizer", "shoal-tables", "shoal-exec"],
+    ),
     ("shoal-programs", &["shoal-types", "shoal-ports"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     ("shoal-cluster", &["shoal-types", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"]),
@@ -99,11 +107,11 @@ const ALLOWED: [(&str, &[&str]); 23] = [
     ),
 ];
 
-/// Packages that only one crate may use.
+/// Packages that only these crates may use.
 const ONLY: [(&str, &[&str]); 4] = [
     ("libp2p", &["shoal-net"]),
     ("ractor", &["shoal-cluster", "shoal-runtime"]),
-    ("datafusion", &["shoal-engine"]),
+    ("datafusion", &["shoal-arrow", "shoal-sql", "shoal-optimizer", "shoal-tables", "shoal-exec", "shoal-engine"]),
     ("redb", &["shoal-store"]),
 ];
 

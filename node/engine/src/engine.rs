@@ -8,7 +8,13 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
+use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
+use shoal_exec::operators::Stop;
 use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
+use shoal_sql::tables_of;
+use shoal_tables::chunker::{CutLimits, cutter, ends_record};
+use shoal_tables::parquet_scan::ColumnCache;
+use shoal_tables::table::Lessons;
 use shoal_types::{
     Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, ProgramOptions, Query,
     QuerySource, Result, TaskReport, TaskSpec, wire,
@@ -17,16 +23,12 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::columns::ColumnCache;
 use crate::config::EngineConfig;
-use crate::cut::{CutLimits, cutter, ends_record};
-use crate::exchange::{Outputs, SpillDir, output_frames};
 use crate::front_end::{FrontEnd, FrontEnds};
-use crate::plan::{Fragment, PlanCache, Planner, Sessions, check_reading, tables_of};
-use crate::run::{Budget, BuildSides, PerStage, Stop, TaskRunner, Workshop};
+use crate::planner::{Fragment, PlanCache, Planner, Sessions, check_reading};
 use crate::session::{Surroundings, running_state, runtime_env};
 use crate::statements::plan_statement;
-use crate::tables::Lessons;
+use crate::task::{Budget, BuildSides, PerStage, TaskRunner, Workshop};
 
 /// Frames of an output that wait for the transport.
 const FRAMES_AHEAD: usize = 4;
@@ -186,7 +188,7 @@ impl Drop for Engine {
 }
 
 /// Raised with every change of what fragments say, or of what readers make of bytes.
-const PLANS: u32 = 9;
+const PLANS: u32 = 10;
 
 /// What must be the same for a fragment to be understood, and to give the same bits.
 fn version() -> String {

@@ -17,12 +17,12 @@ use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use shoal_arrow::table_kind::TableKind;
+use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
-use crate::table_kind::TableKind;
-use crate::tables::{ReadOptions, Reference};
-
 use self::sql::SqlFrontEnd;
+
 pub(crate) use self::sql::SqlQuery;
 
 /// Reads the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).

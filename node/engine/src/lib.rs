@@ -20,45 +20,24 @@
 //! are read in fixed order, a task has a fixed memory budget, and `random()`
 //! and `now()` are fixed by the job. [`fingerprint`] shows it.
 
-mod batches;
-mod bloom;
-mod columns;
 mod config;
-mod csv;
-mod cut;
 mod engine;
-mod error;
-mod exchange;
-mod fingerprint;
 mod front_end;
-mod function_names;
-mod json;
-mod object_pieces;
-mod pins;
-mod plan;
-mod programs;
-mod run;
-mod scan;
-mod schema_codec;
-mod script;
-mod semantics;
+mod planner;
 mod session;
 mod statements;
-mod table_kind;
-mod tables;
+mod task;
 #[cfg(test)]
 mod tests;
 mod tpch;
-mod volatile;
-mod walk;
 
 pub use config::EngineConfig;
-pub use cut::{CutLimits, cutter};
 pub use engine::Engine;
-pub use exchange::{AnswerReader, read_frames};
-pub use fingerprint::fingerprint;
 pub use front_end::{FrontEnd, ParsedQuery, TableRequest};
-pub use plan::lines_above_rows;
-pub use script::{Copied, Named, NamedQueries, ScriptStatement, is_ended, statements};
+pub use planner::lines_above_rows;
 pub use session::{PlainSession, plain_session};
+pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
+pub use shoal_arrow::fingerprint::fingerprint;
+pub use shoal_sql::{Copied, Named, NamedQueries, ScriptStatement, is_ended, statements};
+pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use tpch::{TPCH_TABLES, tpch_query};

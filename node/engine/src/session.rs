@@ -17,13 +17,14 @@ use datafusion::optimizer::Optimizer;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use object_store::ObjectStore;
+use shoal_arrow::batches::BATCH_ROWS;
+use shoal_exec::operators::DemoteBroadcast;
+use shoal_optimizer::{JoinOrder, volatile};
+use shoal_tables::json;
+use shoal_tables::snapshot::STORE_URL;
 
-use crate::batches::BATCH_ROWS;
 use crate::config::EngineConfig;
-use crate::pins::STORE_URL;
-use crate::plan::{DemoteBroadcast, JoinOrder};
-use crate::run::TaskMemory;
-use crate::{json, semantics, volatile};
+use crate::task::TaskMemory;
 
 /// A build side of a join up to this size is sent to every task instead of
 /// shuffling both sides. Each peer builds its hash table once.
@@ -114,15 +115,15 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut rules = PhysicalOptimizer::new().rules;
     let after_join_selection = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
     rules.insert(after_join_selection, Arc::new(DemoteBroadcast));
-    rules.insert(0, Arc::new(semantics::KeepApart));
-    semantics::PushFilters::replace(&mut rules);
+    rules.insert(0, Arc::new(shoal_exec::operators::KeepApart));
+    shoal_optimizer::PushFilters::replace(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
     JoinOrder::insert(&mut logical_rules);
     let mut state = SessionStateBuilder::new()
         .with_config(settings())
         .with_runtime_env(env)
         .with_default_features()
-        .with_analyzer_rule(Arc::new(semantics::ConstantsFit))
+        .with_analyzer_rule(Arc::new(shoal_optimizer::ConstantsFit))
         .with_optimizer_rules(logical_rules)
         .with_physical_optimizer_rules(rules)
         .build();
@@ -131,7 +132,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     // Without it, TIMESTAMP WITH TIME ZONE would be a time without one. It is
     // set after the functions are made: to_timestamp() would promise a zone
     // that it does not always give.
-    state.config_mut().options_mut().execution.time_zone = semantics::UTC.parse().ok();
+    state.config_mut().options_mut().execution.time_zone = shoal_optimizer::UTC.parse().ok();
     state
 }
 
@@ -144,7 +145,7 @@ pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
 }
 
 fn register_functions(state: &mut SessionState) {
-    semantics::register(state);
+    shoal_optimizer::register(state);
     for function in json::functions() {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);
@@ -161,6 +162,6 @@ pub type PlainSession = SessionContext;
 pub fn plain_session(threads: NonZeroUsize) -> SessionContext {
     let config = SessionConfig::new().with_target_partitions(threads.get()).with_information_schema(true);
     let mut state = SessionStateBuilder::new().with_config(config).with_default_features().build();
-    semantics::register_quotients(&mut state);
+    shoal_optimizer::register_quotients(&mut state);
     SessionContext::new_with_state(state).enable_url_table()
 }

@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
 use shoal_ports::Planning;
+use shoal_sql::Wanted;
 use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
 
 use crate::front_end::SqlQuery;
-use crate::plan::{Planner, Wanted};
+use crate::planner::Planner;
 
 /// Plans the job that answers a statement.
 pub(crate) async fn plan_statement(

@@ -9,13 +9,13 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement;
+use shoal_arrow::error::external;
+use shoal_optimizer::corrected;
+use shoal_sql::{Parsed, TableRef, Tables, Wanted, parse, resolved, reworded, table_refs};
+use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, ParsedQuery, TableRequest};
-use crate::error::external;
-use crate::plan::{Parsed, TableRef, Wanted, parse, table_refs};
-use crate::semantics::{Tables, corrected, resolved, reworded};
-use crate::tables::{ReadOptions, Reference};
 
 pub(super) struct SqlFrontEnd;
 

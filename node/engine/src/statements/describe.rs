@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use arrow::array::{RecordBatch, StringArray};
 use arrow::datatypes::SchemaRef;
+use shoal_arrow::type_names::name_of;
 use shoal_ports::Planning;
+use shoal_tables::snapshot::ByteSource;
 use shoal_types::{JobPlan, Result};
 
 use super::batch;
-use crate::pins::ByteSource;
-use crate::plan::{Planner, PreparedQuery, name_of};
+use crate::planner::{Planner, PreparedQuery};
 
 pub(super) async fn plan(planner: &Planner, query: &PreparedQuery, planning: &Arc<dyn Planning>) -> Result<JobPlan> {
     let schema = schema_of_query(planner, query, planning).await?;

@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_ports::Planning;
 use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan};
 
-use crate::plan::{Planned, Planner, PreparedQuery, Works};
+use crate::planner::{Planned, Planner, PreparedQuery, Works};
 
 pub(super) async fn plan(
     planner: &Planner,

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, SchemaRef};
+use shoal_arrow::type_names::name_of;
 use shoal_ports::Planning;
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use super::describe::schema_of_query;
-use crate::plan::{Planner, PreparedQuery, name_of, title_of};
+use crate::planner::{Planner, PreparedQuery, title_of};
 
 /// Quartiles are exact for tables up to this size. They hold all numbers in memory.
 const EXACT_BYTES_MAX: u64 = 32 << 20;
@@ -159,6 +160,6 @@ mod tests {
         ];
         let schema = Arc::new(arrow::datatypes::Schema::new(fields));
         let sql = summary("FROM t -- a comment", &schema, "percentile_cont");
-        assert!(crate::plan::parse(&sql).is_ok(), "{sql}");
+        assert!(shoal_sql::parse(&sql).is_ok(), "{sql}");
     }
 }

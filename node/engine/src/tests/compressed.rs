@@ -1,11 +1,11 @@
 //! Compressed objects of several members, and such as end too early.
 
 use async_compression::tokio::bufread::{BzEncoder, GzipEncoder, XzEncoder, ZstdEncoder};
+use shoal_arrow::batches::RECORD_BYTES_MAX;
 use shoal_types::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::mesh::Mesh;
-use crate::batches::RECORD_BYTES_MAX;
 
 const ENDINGS: [&str; 6] = ["gz", "bgz", "bz2", "xz", "zst", "zstd"];
 

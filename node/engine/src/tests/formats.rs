@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema};
 use futures::future::{BoxFuture, FutureExt};
+use shoal_arrow::fingerprint::fingerprint;
 use shoal_ports::{Compute, Planning, TableFile, TableSource};
 use shoal_types::{ChunkId, Error, JobPlan, Query, Result};
 use tempfile::TempDir;
 
 use super::mesh::{Answer, Asker, Mesh};
-use crate::{EngineConfig, fingerprint, plain_session};
+use crate::{EngineConfig, plain_session};
 
 /// CSV with newlines, quotes and commas in its values.
 fn csv(rows: usize) -> String {

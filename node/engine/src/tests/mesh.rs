@@ -291,7 +291,7 @@ impl Planning for Asker {
         let running = self.0.run(plan, Query::TASK_MEMORY_BYTES);
         async move {
             let answer = running.await?;
-            let (mut encoder, mut frames) = crate::exchange::FrameEncoder::new(&answer.schema)?;
+            let (mut encoder, mut frames) = shoal_exec::exchange::FrameEncoder::new(&answer.schema)?;
             for batch in &answer.batches {
                 frames.extend(encoder.encode(batch)?);
             }

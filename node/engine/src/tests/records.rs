@@ -1,10 +1,10 @@
 //! Records that are odd: with quotes where none open, or longer than most.
 
+use shoal_arrow::batches::RECORD_BYTES_MAX;
 use shoal_types::Error;
 
 use super::compressed::packed;
 use super::mesh::Mesh;
-use crate::batches::RECORD_BYTES_MAX;
 use crate::{CutLimits, EngineConfig};
 
 /// Chunks that are longer than a sample.

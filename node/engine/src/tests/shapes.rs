@@ -7,12 +7,13 @@ use arrow::array::{ArrayRef, Float64Array, Int64Array, RecordBatch, StringArray}
 use datafusion::prelude::{ParquetReadOptions, SessionContext};
 use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
+use shoal_arrow::fingerprint::fingerprint;
 use shoal_ports::Compute;
 use shoal_types::{Error, FragmentId, InputPin, JobId, OutputId, Query, StageId, TaskId, TaskSpec};
 use tempfile::TempDir;
 
 use super::mesh::{Asker, Mesh, peer};
-use crate::{EngineConfig, fingerprint, plain_session};
+use crate::{EngineConfig, plain_session};
 
 /// Rows of the left table: enough for many chunks.
 const ROWS: i64 = 12_000;
@@ -476,9 +477,9 @@ async fn a_task_whose_input_is_gone_names_the_output_and_its_holder() {
 #[tokio::test]
 async fn a_fragment_of_another_engine_is_for_another_peer() {
     let mesh = Mesh::new(1);
-    let fragment = crate::plan::Fragment {
+    let fragment = crate::planner::Fragment {
         engine: "shoal 0.0.0".into(),
-        part: crate::plan::Part::Whole(crate::plan::WholeFragment {
+        part: crate::planner::Part::Whole(crate::planner::WholeFragment {
             source: shoal_types::QuerySource::sql("SELECT 1"),
             tables: vec![],
             now_us: 0,

@@ -10,6 +10,7 @@ use arrow::array::RecordBatch;
 use datafusion::prelude::{ParquetReadOptions, SessionContext};
 use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
+use shoal_arrow::fingerprint::fingerprint;
 use tempfile::TempDir;
 use tpchgen::generators::{
     CustomerGenerator, LineItemGenerator, NationGenerator, OrderGenerator, PartGenerator, PartSuppGenerator,
@@ -20,7 +21,7 @@ use tpchgen_arrow::{
 };
 
 use super::mesh::Mesh;
-use crate::{CutLimits, EngineConfig, TPCH_TABLES, fingerprint, plain_session, tpch_query};
+use crate::{CutLimits, EngineConfig, TPCH_TABLES, plain_session, tpch_query};
 
 const SCALE: f64 = 0.01;
 const ROW_GROUP_ROWS: usize = 3000;

@@ -1,0 +1,382 @@
+//! What is wrong with a query, in the words of who wrote it.
+//!
+//! DataFusion's messages name its own types and expressions, and some print
+//! whole structures. Common messages are replaced by our own, with a remedy;
+//! others lose their debug output.
+
+use datafusion::common::utils::datafusion_strsim::levenshtein;
+use datafusion::common::{Column, DataFusionError, SchemaError};
+use datafusion::sql::sqlparser::tokenizer::{Location, Span};
+use shoal_types::Error;
+
+const LOOK: &str = "see what a table holds with: SELECT * FROM '…' LIMIT 5";
+
+/// Columns that a message names.
+const COLUMNS_MAX: usize = 20;
+
+/// The error of a query that cannot be planned. `root` is the innermost of
+/// the causes of `error`, which may know the place.
+pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
+    let at = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| {
+        let start = Location::new(span.start.line, span.start.column);
+        place(Span::new(start, start))
+    });
+    let at = at.unwrap_or_default();
+    let (what, hint) = match root {
+        DataFusionError::SchemaError(error, _) => schema(error),
+        DataFusionError::SQL(error, _) => (error.to_string().replace("sql parser error: ", ""), LOOK.to_owned()),
+        DataFusionError::Plan(what)
+        | DataFusionError::Execution(what)
+        | DataFusionError::NotImplemented(what)
+        | DataFusionError::Internal(what) => plan(what),
+        other => plan(&other.strip_backtrace()),
+    };
+    Error::invalid(format!("{what}{at}"), hint)
+}
+
+/// The place in the query as messages name it; nothing where it is not known.
+pub fn place(span: Span) -> String {
+    match (span.start.line, span.start.column) {
+        (0, _) => String::new(),
+        (line, column) => format!(" (line {line}, column {column})"),
+    }
+}
+
+/// The error of a text that is no statement.
+pub fn syntax(error: &DataFusionError, sql: &str) -> Error {
+    let message = parser_message(error);
+    let Some((what, line, column)) = placed(&message) else { return Error::invalid(message, "") };
+    let start = Location::new(line, column);
+    let at = place(Span::new(start, start));
+    if let Some(name) = unquoted(sql, line, column) {
+        return Error::invalid(format!("the name {name} needs quotes{at}"), format!("write it as '{name}'"));
+    }
+    if let Some((clause, instead)) = clause_of_others(what) {
+        return Error::invalid(format!("{clause} is not supported{at}"), instead);
+    }
+    let what = what.replacen("Expected: ", "expected ", 1).replacen(", found: ", ", found ", 1);
+    Error::invalid(format!("{what}{at}"), "a comma, a keyword or a closing sign may be missing before it")
+}
+
+/// What the parser wants and finds, and the line and column at which it stops.
+pub fn stopped(error: &DataFusionError) -> Option<(String, u64, u64)> {
+    placed(&parser_message(error)).map(|(what, line, column)| (what.to_owned(), line, column))
+}
+
+fn parser_message(error: &DataFusionError) -> String {
+    let message = match error {
+        DataFusionError::SQL(error, _) => error.to_string(),
+        other => other.strip_backtrace(),
+    };
+    let message = message.replace("sql parser error: ", "").replace("SQL error: ParserError(\"", "");
+    message.trim_end_matches("\")").to_owned()
+}
+
+/// What stands in the place of a clause that only other dialects have, and at
+/// which the parser stops.
+fn clause_of_others(message: &str) -> Option<(&'static str, &'static str)> {
+    const CLAUSES: [(&str, &str, &str); 4] = [
+        (
+            "found: PIVOT",
+            "PIVOT … ON",
+            "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))",
+        ),
+        ("found: UNPIVOT", "UNPIVOT … ON", "write it behind the table: FROM t UNPIVOT (value FOR name IN (jan, feb))"),
+        (
+            "found: SAMPLE",
+            "USING SAMPLE",
+            "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100",
+        ),
+        (
+            "found: USING",
+            "USING behind a table",
+            "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100",
+        ),
+    ];
+    let found = CLAUSES.iter().find(|(sign, ..)| message.contains(sign))?;
+    Some((found.1, found.2))
+}
+
+/// The parts of "… at Line: 1, Column: 16".
+fn placed(message: &str) -> Option<(&str, u64, u64)> {
+    let (what, at) = message.rsplit_once(" at Line: ")?;
+    let (line, column) = at.split_once(", Column: ")?;
+    Some((what, line.trim().parse().ok()?, column.trim().parse().ok()?))
+}
+
+/// A table's name that the parser has read only to this place, as a path without quotes.
+fn unquoted(sql: &str, line: u64, column: u64) -> Option<&str> {
+    const ENDS: [char; 4] = [',', ';', '(', ')'];
+    let ends = |sign: char| sign.is_whitespace() || ENDS.contains(&sign);
+    let line = sql.lines().nth(usize::try_from(line).ok()?.checked_sub(1)?)?;
+    let at = line.char_indices().nth(usize::try_from(column).ok()?.checked_sub(1)?)?.0;
+    if !line[at..].starts_with(['/', '-', ':', '*', '.', '~']) {
+        return None;
+    }
+    let start = line[..at].rfind(ends).map_or(0, |before| before + 1);
+    let end = line[at..].find(ends).map_or(line.len(), |end| at + end);
+    let before = line[..start].split_whitespace().next_back()?;
+    let names_table = ["from", "join", "describe", "summarize"].contains(&before.to_lowercase().as_str());
+    names_table.then(|| &line[start..end])
+}
+
+/// Refuses tables that are elsewhere, as `s3://…`.
+pub fn only_here<'n>(names: impl Iterator<Item = &'n str>) -> shoal_types::Result<()> {
+    for name in names {
+        let Some((scheme, path)) = name.split_once("://") else { continue };
+        if scheme.is_empty() || !scheme.chars().all(char::is_alphanumeric) {
+            continue;
+        }
+        return Err(match scheme.eq_ignore_ascii_case("file") {
+            true => Error::invalid(format!("'{name}' is not read"), format!("leave out file://: '{path}'")),
+            false => Error::invalid(
+                format!("{scheme}:// is not read yet: '{name}'"),
+                "copy the files to this machine first, then query them, or put them into the mesh: shoal put",
+            ),
+        });
+    }
+    Ok(())
+}
+
+fn schema(error: &SchemaError) -> (String, String) {
+    match error {
+        SchemaError::FieldNotFound { field, valid_fields } => {
+            let hint = match valid_fields.len() {
+                0 => "a text is written in single quotes: 'abc'".to_owned(),
+                _ => format!("there are: {}; a text is written in single quotes", listed(valid_fields)),
+            };
+            (format!("there is no column {}", shown(field)), hint)
+        }
+        SchemaError::AmbiguousReference { field } => {
+            let name = field.name();
+            let hint = format!("say of which, as in: a.{name}; of two in the answer, name one with AS");
+            (format!("{name} may mean several columns"), hint)
+        }
+        SchemaError::DuplicateQualifiedField { name, .. } | SchemaError::DuplicateUnqualifiedField { name } => {
+            (format!("two columns are called {name}"), "name one of them with AS".to_owned())
+        }
+    }
+}
+
+fn shown(column: &Column) -> String {
+    match &column.relation {
+        Some(table) => format!("{}.{}", table.table(), column.name()),
+        None => column.name().to_owned(),
+    }
+}
+
+/// The columns' names, with their tables where two have one name.
+fn listed(columns: &[Column]) -> String {
+    let twice = |column: &Column| columns.iter().filter(|other| other.name == column.name).count() > 1;
+    let spelled = |name: &str| match name.chars().all(|sign| sign.is_alphanumeric() || sign == '_') {
+        true => name.to_owned(),
+        false => format!("\"{name}\""),
+    };
+    let one = |column: &Column| match &column.relation {
+        Some(table) if twice(column) => format!("{}.{}", spelled(table.table()), spelled(&column.name)),
+        _ => spelled(&column.name),
+    };
+    let mut names: Vec<String> = columns.iter().take(COLUMNS_MAX).map(one).collect();
+    if columns.len() > COLUMNS_MAX {
+        names.push(format!("{} more", columns.len() - COLUMNS_MAX));
+    }
+    names.join(", ")
+}
+
+/// The words for a message of the planner.
+fn plan(message: &str) -> (String, String) {
+    if let Some(column) = between(message, "column \"", "\" must appear in the GROUP BY") {
+        let column = column.rsplit('.').next().unwrap_or(column);
+        let what = format!("{column} is neither in GROUP BY nor within an aggregate");
+        return (what, format!("add it to GROUP BY, or take one value of each group: any_value({column})"));
+    }
+    if let Some(name) = between(message, "Invalid function '", "'") {
+        // The nearest of all names may be far away.
+        let near = |other: &&str| levenshtein(name, other) <= name.len().div_ceil(3);
+        let hint = match between(message, "Did you mean '", "'").filter(near) {
+            Some(other) => format!("did you mean {other}?"),
+            None => "SQL's functions are listed in docs/sql.md".to_owned(),
+        };
+        return (format!("there is no function {name}"), hint);
+    }
+    if message.contains("Projections require unique expression names") {
+        let name = between(message, "the expression \"", "\" at position").unwrap_or("the same");
+        let name = name.rsplit(" AS ").next().unwrap_or(name);
+        return (format!("two columns of the answer are called {name}"), "name one of them with AS".to_owned());
+    }
+    if message.contains("does not support logical expression") || message.contains("outer reference") {
+        let what = "a subquery depends on the row around it in a way that is not supported";
+        let hint = "compare with = in its WHERE; for the nearest row by time write ASOF JOIN; else join its tables, and \
+                    keep the first row of each: QUALIFY row_number() OVER (PARTITION BY … ORDER BY …) = 1";
+        return (what.to_owned(), hint.to_owned());
+    }
+    if let Some(types) = between(message, "Cannot coerce arithmetic expression ", " to valid types") {
+        return (format!("there is no {}", sql_types(types)), "cast one side to the type of the other".to_owned());
+    }
+    if let (Some(name), Some(given)) = (between(message, "Function '", "'"), between(message, "(DataType: ", ")")) {
+        let what = format!("{name} takes no {}", sql_types(given));
+        return (what, format!("cast the argument, as: {name}(cast(… AS DOUBLE))"));
+    }
+    if let Some((_, given)) = message.split_once("' returning ").filter(|_| message.contains("non-boolean predicate")) {
+        let what = format!("a condition is wanted, and a {} is there", sql_types(given));
+        return (what, "compare it with something, as: x = 'abc'".to_owned());
+    }
+    if let Some((value, to)) = uncastable(message) {
+        return (format!("{value} is no {to}"), format!("try_cast(… AS {to}) gives NULL for what is none"));
+    }
+    (plain(message), LOOK.to_owned())
+}
+
+/// The value and the type of a cast that failed.
+pub(super) fn uncastable(message: &str) -> Option<(String, String)> {
+    let (_, rest) = message.split_once("Cannot cast string ")?;
+    let (value, to) = rest.rsplit_once(" to value of ")?;
+    let to = to.split(" type").next().unwrap_or(to);
+    Some((value.to_owned(), sql_types(to)))
+}
+
+fn between<'m>(message: &'m str, before: &str, after: &str) -> Option<&'m str> {
+    let (_, rest) = message.split_once(before)?;
+    rest.split_once(after).map(|(found, _)| found)
+}
+
+/// A message without DataFusion's own prefixes and debug output.
+pub(super) fn plain(message: &str) -> String {
+    const GIVERS: [&str; 8] = [
+        "Error during planning: ",
+        "Execution error: ",
+        "This feature is not implemented: ",
+        "External error: ",
+        "Arrow error: ",
+        "Parser error: ",
+        "Cast error: ",
+        "Invalid argument error: ",
+    ];
+    let mut message = message.trim();
+    while let Some(rest) = GIVERS.iter().find_map(|giver| message.strip_prefix(giver)) {
+        message = rest;
+    }
+    // A regular expression is drawn with a mark below what is wrong: the last line says it.
+    if message.starts_with("regex parse error") {
+        let why = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
+        return format!("the regular expression cannot be read: {why}");
+    }
+    let line = message.lines().next().unwrap_or_default();
+    let printed =
+        [" { ", "(BinaryOp", "(Column", "(On(", "([Ident", "(Value("].iter().filter_map(|sign| line.find(sign)).min();
+    let line = match printed {
+        Some(at) if line.contains("Ident {") || line.contains("Span(") || line.contains("Column {") => {
+            let name = line[..at].replace("Unsupported ast node in sqltorel: ", "");
+            if name.contains(" is not ") { name } else { format!("{name} is not supported") }
+        }
+        _ => line.to_owned(),
+    };
+    line.trim_end_matches('.').to_owned()
+}
+
+/// A text with the names of types as SQL has them.
+pub(super) fn sql_types(text: &str) -> String {
+    // Longer names come before those that they begin with.
+    const NAMES: [(&str, &str); 20] = [
+        ("Utf8View", "VARCHAR"),
+        ("LargeUtf8", "VARCHAR"),
+        ("Utf8", "VARCHAR"),
+        ("UInt64", "BIGINT UNSIGNED"),
+        ("UInt32", "INTEGER UNSIGNED"),
+        ("UInt16", "SMALLINT UNSIGNED"),
+        ("UInt8", "TINYINT UNSIGNED"),
+        ("Int64", "BIGINT"),
+        ("Int32", "INTEGER"),
+        ("Int16", "SMALLINT"),
+        ("Int8", "TINYINT"),
+        ("Float64", "DOUBLE"),
+        ("Float32", "REAL"),
+        ("Date32", "DATE"),
+        ("Date64", "DATE"),
+        ("Decimal128", "DECIMAL"),
+        ("Decimal256", "DECIMAL"),
+        ("Timestamp(ns)", "TIMESTAMP"),
+        ("Timestamp(µs)", "TIMESTAMP"),
+        ("Boolean", "BOOLEAN"),
+    ];
+    NAMES.iter().fold(text.to_owned(), |text, (theirs, ours)| text.replace(theirs, ours))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_has_no_structures_of_the_planner() {
+        for (message, expected) in [
+            ("Arrow error: Cast error: Something is odd.", "Something is odd"),
+            (
+                "External error: regex parse error:\n    (\n    ^\nerror: unclosed group",
+                "the regular expression cannot be read: unclosed group",
+            ),
+            (
+                "Unsupported JOIN operator Odd(On(BinaryOp { left: Ident { value: \"a\" } }))",
+                "Unsupported JOIN operator Odd is not supported",
+            ),
+        ] {
+            assert_eq!(plain(message), expected);
+        }
+    }
+
+    #[test]
+    fn a_function_is_told_with_what_it_does_not_take() {
+        for (message, expected) in [
+            ("Function 'lower' requires String, but received Int32 (DataType: Int32).", "lower takes no INTEGER"),
+            (
+                "Cannot create filter with non-boolean predicate 'Utf8(\"a\")' returning Utf8",
+                "a condition is wanted, and a VARCHAR is there",
+            ),
+            ("Invalid function 'frobnicate'.\nDid you mean 'concat'?", "there is no function frobnicate"),
+        ] {
+            let (what, hint) = plan(message);
+            assert_eq!(what, expected);
+            assert!(!hint.is_empty() && !hint.contains("concat"), "{hint}");
+        }
+    }
+
+    #[test]
+    fn a_path_without_quotes_is_told_with_them() {
+        let told = |sql: &str, found: &str, column: u64| {
+            let message = format!("Expected: end of statement, found: {found} at Line: 1, Column: {column}");
+            let Error::Invalid { what, hint } = syntax(&DataFusionError::Plan(message), sql) else { panic!("{sql}") };
+            (what, hint)
+        };
+        let (what, hint) = told("SELECT * FROM a/b.csv LIMIT 3", "/", 16);
+        assert_eq!(what, "the name a/b.csv needs quotes (line 1, column 16)");
+        assert_eq!(hint, "write it as 'a/b.csv'");
+        let (what, _) = told("SELECT 1 / / 2", "/", 12);
+        assert!(what.ends_with("expected end of statement, found / (line 1, column 12)"), "{what}");
+    }
+
+    #[test]
+    fn tables_elsewhere_are_refused_by_what_is_before_their_names() {
+        assert!(only_here(["a/b.csv", "trips/*.parquet"].into_iter()).is_ok());
+        for name in ["s3://b/x.parquet", "https://example.org/x.csv", "file:///x.csv"] {
+            assert!(matches!(only_here([name].into_iter()), Err(Error::Invalid { .. })), "{name}");
+        }
+    }
+
+    #[test]
+    fn types_are_called_as_in_sql() {
+        let (what, _) = plan("Cannot coerce arithmetic expression Int32 + Utf8View to valid types");
+        assert_eq!(what, "there is no INTEGER + VARCHAR");
+        let (what, hint) = plan("Arrow error: Cast error: Cannot cast string '2024-13-01' to value of Date32 type");
+        assert_eq!(what, "'2024-13-01' is no DATE");
+        assert!(hint.contains("try_cast"));
+    }
+
+    #[test]
+    fn a_column_that_is_not_there_is_told_with_those_that_are() {
+        let columns =
+            vec![Column::new(Some("a"), "id"), Column::new(Some("b"), "id"), Column::new(Some("a"), "First name")];
+        let error = SchemaError::FieldNotFound { field: Box::new(Column::from_name("idd")), valid_fields: columns };
+        let (what, hint) = schema(&error);
+        assert_eq!(what, "there is no column idd");
+        assert!(hint.starts_with("there are: a.id, b.id, \"First name\";"), "{hint}");
+    }
+}

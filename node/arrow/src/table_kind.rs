@@ -1,0 +1,33 @@
+//! The readers that a query can ask for.
+
+use serde::{Deserialize, Serialize};
+
+/// How a query wants a table read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TableKind {
+    /// By its format and name.
+    ByName,
+    Parquet,
+    Avro,
+    Csv,
+    Json,
+    Text,
+    Lines,
+    Words,
+}
+
+impl TableKind {
+    /// The reader that a table function such as `read_csv` stands for.
+    pub fn of_function(name: &str) -> Option<Self> {
+        Some(match name {
+            "read_parquet" | "parquet_scan" => Self::Parquet,
+            "read_avro" => Self::Avro,
+            "read_csv" | "read_csv_auto" => Self::Csv,
+            "read_json" | "read_json_auto" | "read_ndjson" | "read_ndjson_auto" => Self::Json,
+            "read_text" => Self::Text,
+            "lines" => Self::Lines,
+            "words" => Self::Words,
+            _ => return None,
+        })
+    }
+}

@@ -1,0 +1,233 @@
+//! From a query to a job.
+//!
+//! ```text
+//! SQL ─▶ statement ─▶ logical plan ─▶ (scalar subqueries evaluated) ─▶ physical plan ─▶ stages ─▶ fragments
+//!            └ tables pinned                                             └ not cut? ─▶ one stage, run whole
+//! ```
+//!
+//! A plan is cut where rows must meet: below a hash repartition, a coalesce,
+//! a sorted merge, and the build side of a broadcast join. Each task then
+//! runs exactly one partition of its stage's plan. A plan that has a node of
+//! which we do not know that this is right runs whole, in one task: slower,
+//! and the same answer.
+
+mod assign_partitions;
+mod codec;
+mod constant_job;
+mod cut_into_stages;
+mod distributable;
+mod fragment;
+mod infer_missing_columns;
+mod logical_plan;
+mod physical_rules;
+mod plan_cache;
+mod prepared_query;
+mod program;
+mod range_sort;
+mod reuse_stages;
+mod roundtrip_check;
+mod scalar_subqueries;
+mod semi_join_reduction;
+mod session_pool;
+mod single_task;
+mod stored_options;
+
+use std::sync::Arc;
+
+use datafusion::execution::cache::cache_manager::FileMetadataCache;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::error::planning as planning_error;
+use shoal_exec::operators::rolled_up;
+use shoal_ports::Planning;
+use shoal_tables::snapshot::{ByteSource, Pin, PinStore};
+use shoal_tables::table::Lessons;
+use shoal_types::{Error, JobPlan, QuerySource, Result};
+
+pub(crate) use codec::{ShoalCodec, decode_plan};
+pub(crate) use fragment::{Fragment, JoinKeys, Part, StageFragment, WholeFragment};
+pub(crate) use plan_cache::PlanCache;
+pub(crate) use prepared_query::PreparedQuery;
+pub(crate) use program::Works;
+pub(crate) use session_pool::Sessions;
+pub(crate) use stored_options::check_reading;
+pub use stored_options::lines_above_rows;
+
+use self::reuse_stages::Distinct;
+use self::session_pool::Session;
+use crate::config::EngineConfig;
+use crate::front_end::FrontEnds;
+
+/// A shuffle has at most this many partitions.
+const SHUFFLE_PARTITIONS_MAX: u64 = 64;
+
+/// A query over more bytes than [`SMALL_BYTES`] has at least this many.
+const SHUFFLE_PARTITIONS_MIN: u64 = 4;
+
+/// A query over fewer bytes is not shuffled at all.
+const SMALL_BYTES: u64 = 4 << 20;
+
+/// Characters of a query that its job's title keeps.
+const TITLE_CHARS_MAX: usize = 200;
+
+/// Why a plan is not distributed.
+pub(crate) enum Obstacle {
+    /// It has to run whole; why, for people.
+    Whole(String),
+    Failed(Error),
+}
+
+impl From<Error> for Obstacle {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// Plans queries.
+pub(crate) struct Planner {
+    pub config: EngineConfig,
+    pub footers: Arc<FileMetadataCache>,
+    pub version: String,
+    pub front_ends: FrontEnds,
+    /// What scans of queries have told of their tables.
+    pub lessons: Lessons,
+    pub plans: PlanCache,
+    pub sessions: Sessions,
+}
+
+/// A job, and its stages as people read them.
+pub(crate) struct Planned {
+    pub job: JobPlan,
+    pub displays: Vec<String>,
+    /// Whether the same query has the same plan while its tables do not change.
+    is_timeless: bool,
+}
+
+/// What planning one query needs all along.
+struct Scope<'a> {
+    planner: &'a Planner,
+    state: Session,
+    store: Arc<PinStore>,
+    pins: Vec<Pin>,
+    planning: Arc<dyn Planning>,
+    title: String,
+}
+
+impl Planner {
+    /// Plans a query of any front end.
+    pub(crate) async fn plan_source(
+        &self,
+        source: QuerySource,
+        task_memory_bytes: u64,
+        planning: &Arc<dyn Planning>,
+    ) -> Result<JobPlan> {
+        let parsed = self.front_ends.parse(&source)?;
+        self.plan_cached(&self.prepare(source, parsed, planning).await?, task_memory_bytes, planning).await
+    }
+
+    /// Plans a query, or takes the plan that it had while its tables were the same.
+    pub(crate) async fn plan_cached(
+        &self,
+        query: &PreparedQuery,
+        task_memory_bytes: u64,
+        planning: &Arc<dyn Planning>,
+    ) -> Result<JobPlan> {
+        let key = PlanCache::key(query, task_memory_bytes)?;
+        if let Some(job) = self.plans.get(key) {
+            return Ok(job);
+        }
+        let planned = self.plan_job(query, task_memory_bytes, planning, Works::default()).await?;
+        if planned.is_timeless {
+            self.plans.insert(key, planned.job.clone());
+        }
+        Ok(planned.job)
+    }
+
+    /// Plans a query in stages, or else as one task. `works` run on its rows.
+    pub(crate) async fn plan_job(
+        &self,
+        query: &PreparedQuery,
+        task_memory_bytes: u64,
+        planning: &Arc<dyn Planning>,
+        works: Works,
+    ) -> Result<Planned> {
+        match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &works)).await {
+            Ok(planned) => Ok(planned),
+            Err(Obstacle::Failed(error)) => Err(error),
+            Err(Obstacle::Whole(why)) => self.single_task_job(query, &why, works),
+        }
+    }
+
+    async fn plan_stages(
+        &self,
+        query: &PreparedQuery,
+        task_memory_bytes: u64,
+        planning: &Arc<dyn Planning>,
+        works: &Works,
+    ) -> Result<Planned, Obstacle> {
+        let source = ByteSource::Planning(Arc::clone(planning));
+        let (state, store, logical) = self.logical_plan(query, source, None).await?;
+        let pins = query.pins().cloned().collect();
+        let (planning, title) = (Arc::clone(planning), title_of(query.parsed.text()));
+        let scope = Scope { planner: self, state, store, pins, planning, title };
+        let is_timeless = plan_cache::is_timeless(&logical).map_err(planning_error)?;
+        let plan = scope.physical(logical).await?;
+        let by_ranges = match works.0.is_empty() {
+            true => Box::pin(range_sort::sorted_by_ranges(&scope, &plan, task_memory_bytes)).await?,
+            false => None,
+        };
+        let planned = match by_ranges {
+            Some(plan) => scope.staged(plan, true)?,
+            None => scope.staged(works.over(plan), false)?,
+        };
+        Ok(Planned { is_timeless, ..planned })
+    }
+}
+
+impl Scope<'_> {
+    /// A job for a logical plan, which may be a subquery's.
+    async fn job(&self, logical: LogicalPlan) -> Result<Planned, Obstacle> {
+        self.staged(self.physical(logical).await?, false)
+    }
+
+    async fn physical(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Obstacle> {
+        if distributable::narrows_windows(&logical).map_err(planning_error)? {
+            let why = "a window function leaves out some rows, which the encoding of a plan does not say";
+            return Err(Obstacle::Whole(why.into()));
+        }
+        let logical = Box::pin(scalar_subqueries::evaluated(self, logical)).await?;
+        let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
+        Ok(physical_rules::one_probe(plan)
+            .and_then(physical_rules::many_top_rows)
+            .and_then(rolled_up)
+            .map_err(planning_error)?)
+    }
+
+    /// A job for a physical plan.
+    fn staged(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Obstacle> {
+        let drafts = cut_into_stages::stages(plan, is_in_order).map_err(Obstacle::Whole)?;
+        let last = drafts.len() - 1;
+        let (mut distinct, mut displays) = (Distinct::default(), Vec::with_capacity(drafts.len()));
+        for (at, draft) in drafts.into_iter().enumerate() {
+            let draft = distinct.redirected(draft)?;
+            if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
+                displays.push(draft.display());
+            }
+        }
+        let (engine, stages) = (self.planner.version.clone(), distinct.stages);
+        Ok(Planned { job: JobPlan { title: self.title.clone(), stages, engine }, displays, is_timeless: false })
+    }
+}
+
+/// What a job is called: the beginning of its query.
+pub(crate) fn title_of(sql: &str) -> String {
+    sql.trim().chars().take(TITLE_CHARS_MAX).collect()
+}
+
+/// The partitions into which so many bytes are shuffled.
+fn shuffled_into(total: u64, target: u64) -> usize {
+    if total < SMALL_BYTES.min(target) {
+        return 1;
+    }
+    (total / target.max(1)).clamp(SHUFFLE_PARTITIONS_MIN, SHUFFLE_PARTITIONS_MAX) as usize
+}

@@ -1,0 +1,317 @@
+//! Plans as bytes: DataFusion's encoding, and ours for our own nodes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use arrow::compute::SortOptions;
+use arrow::datatypes::Schema;
+use bytes::Bytes;
+use datafusion::common::{Result as DfResult, Statistics, internal_datafusion_err, internal_err};
+use datafusion::execution::TaskContext;
+use datafusion::logical_expr::ScalarUDF;
+use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, PhysicalSortExpr};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion_proto::bytes::{
+    physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
+};
+use datafusion_proto::physical_plan::{
+    DeduplicatingProtoConverter, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
+};
+use datafusion_proto::protobuf;
+use prost::Message;
+use serde::{Deserialize, Serialize};
+use shoal_arrow::error::external;
+use shoal_arrow::schema_codec::{schema_bytes, schema_of, undecodable};
+use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
+use shoal_exec::operators::{ApartExec, RollupExec};
+use shoal_exec::programs::{ArgumentList, ArgumentsExec, ProgramExec, Runner, Work};
+use shoal_optimizer::{failing, volatile};
+use shoal_tables::scan::{RecordScan, RecordScanExec};
+use shoal_tables::snapshot::PinStore;
+use shoal_tables::table::with_believed_statistics;
+use shoal_types::{StageId, wire};
+
+use super::cut_into_stages::orderings;
+
+/// What our nodes need besides their bytes, where a plan is decoded.
+#[derive(Debug)]
+pub(crate) struct ShoalCodec {
+    store: Arc<PinStore>,
+    inputs: Option<Arc<TaskInputs>>,
+    runner: Option<Arc<Runner>>,
+    seed: u64,
+    /// Calls of volatile functions decoded so far: each gets its own seed.
+    calls: AtomicU64,
+    /// Whether what was encoded draws random values or does more than give rows.
+    is_once: AtomicBool,
+}
+
+impl ShoalCodec {
+    pub(super) fn for_planning(store: Arc<PinStore>) -> Self {
+        Self {
+            store,
+            inputs: None,
+            runner: None,
+            seed: volatile::UNSEEDED,
+            calls: AtomicU64::new(0),
+            is_once: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn for_task(store: Arc<PinStore>, inputs: Arc<TaskInputs>, runner: Arc<Runner>, seed: u64) -> Self {
+        Self {
+            store,
+            inputs: Some(inputs),
+            runner: Some(runner),
+            seed,
+            calls: AtomicU64::new(0),
+            is_once: AtomicBool::new(false),
+        }
+    }
+}
+
+pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
+    physical_plan_to_bytes_with_proto_converter(Arc::clone(plan), codec, &DeduplicatingProtoConverter {})
+}
+
+/// The plan in `bytes`, its leaves bound to what `codec` has.
+pub(crate) fn decode_plan(bytes: &[u8], context: &TaskContext, codec: &ShoalCodec) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &Failing)?;
+    with_believed_statistics(plan, context)
+}
+
+/// Decodes arithmetic as what fails on overflow, which the encoding does not say.
+struct Failing;
+
+impl PhysicalProtoConverterExtension for Failing {
+    fn proto_to_execution_plan(
+        &self,
+        proto: &protobuf::PhysicalPlanNode,
+        context: &PhysicalPlanDecodeContext<'_>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.default_proto_to_execution_plan(proto, context)
+    }
+
+    fn execution_plan_to_proto(
+        &self,
+        plan: &Arc<dyn ExecutionPlan>,
+        codec: &dyn PhysicalExtensionCodec,
+    ) -> DfResult<protobuf::PhysicalPlanNode> {
+        DeduplicatingProtoConverter {}.execution_plan_to_proto(plan, codec)
+    }
+
+    fn proto_to_physical_expr(
+        &self,
+        proto: &protobuf::PhysicalExprNode,
+        schema: &Schema,
+        context: &PhysicalPlanDecodeContext<'_>,
+    ) -> DfResult<Arc<dyn PhysicalExpr>> {
+        Ok(failing(self.default_proto_to_physical_expr(proto, schema, context)?))
+    }
+
+    fn physical_expr_to_proto(
+        &self,
+        expr: &Arc<dyn PhysicalExpr>,
+        codec: &dyn PhysicalExtensionCodec,
+    ) -> DfResult<protobuf::PhysicalExprNode> {
+        DeduplicatingProtoConverter {}.physical_expr_to_proto(expr, codec)
+    }
+}
+
+/// One of our nodes.
+#[derive(Serialize, Deserialize)]
+enum Node {
+    Read(Read),
+    Scan { scan: RecordScan, table: Vec<u8> },
+    Apart,
+    Work(Work),
+    Arguments(ArgumentList),
+    Rollup,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Read {
+    producer: StageId,
+    input: u32,
+    offset: u32,
+    broadcast: bool,
+    share: Option<u32>,
+    fetch: Option<u64>,
+    schema: Vec<u8>,
+    partitions: u32,
+    /// The expressions by which the partitions were dealt, if they were.
+    hash: Option<Vec<Vec<u8>>>,
+    orderings: Vec<Vec<Sort>>,
+    merge: Option<Vec<Sort>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Sort {
+    expr: Vec<u8>,
+    descending: bool,
+    nulls_first: bool,
+}
+
+impl PhysicalExtensionCodec for ShoalCodec {
+    fn try_encode(
+        &self,
+        node: Arc<dyn ExecutionPlan>,
+        buf: &mut Vec<u8>,
+        proto: &dyn PhysicalProtoConverterExtension,
+    ) -> DfResult<()> {
+        let node = if let Some(scan) = node.downcast_ref::<RecordScanExec>() {
+            Node::Scan { scan: RecordScan::clone(&scan.scan), table: schema_bytes(&scan.table)? }
+        } else if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
+            Node::Read(self.encode_read(read, proto)?)
+        } else if node.downcast_ref::<ApartExec>().is_some() {
+            Node::Apart
+        } else if node.downcast_ref::<RollupExec>().is_some() {
+            Node::Rollup
+        } else if let Some(exec) = node.downcast_ref::<ProgramExec>() {
+            self.is_once.store(true, Ordering::Relaxed);
+            Node::Work(Work::clone(&exec.work))
+        } else if let Some(exec) = node.downcast_ref::<ArgumentsExec>() {
+            Node::Arguments(exec.list.clone())
+        } else {
+            return internal_err!("{} has no encoding", node.name());
+        };
+        buf.extend_from_slice(&wire::encode(&node).map_err(external)?);
+        Ok(())
+    }
+
+    fn try_decode(
+        &self,
+        buf: &[u8],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        context: &TaskContext,
+        proto: &dyn PhysicalProtoConverterExtension,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match wire::decode(buf).map_err(external)? {
+            Node::Scan { scan, table } => {
+                let table = schema_of(&table)?;
+                let statistics = Statistics::new_unknown(&table.project(&scan.projection)?);
+                Ok(Arc::new(RecordScanExec::new(scan, table, statistics, Arc::clone(&self.store))?))
+            }
+            Node::Read(read) => self.decode_read(&read, context, proto),
+            Node::Apart => match inputs {
+                [input] => Ok(Arc::new(ApartExec::new(Arc::clone(input)))),
+                _ => internal_err!("ApartExec has one input"),
+            },
+            Node::Rollup => match inputs.first().and_then(RollupExec::over) {
+                Some(rollup) => Ok(Arc::new(rollup)),
+                None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
+            },
+            Node::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
+            Node::Work(work) => match inputs {
+                [input] => Ok(Arc::new(ProgramExec::new(Arc::new(work), Arc::clone(input), self.runner.clone()))),
+                _ => internal_err!("a program has one input"),
+            },
+        }
+    }
+
+    fn try_encode_udf(&self, function: &ScalarUDF, buf: &mut Vec<u8>) -> DfResult<()> {
+        if volatile::is_volatile(function.name()) {
+            // A mark, so that the decoder asks us and not its registry.
+            buf.push(1);
+            self.is_once.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    fn try_decode_udf(&self, name: &str, _: &[u8]) -> DfResult<Arc<ScalarUDF>> {
+        let seed =
+            self.seed.wrapping_add(self.calls.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9E37_79B9_7F4A_7C15));
+        volatile::function(name, seed).ok_or_else(|| internal_datafusion_err!("there is no function {name}"))
+    }
+}
+
+impl ShoalCodec {
+    /// Whether all that was encoded gives the same rows each time, and does nothing else.
+    pub(super) fn is_repeatable(&self) -> bool {
+        !self.is_once.load(Ordering::Relaxed)
+    }
+
+    /// Whether what was decoded draws random values.
+    pub(crate) fn has_drawn(&self) -> bool {
+        self.calls.load(Ordering::Relaxed) > 0
+    }
+
+    fn encode_read(&self, read: &ExchangeReadExec, proto: &dyn PhysicalProtoConverterExtension) -> DfResult<Read> {
+        let expr = |expr: &Arc<dyn PhysicalExpr>| -> DfResult<Vec<u8>> {
+            Ok(proto.physical_expr_to_proto(expr, self)?.encode_to_vec())
+        };
+        let sorts = |ordering: &LexOrdering| -> DfResult<Vec<Sort>> {
+            let sort = |sort: &PhysicalSortExpr| -> DfResult<Sort> {
+                let SortOptions { descending, nulls_first } = sort.options;
+                Ok(Sort { expr: expr(&sort.expr)?, descending, nulls_first })
+            };
+            ordering.iter().map(sort).collect()
+        };
+        let hash = match read.properties.output_partitioning() {
+            Partitioning::Hash(exprs, _) => Some(exprs.iter().map(expr).collect::<DfResult<_>>()?),
+            _ => None,
+        };
+        Ok(Read {
+            producer: read.producer,
+            input: read.input as u32,
+            offset: read.offset as u32,
+            broadcast: read.broadcast,
+            share: read.share.map(|share| share as u32),
+            fetch: read.fetch.map(|fetch| fetch as u64),
+            schema: schema_bytes(&read.schema())?,
+            partitions: read.partitions() as u32,
+            hash,
+            orderings: orderings(&read.properties).iter().map(sorts).collect::<DfResult<_>>()?,
+            merge: match &read.gather {
+                Gather::InOrder => None,
+                Gather::Merge(ordering) => Some(sorts(ordering)?),
+            },
+        })
+    }
+
+    fn decode_read(
+        &self,
+        read: &Read,
+        context: &TaskContext,
+        proto: &dyn PhysicalProtoConverterExtension,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let schema = schema_of(&read.schema)?;
+        let decode = PhysicalPlanDecodeContext::new(context, self);
+        let expr = |bytes: &[u8]| -> DfResult<Arc<dyn PhysicalExpr>> {
+            let node = protobuf::PhysicalExprNode::decode(bytes).map_err(undecodable)?;
+            proto.proto_to_physical_expr(&node, &schema, &decode)
+        };
+        let ordering = |sorts: &Vec<Sort>| -> DfResult<LexOrdering> {
+            let sort = |sort: &Sort| -> DfResult<PhysicalSortExpr> {
+                let options = SortOptions { descending: sort.descending, nulls_first: sort.nulls_first };
+                Ok(PhysicalSortExpr::new(expr(&sort.expr)?, options))
+            };
+            let sorts = sorts.iter().map(sort).collect::<DfResult<Vec<_>>>()?;
+            LexOrdering::new(sorts).ok_or_else(|| internal_datafusion_err!("an ordering by nothing"))
+        };
+        let partitions = read.partitions as usize;
+        let partitioning = match &read.hash {
+            Some(exprs) => {
+                let exprs = exprs.iter().map(|bytes| expr(bytes)).collect::<DfResult<_>>()?;
+                Partitioning::Hash(exprs, partitions)
+            }
+            None => Partitioning::UnknownPartitioning(partitions),
+        };
+        let orderings = read.orderings.iter().map(ordering).collect::<DfResult<_>>()?;
+        let gather = match &read.merge {
+            Some(sorts) => Gather::Merge(ordering(sorts)?),
+            None => Gather::InOrder,
+        };
+        Ok(Arc::new(ExchangeReadExec {
+            producer: read.producer,
+            input: read.input as usize,
+            offset: read.offset as usize,
+            broadcast: read.broadcast,
+            share: read.share.map(|share| share as usize),
+            gather,
+            fetch: read.fetch.map(|fetch| usize::try_from(fetch).unwrap_or(usize::MAX)),
+            properties: ExchangeReadExec::properties_of(Arc::clone(&schema), partitioning, orderings),
+            inputs: self.inputs.clone(),
+        }))
+    }
+}

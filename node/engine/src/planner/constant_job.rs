@@ -1,0 +1,47 @@
+//! Jobs whose answer is known when they are planned.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use datafusion::datasource::memory::MemorySourceConfig;
+use shoal_ports::Planning;
+use shoal_tables::snapshot::{ByteSource, PinStore};
+use shoal_types::{Error, JobPlan, Result, StagePlan, wire};
+
+use super::codec::{ShoalCodec, encode_plan};
+use super::fragment::{Fragment, JoinKeys, Part, StageFragment};
+use super::{Planner, title_of};
+
+impl Planner {
+    /// A job whose answer is these rows, which are known without one.
+    pub(crate) fn constant_job(
+        &self,
+        title: &str,
+        rows: &RecordBatch,
+        planning: &Arc<dyn Planning>,
+    ) -> Result<JobPlan> {
+        let codec = ShoalCodec::for_planning(Arc::new(PinStore::new([], ByteSource::Planning(Arc::clone(planning)))));
+        let failed = |what: String| Error::bug(format!("writing rows into a plan: {what}"));
+        let plan = MemorySourceConfig::try_new_exec(&[vec![rows.clone()]], rows.schema(), None)
+            .map_err(|error| failed(error.to_string()))?;
+        let fragment = StageFragment {
+            plan: encode_plan(&(plan as _), &codec).map_err(|error| failed(error.to_string()))?,
+            dealt: false,
+            join_keys: JoinKeys::Unused,
+            bucket_offset: 0,
+            buckets: 1,
+            answer: true,
+            pins: Vec::new(),
+        };
+        let fragment = wire::encode(&Fragment { engine: self.version.clone(), part: Part::Stage(fragment) })?;
+        let stage = StagePlan {
+            title: "what is known".into(),
+            fragment,
+            partitions: 1,
+            buckets: 1,
+            inputs: Vec::new(),
+            chunks: vec![Vec::new()],
+        };
+        Ok(JobPlan { title: title_of(title), stages: vec![stage], engine: self.version.clone() })
+    }
+}

@@ -1,0 +1,265 @@
+//! Cutting a physical plan into stages.
+
+use std::sync::Arc;
+
+use datafusion::common::DataFusionError;
+use datafusion::physical_expr::{Distribution, LexOrdering, Partitioning};
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use datafusion::physical_plan::limit::LocalLimitExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProperties};
+use shoal_exec::exchange::{ExchangeReadExec, Gather};
+use shoal_types::{StageId, StageInput};
+
+use super::assign_partitions::{self, Placed};
+use super::distributable;
+use super::fragment::JoinKeys;
+use super::semi_join_reduction::Reduction;
+
+/// A task merges the rows of at most this many others, as it holds some of
+/// each in memory.
+const MERGE_WIDTH: usize = 32;
+
+/// A stage before it is written down.
+pub(super) struct Draft {
+    pub plan: Arc<dyn ExecutionPlan>,
+    /// How rows are dealt to buckets; `None`: all go into one.
+    pub deal: Option<Partitioning>,
+    pub join_keys: JoinKeys,
+    pub inputs: Vec<StageInput>,
+    /// The files that each partition reads: key and byte range.
+    pub reads: Vec<Vec<assign_partitions::FileRange>>,
+    /// The bucket of the consumer's first partition, and how many there are.
+    pub bucket_offset: usize,
+    pub buckets: usize,
+}
+
+impl Draft {
+    /// The operators of a stage, one in each line.
+    pub(super) fn display(&self) -> String {
+        let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);
+        match self.join_keys {
+            JoinKeys::FilteredBy(input) => {
+                format!("Bloom filter: keys of stage {}\n{plan}", self.inputs[input].stage())
+            }
+            JoinKeys::Unused | JoinKeys::Published => plan.to_string(),
+        }
+    }
+
+    pub(super) fn partitions(&self) -> usize {
+        self.plan.output_partitioning().partition_count()
+    }
+}
+
+/// The stages of a plan, every producer before its consumer; the answer is
+/// the partitions of the last, one after the other. An error says why the
+/// plan cannot be cut.
+///
+/// Partitions that are sorted each by itself are merged, unless the plan
+/// `is_in_order` as it is.
+pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<Draft>, String> {
+    let mut splitter = Splitter { drafts: Vec::new() };
+    let mut root = splitter.cut(&plan)?;
+    if partitions(&root) > 1
+        && !is_in_order
+        && let Some(ordering) = root.output_ordering().cloned()
+    {
+        let properties = Arc::clone(root.properties());
+        root = splitter.gather(root, Gather::Merge(ordering), None, &properties)?;
+    }
+    splitter.finish(root, None)?;
+    Ok(splitter.drafts)
+}
+
+struct Splitter {
+    drafts: Vec<Draft>,
+}
+
+impl Splitter {
+    /// The part of the plan that stays in the stage of its consumer.
+    fn cut(&mut self, plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
+        let children = match Reduction::of(plan) {
+            Some(reduction) => self.cut_reduced(&reduction)?,
+            None => plan.children().into_iter().map(|child| self.cut(child)).collect::<Result<_, _>>()?,
+        };
+        if let (Some(repartition), [child]) = (plan.downcast_ref::<RepartitionExec>(), &children[..]) {
+            return self.cut_repartition(repartition, child);
+        }
+        if let (Some(coalesce), [child]) = (plan.downcast_ref::<CoalescePartitionsExec>(), &children[..])
+            && partitions(child) > 1
+        {
+            let fetch = coalesce.fetch();
+            return self.gather(limited(child, fetch), Gather::InOrder, fetch, plan.properties());
+        }
+        if let (Some(merge), [child]) = (plan.downcast_ref::<SortPreservingMergeExec>(), &children[..])
+            && partitions(child) > 1
+        {
+            let (gather, fetch) = (Gather::Merge(merge.expr().clone()), merge.fetch());
+            return self.gather(limited(child, fetch), gather, fetch, plan.properties());
+        }
+        let node = replace_children_if_necessary(Arc::clone(plan), children).map_err(odd)?;
+        let node = self.cut_build_sides(node)?;
+        distributable::check(node.as_ref())?;
+        Ok(node)
+    }
+
+    /// The readers of a join's sides, of which one is filtered by the keys of the other.
+    fn cut_reduced(&mut self, reduction: &Reduction) -> Result<Vec<Arc<dyn ExecutionPlan>>, String> {
+        // Each side is a repartition, so the stage that ends last deals its rows.
+        let source = self.cut(&reduction.source)?;
+        let publisher = self.drafts.len() - 1;
+        self.drafts[publisher].join_keys = JoinKeys::Published;
+        let target = self.cut(&reduction.target)?;
+        if let Some(filtered) = self.drafts.last_mut() {
+            filtered.join_keys = JoinKeys::FilteredBy(filtered.inputs.len());
+            filtered.inputs.push(StageInput::Broadcast(StageId(publisher as u32)));
+        }
+        Ok(if reduction.is_source_left { vec![source, target] } else { vec![target, source] })
+    }
+
+    fn cut_repartition(
+        &mut self,
+        repartition: &RepartitionExec,
+        child: &Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>, String> {
+        let deal = repartition.partitioning();
+        if !matches!(deal, Partitioning::Hash(_, _) | Partitioning::Range(_)) {
+            return Err(format!("a repartition by {deal}"));
+        }
+        let sorted = repartition.preserve_order() && partitions(child) > 1;
+        let gather = match child.output_ordering() {
+            Some(ordering) if sorted => Gather::Merge(ordering.clone()),
+            None if sorted => return Err("a repartition that keeps an order that is not known".into()),
+            _ => Gather::InOrder,
+        };
+        let producer = self.finish(Arc::clone(child), Some(deal.clone()))?;
+        Ok(read(producer, gather, None, Arc::clone(repartition.properties())))
+    }
+
+    /// Build sides that every task of the stage would read become stages,
+    /// so that they are made once.
+    fn cut_build_sides(&mut self, node: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
+        let mut children: Vec<_> = node.children().into_iter().cloned().collect();
+        if children.len() < 2 || partitions(&node) == 1 {
+            return Ok(node);
+        }
+        let single = read_whole(node.as_ref());
+        for (child, single) in children.iter_mut().zip(single) {
+            if !single || child.downcast_ref::<ExchangeReadExec>().is_some() {
+                continue;
+            }
+            if partitions(child) != 1 {
+                return Err("a build side in several partitions".into());
+            }
+            let properties = Arc::clone(child.properties());
+            *child = self.gather(Arc::clone(child), Gather::InOrder, None, &properties)?;
+        }
+        replace_children_if_necessary(node, children).map_err(odd)
+    }
+
+    /// A stage of `child`, and the reader of all its rows in one partition.
+    fn gather(
+        &mut self,
+        child: Arc<dyn ExecutionPlan>,
+        gather: Gather,
+        fetch: Option<usize>,
+        like: &Arc<PlanProperties>,
+    ) -> Result<Arc<dyn ExecutionPlan>, String> {
+        let mut count = partitions(&child);
+        let mut producer = self.finish(child, None)?;
+        let properties =
+            |count| Arc::new(PlanProperties::clone(like).with_partitioning(Partitioning::UnknownPartitioning(count)));
+        while matches!(gather, Gather::Merge(_)) && count > MERGE_WIDTH {
+            count = count.div_ceil(MERGE_WIDTH);
+            let some = ExchangeReadExec {
+                share: Some(MERGE_WIDTH),
+                ..reader(producer, gather.clone(), fetch, properties(count))
+            };
+            producer = self.finish(Arc::new(some), None)?;
+        }
+        Ok(read(producer, gather, fetch, properties(1)))
+    }
+
+    /// Ends a stage: its readers learn which buckets are theirs, and the
+    /// producers into how many they deal.
+    fn finish(&mut self, plan: Arc<dyn ExecutionPlan>, deal: Option<Partitioning>) -> Result<StageId, String> {
+        let Placed { plan, inputs, reads, dealt } = assign_partitions::place(&plan)?;
+        for (producer, offset, total) in dealt {
+            let Some(draft) = self.drafts.get_mut(producer.0 as usize) else {
+                return Err("a reader of a stage that is not there".into());
+            };
+            (draft.bucket_offset, draft.buckets) = (offset, total);
+        }
+        let id = u32::try_from(self.drafts.len()).map_err(|_| "too many stages".to_owned())?;
+        self.drafts.push(Draft {
+            plan,
+            deal,
+            join_keys: JoinKeys::Unused,
+            inputs,
+            reads,
+            bucket_offset: 0,
+            buckets: 1,
+        });
+        Ok(StageId(id))
+    }
+}
+
+/// For each input, whether every partition of the node reads it whole.
+pub(super) fn read_whole(node: &dyn ExecutionPlan) -> Vec<bool> {
+    let count = node.children().len();
+    if count < 2 {
+        return vec![false; count];
+    }
+    let requirements = node.input_distribution_requirements();
+    requirements.per_child_distributions().map(|wanted| matches!(wanted, Distribution::SinglePartition)).collect()
+}
+
+pub(super) fn partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    plan.output_partitioning().partition_count()
+}
+
+fn limited(plan: &Arc<dyn ExecutionPlan>, fetch: Option<usize>) -> Arc<dyn ExecutionPlan> {
+    match fetch {
+        Some(fetch) => Arc::new(LocalLimitExec::new(Arc::clone(plan), fetch)),
+        None => Arc::clone(plan),
+    }
+}
+
+fn read(
+    producer: StageId,
+    gather: Gather,
+    fetch: Option<usize>,
+    properties: Arc<PlanProperties>,
+) -> Arc<dyn ExecutionPlan> {
+    Arc::new(reader(producer, gather, fetch, properties))
+}
+
+fn reader(
+    producer: StageId,
+    gather: Gather,
+    fetch: Option<usize>,
+    properties: Arc<PlanProperties>,
+) -> ExchangeReadExec {
+    ExchangeReadExec {
+        producer,
+        input: 0,
+        offset: 0,
+        broadcast: false,
+        share: None,
+        gather,
+        fetch,
+        properties,
+        inputs: None,
+    }
+}
+
+fn odd(error: DataFusionError) -> String {
+    error.strip_backtrace()
+}
+
+/// The orderings that a plan's rows are known to have.
+pub(super) fn orderings(properties: &PlanProperties) -> Vec<LexOrdering> {
+    properties.eq_properties.oeq_class().iter().cloned().collect()
+}

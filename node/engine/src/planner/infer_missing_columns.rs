@@ -1,0 +1,82 @@
+//! Columns that a query names and no sample of a JSON table had.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::{DataFusionError, SchemaError};
+use datafusion::datasource::provider_as_source;
+use datafusion::functions_aggregate::count::count_all;
+use datafusion::functions_aggregate::expr_fn::count;
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
+use shoal_arrow::error::planning as planning_error;
+use shoal_ports::Planning;
+use shoal_tables::snapshot::ByteSource;
+use shoal_tables::table::{MeshTable, PinnedTable, open_table};
+use shoal_types::Result;
+
+use super::{Obstacle, Planner, Scope, title_of};
+
+/// A table of more bytes is not looked through: a slip of the pen is to be told soon.
+const BYTES_MAX: u64 = 4 << 30;
+
+/// The names that a query has and its tables do not, if that is what the error says.
+pub(super) fn names(error: &DataFusionError) -> Vec<String> {
+    let schema = match error.find_root() {
+        DataFusionError::SchemaError(schema, _) => schema,
+        // A field of a struct.
+        DataFusionError::Plan(what) => {
+            let field = what.strip_prefix("Field ").and_then(|what| what.strip_suffix(" not found in struct"));
+            return field.map(str::to_owned).into_iter().collect();
+        }
+        _ => return Vec::new(),
+    };
+    let SchemaError::FieldNotFound { field, .. } = schema.as_ref() else { return Vec::new() };
+    // What stands before a dot may be a column with fields.
+    let before = field.relation.as_ref().map(|relation| relation.table().to_owned());
+    [field.name.clone()].into_iter().chain(before).collect()
+}
+
+/// Reads the JSON tables of which samples alone were read, for members of these names.
+///
+/// # Errors
+/// [`WrongGuess`](shoal_types::Error::WrongGuess) where there is one: the query
+/// can be planned with it then.
+pub(super) async fn look_for(
+    planner: &Planner,
+    names: Vec<String>,
+    tables: &[PinnedTable],
+    planning: &Arc<dyn Planning>,
+    now_us: i64,
+) -> Result<()> {
+    for table in tables {
+        let bytes: u64 = table.pins.iter().map(|pin| pin.bytes).sum();
+        if bytes > BYTES_MAX {
+            continue;
+        }
+        let source = ByteSource::Planning(Arc::clone(planning));
+        let (state, store, ..) =
+            planner.open_session(std::slice::from_ref(table), source, None, now_us, &DataType::Utf8View).await?;
+        let open = open_table(table, &store, &planner.footers, planner.config.scan_bytes_target).await?;
+        if !open.guesses.may_have_more {
+            continue;
+        }
+        let is_object = |field: &&FieldRef| matches!(field.data_type(), DataType::Struct(_));
+        let objects = open.schema.fields().iter().filter(is_object).map(|field| count(ident(field.name())));
+        let counts: Vec<Expr> = std::iter::once(count_all()).chain(objects).collect();
+        let target = planner.config.scan_bytes_target;
+        let all = MeshTable::new(open, Arc::clone(&store), target, false).looked_through_for(names.clone());
+        let count = LogicalPlanBuilder::scan("looked_through", provider_as_source(Arc::new(all)), None)
+            .and_then(|scan| scan.aggregate(Vec::<Expr>::new(), counts))
+            .and_then(LogicalPlanBuilder::build)
+            .map_err(planning_error)?;
+        let title = title_of(&format!("looks for {}", names.join(", ")));
+        let scope = Scope { planner, state, store, pins: table.pins.clone(), planning: Arc::clone(planning), title };
+        let job = match scope.job(count).await {
+            Ok(planned) => planned.job,
+            Err(Obstacle::Failed(error)) => return Err(error),
+            Err(Obstacle::Whole(_)) => continue,
+        };
+        planning.evaluate(job).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,142 @@
+//! Opens the tables of a query in a session, and has its front end build the logical plan.
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use chrono::{DateTime, TimeZone, Utc};
+use datafusion::catalog::{
+    CatalogProvider, MemoryCatalogProvider, MemorySchemaProvider, SchemaProvider, TableProvider,
+};
+use datafusion::common::{Result as DfResult, TableReference};
+use datafusion::execution::context::SQLOptions;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use shoal_arrow::error::planning as planning_error;
+use shoal_optimizer::volatile;
+use shoal_sql::ONLY_QUERIES;
+use shoal_tables::snapshot::{ByteSource, PinStore};
+use shoal_tables::table::{Doubt, MeshTable, PinnedTable, explained, open_table};
+use shoal_types::{Error, Result};
+
+use super::session_pool::Session;
+use super::{Planner, PreparedQuery, infer_missing_columns, shuffled_into};
+use crate::session::Surroundings;
+use crate::task::TaskMemory;
+
+impl Planner {
+    /// Returns the logical plan of a query, with the session and the store that it reads from.
+    ///
+    /// `task` gives the memory and the random seed of a task that runs the whole query.
+    pub(crate) async fn logical_plan(
+        &self,
+        query: &PreparedQuery,
+        source: ByteSource,
+        task: Option<(&Arc<TaskMemory>, u64)>,
+    ) -> Result<(Session, Arc<PinStore>, LogicalPlan)> {
+        let (mut failure, mut missing) = (None, Vec::new());
+        // Columns without a value are text, and numbers where text does not do.
+        for unseen in [DataType::Utf8View, DataType::Int64] {
+            let memory = task.map(|(memory, _)| Arc::clone(memory));
+            let (mut state, store, doubts, has_unseen) =
+                self.open_session(&query.tables, source.clone(), memory, query.now_us, &unseen).await?;
+            if let Some((_, seed)) = task {
+                volatile::register(&mut state, seed);
+            }
+            match query.parsed.logical_plan(&state).await {
+                Ok(plan) => return check_is_query(&plan).map(|()| (state, store, plan)),
+                Err(error) if failure.is_none() => {
+                    missing = infer_missing_columns::names(&error);
+                    let error = planning_error(error);
+                    failure = Some(explained(error, query.parsed.text(), &query.tables, &doubts, &store).await);
+                }
+                Err(_) => {}
+            }
+            if !has_unseen {
+                break;
+            }
+        }
+        if !missing.is_empty()
+            && let ByteSource::Planning(planning) = &source
+        {
+            Box::pin(infer_missing_columns::look_for(self, missing, &query.tables, planning, query.now_us)).await?;
+        }
+        Err(failure.unwrap_or_else(|| Error::bug("a query was not planned")))
+    }
+
+    /// A session in which the tables can be planned with: in as many
+    /// partitions as their bytes ask for, or for a task, in one.
+    pub(super) async fn open_session(
+        &self,
+        tables: &[PinnedTable],
+        source: ByteSource,
+        memory: Option<Arc<TaskMemory>>,
+        now_us: i64,
+        unseen: &DataType,
+    ) -> Result<(Session, Arc<PinStore>, Vec<Doubt>, bool)> {
+        let whole = memory.is_some();
+        let pins = tables.iter().flat_map(|table| table.pins.iter().cloned());
+        let store = Arc::new(PinStore::new(pins, source));
+        let mut opened = Vec::with_capacity(tables.len());
+        for table in tables {
+            let open = open_table(table, &store, &self.footers, self.config.scan_bytes_target).await?;
+            opened.push((table.reference.table_reference(), open));
+        }
+        let bytes = opened.iter().flat_map(|(_, table)| &table.units).map(|unit| unit.bytes()).sum();
+        let partitions = if whole { 1 } else { shuffled_into(bytes, self.config.shuffle_bytes_target) };
+        let around = Surroundings {
+            store: Arc::clone(&store) as _,
+            footers: Arc::clone(&self.footers),
+            config: &self.config,
+            memory,
+        };
+        let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
+        let state = self.sessions.open(&around, partitions, now).map_err(planning_error)?;
+        let (mut doubts, mut has_unseen) = (Vec::new(), false);
+        for (reference, mut open) in opened {
+            doubts.append(&mut open.guesses.doubts);
+            has_unseen |= !open.guesses.unseen.is_empty();
+            open.take_unseen_as(unseen);
+            let table = MeshTable::new(open, Arc::clone(&store), self.config.scan_bytes_target, whole);
+            register(&state, reference, Arc::new(table)).map_err(planning_error)?;
+        }
+        Ok((state, store, doubts, has_unseen))
+    }
+}
+
+/// Refuses a plan that would change something, or that has no columns.
+fn check_is_query(plan: &LogicalPlan) -> Result<()> {
+    let read_only = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
+    if read_only.verify_plan(plan).is_err() {
+        return Err(Error::invalid("the statement is not a query", ONLY_QUERIES));
+    }
+    if plan.schema().fields().is_empty() {
+        return Err(Error::invalid("the query gives no columns", "name some after SELECT"));
+    }
+    Ok(())
+}
+
+/// Makes a table known under its name, and the schema and catalog in which
+/// the query looks for it.
+pub(super) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
+    let defaults = &state.config_options().catalog;
+    let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);
+    let catalogs = state.catalog_list();
+    let catalog: Arc<dyn CatalogProvider> = match catalogs.catalog(&resolved.catalog) {
+        Some(catalog) => catalog,
+        None => {
+            let catalog = Arc::new(MemoryCatalogProvider::new());
+            catalogs.register_catalog(resolved.catalog.to_string(), Arc::clone(&catalog) as _);
+            catalog
+        }
+    };
+    let schema: Arc<dyn SchemaProvider> = match catalog.schema(&resolved.schema) {
+        Some(schema) => schema,
+        None => {
+            let schema = Arc::new(MemorySchemaProvider::new());
+            catalog.register_schema(&resolved.schema, Arc::clone(&schema) as _)?;
+            schema
+        }
+    };
+    schema.register_table(resolved.table.to_string(), table)?;
+    Ok(())
+}

@@ -1,0 +1,89 @@
+//! Fixes what a query reads: the versions of its files, and the time.
+
+use std::sync::Arc;
+
+use chrono::Utc;
+use shoal_arrow::error::only_here;
+use shoal_ports::{Planning, TableFile};
+use shoal_tables::snapshot::Pin;
+use shoal_tables::table::{Lesson, PinnedTable, TABLE_FILES_MAX};
+use shoal_types::{Error, QuerySource, Result};
+
+use super::Planner;
+use super::stored_options::apply_stored_options;
+use crate::front_end::{ParsedQuery, TableRequest};
+
+/// A query with everything fixed that its answer depends on.
+pub(crate) struct PreparedQuery {
+    pub source: QuerySource,
+    pub parsed: Box<dyn ParsedQuery>,
+    pub tables: Vec<PinnedTable>,
+    /// The value of `now()`, in µs since the epoch.
+    pub now_us: i64,
+}
+
+impl PreparedQuery {
+    /// The files of all tables.
+    pub(crate) fn pins(&self) -> impl Iterator<Item = &Pin> {
+        self.tables.iter().flat_map(|table| &table.pins)
+    }
+}
+
+impl Planner {
+    /// Takes snapshots of the files of a query's tables.
+    pub(crate) async fn prepare(
+        &self,
+        source: QuerySource,
+        parsed: Box<dyn ParsedQuery>,
+        planning: &Arc<dyn Planning>,
+    ) -> Result<PreparedQuery> {
+        only_here(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
+        let lessons = self.lessons.of(&source);
+        let mut tables = Vec::with_capacity(parsed.tables().len());
+        for request in parsed.tables() {
+            tables.push(snapshot_table(request, planning, &lessons).await?);
+        }
+        Ok(PreparedQuery { source, parsed, tables, now_us: Utc::now().timestamp_micros() })
+    }
+}
+
+async fn snapshot_table(
+    request: &TableRequest,
+    planning: &Arc<dyn Planning>,
+    lessons: &[Lesson],
+) -> Result<PinnedTable> {
+    let mut reference = request.reference.clone();
+    let mut files = Vec::new();
+    for pattern in &mut reference.patterns {
+        let mut found = files_named(pattern, planning).await;
+        if let (Err(Error::NotFound { .. }), Some(fallback)) = (&found, &request.fallback)
+            && let Ok(others) = files_named(fallback, planning).await
+        {
+            pattern.clone_from(fallback);
+            found = Ok(others);
+        }
+        files.extend(found?);
+    }
+    if files.len() > TABLE_FILES_MAX {
+        let (patterns, count) = (reference.patterns.join(", "), files.len());
+        return Err(Error::invalid(
+            format!("'{patterns}' stands for {count} files; a table has at most {TABLE_FILES_MAX}"),
+            "name fewer of them, or put them together into larger ones",
+        ));
+    }
+    apply_stored_options(&mut reference, &files)?;
+    let pins = files.into_iter().map(Pin::new).collect::<Result<Vec<_>>>()?;
+    let lessons = lessons.iter().filter(|lesson| pins.iter().any(|pin| pin.key == lesson.file)).cloned().collect();
+    Ok(PinnedTable { reference, pins, lessons })
+}
+
+async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {
+    let found = planning.resolve(pattern.to_owned()).await?;
+    if found.is_empty() {
+        return Err(Error::not_found(
+            format!("there is nothing named '{pattern}'"),
+            "see what there is with: shoal ls",
+        ));
+    }
+    Ok(found)
+}

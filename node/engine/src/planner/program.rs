@@ -1,0 +1,182 @@
+//! Plans jobs that run programs.
+
+mod headers;
+mod input;
+mod resume;
+mod splits;
+
+use std::sync::Arc;
+
+use arrow::compute::SortOptions;
+use chrono::Utc;
+use datafusion::common::Result as DfResult;
+use datafusion::physical_expr::expressions::col;
+use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalSortExpr};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use shoal_arrow::error::planning as planning_error;
+use shoal_exec::programs::{Feed, OutputNames, ProgramExec, Role, Step, StepOutput, Work, records_schema};
+use shoal_ports::Planning;
+use shoal_sql::Wanted;
+use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
+
+use self::input::MapInput;
+use self::resume::ExistingOutput;
+use super::{Obstacle, Planned, Planner, Scope, title_of};
+use crate::front_end::SqlQuery;
+use crate::session::Surroundings;
+
+/// What is done to the rows of a plan, one after the other.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Works(pub(super) Vec<Work>);
+
+impl Works {
+    pub(super) fn over(&self, plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+        self.0.iter().fold(plan, |plan, work| {
+            // All names are given at once.
+            let plan =
+                if matches!(work, Work::Publish(_)) { Arc::new(CoalescePartitionsExec::new(plan)) } else { plan };
+            Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, None))
+        })
+    }
+}
+
+/// A job with its options.
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    job: &'a ProgramJob,
+    options: &'a ProgramOptions,
+}
+
+impl Planner {
+    /// The plan of a job that runs programs.
+    pub(crate) async fn plan_program(
+        &self,
+        job: &ProgramJob,
+        options: &ProgramOptions,
+        planning: Arc<dyn Planning>,
+    ) -> Result<JobPlan> {
+        options.check(job)?;
+        let request = Request { job, options };
+        let existing = ExistingOutput::list(request, &planning).await?;
+        let mut planned = match &job.input {
+            ProgramInput::Query(sql) => self.over_query(request, sql, planning).await?,
+            _ => self.over_pieces(request, &existing, planning).await?,
+        };
+        planned.job.title = title_of(&job.title());
+        Ok(planned.job)
+    }
+
+    async fn over_query(&self, request: Request<'_>, sql: &str, planning: Arc<dyn Planning>) -> Result<Planned> {
+        let (parsed, Wanted::Rows) = SqlQuery::parse(sql)? else {
+            return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
+        };
+        let query = self.prepare(QuerySource::sql(sql), parsed, &planning).await?;
+        self.plan_job(&query, request.job.task_memory_bytes, &planning, request.map_rows()).await
+    }
+
+    async fn over_pieces(
+        &self,
+        request: Request<'_>,
+        existing: &ExistingOutput,
+        planning: Arc<dyn Planning>,
+    ) -> Result<Planned> {
+        let input = MapInput::plan(request, existing, self.config.scan_bytes_target, &planning).await?;
+        let (pins, store) = (input.pins.clone(), Arc::clone(&input.store));
+        let around = Surroundings {
+            store: Arc::clone(&store) as _,
+            footers: Arc::clone(&self.footers),
+            config: &self.config,
+            memory: None,
+        };
+        let state = self.sessions.open(&around, 1, Utc::now()).map_err(planning_error)?;
+        let bytes = pins.iter().map(|pin| pin.bytes).sum();
+        let by_size = || super::shuffled_into(bytes, self.config.shuffle_bytes_target);
+        let reducers = request.job.reducers.map_or_else(by_size, |reducers| reducers.max(1) as usize);
+        let plan = request.steps(input, reducers).map_err(planning_error)?;
+        let scope = Scope { planner: self, state, store, pins, planning, title: title_of(&request.job.title()) };
+        scope.staged(plan, false).map_err(|obstacle| match obstacle {
+            Obstacle::Failed(error) => error,
+            Obstacle::Whole(why) => Error::bug(format!("the plan of a program cannot be cut: {why}")),
+        })
+    }
+}
+
+impl Request<'_> {
+    /// The plan from the input to the output.
+    fn steps(self, input: MapInput, reducers: usize) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let MapInput { leaf, feed, names, report, .. } = input;
+        if feed == Feed::Rows {
+            return Ok(self.map_rows().over(leaf));
+        }
+        let map = Step { planner_report: report, ..self.step(Role::Map, &self.job.map, feed) };
+        let Some(reduce) = &self.job.reduce else {
+            return Ok(self.last(map, StepOutput::Pieces(names)).over(leaf));
+        };
+        let mut plan = Works(vec![Work::Program(Box::new(map))]).over(leaf);
+        if let Some(combine) = &self.job.combine {
+            let combine = self.step(Role::Combine, combine, Feed::Records);
+            plan = Works(vec![Work::Program(Box::new(combine))]).over(sort_records(plan)?);
+        }
+        let key = col("key", &records_schema())?;
+        let shuffled = RepartitionExec::try_new(plan, Partitioning::Hash(vec![key], reducers))?;
+        let parts = StepOutput::Pieces(OutputNames::Parts(self.ending().to_owned()));
+        Ok(self.last(self.step(Role::Reduce, reduce, Feed::Records), parts).over(sort_records(Arc::new(shuffled))?))
+    }
+
+    /// The works of a program that reads rows as Arrow.
+    fn map_rows(self) -> Works {
+        let output = if self.job.output.is_some() { StepOutput::Parquet } else { StepOutput::Streams };
+        self.last(self.step(Role::Map, &self.job.map, Feed::Rows), output)
+    }
+
+    /// A step that gives records to a later one.
+    fn step(self, role: Role, command: &str, feed: Feed) -> Step {
+        Step {
+            role,
+            command: command.into(),
+            files: self.job.files.clone(),
+            limits: self.job.limits,
+            feed,
+            output: StepOutput::Records,
+            retries: self.options.retries,
+            keeps_going: self.options.keeps_going,
+            collect: None,
+            publishes_early: false,
+            planner_report: ProgramReport::default(),
+        }
+    }
+
+    /// The step that gives the output of the job, and the works that store it.
+    fn last(self, step: Step, output: StepOutput) -> Works {
+        let (collect, publishes_early) = (self.options.collect.clone(), self.options.publishes_early(self.job));
+        let mut works = vec![Work::Program(Box::new(Step { output, collect, publishes_early, ..step }))];
+        if let Some(output) = &self.job.output {
+            let folder = output.folder.clone();
+            match publishes_early {
+                true => works.push(Work::PublishEach { folder }),
+                false => works.extend([Work::Store { folder }, Work::Publish(output.clone())]),
+            }
+        }
+        Works(works)
+    }
+
+    /// The ending of the output's names.
+    fn ending(&self) -> &str {
+        self.job.output.as_ref().map_or("txt", |output| output.ending.as_str())
+    }
+}
+
+/// Sorts records by key and by value, so that their order does not depend on which task made them.
+fn sort_records(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let schema = plan.schema();
+    let by = |name: &str| -> DfResult<PhysicalSortExpr> {
+        let options = SortOptions { descending: false, nulls_first: true };
+        Ok(PhysicalSortExpr::new(col(name, &schema)?, options))
+    };
+    let value = by("value")?;
+    let ordering = LexOrdering::from([by("key")?, value]);
+    Ok(Arc::new(SortExec::new(ordering, plan).with_preserve_partitioning(true)))
+}

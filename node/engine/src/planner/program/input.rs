@@ -1,0 +1,282 @@
+//! Turns the input of a job into the leaf of its plan, and names what its mappers write.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::ipc::reader::StreamReader;
+use datafusion::common::Statistics;
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::error::{only_here, planning as planning_error};
+use shoal_arrow::object_pieces::pieces_schema;
+use shoal_exec::programs::{ArgumentList, ArgumentsExec, Feed, OutputNames, Template};
+use shoal_ports::Planning;
+use shoal_tables::csv::Dialect;
+use shoal_tables::json::NewMembers;
+use shoal_tables::scan::{Compression, Encoding, Reader, RecordScan, RecordScanExec, ScanFile, Slice};
+use shoal_tables::snapshot::{ByteSource, Pin, PinStore};
+use shoal_tables::table::{TABLE_FILES_MAX, Unit};
+use shoal_types::{Error, ProgramInput, ProgramReport, Result};
+
+use super::Request;
+use super::headers::{repeat_headers, warn_of_headers};
+use super::resume::{ExistingOutput, split_id, split_output};
+use super::splits::{Splitter, group_by_count};
+
+/// The longest line of `--each`. Linux takes no argument or variable of more than 128 KiB.
+const LINE_BYTES_MAX: usize = 127 << 10;
+
+/// The input of the map step.
+pub(super) struct MapInput {
+    pub(super) pins: Vec<Pin>,
+    pub(super) store: Arc<PinStore>,
+    pub(super) leaf: Arc<dyn ExecutionPlan>,
+    pub(super) feed: Feed,
+    /// What the output of mappers is called where nothing reduces it.
+    pub(super) names: OutputNames,
+    pub(super) report: ProgramReport,
+}
+
+impl MapInput {
+    /// Plans the items of the input that have no output yet.
+    pub(super) async fn plan(
+        request: Request<'_>,
+        existing: &ExistingOutput,
+        task_bytes_max: u64,
+        planning: &Arc<dyn Planning>,
+    ) -> Result<Self> {
+        let pins = match &request.job.input {
+            ProgramInput::Lines(patterns) | ProgramInput::Objects(patterns) => pin_files(patterns, planning).await?,
+            ProgramInput::Each(_) | ProgramInput::Batches(_) | ProgramInput::Query(_) => Vec::new(),
+        };
+        let store = Arc::new(PinStore::new(pins.iter().cloned(), ByteSource::Planning(Arc::clone(planning))));
+        let mut planner = InputPlanner { request, existing, pins, store, report: ProgramReport::default() };
+        let (leaf, feed, names) = match &request.job.input {
+            ProgramInput::Lines(_) => planner.lines(task_bytes_max).await?,
+            ProgramInput::Objects(patterns) => planner.objects(patterns)?,
+            ProgramInput::Each(lines) => planner.arguments(lines)?,
+            ProgramInput::Batches(table) => (batches(table)?, Feed::Rows, OutputNames::Parts("parquet".into())),
+            ProgramInput::Query(_) => return Err(Error::bug("a query is planned as one")),
+        };
+        Ok(Self { pins: planner.pins, store: planner.store, leaf, feed, names, report: planner.report })
+    }
+}
+
+struct InputPlanner<'a> {
+    request: Request<'a>,
+    existing: &'a ExistingOutput,
+    pins: Vec<Pin>,
+    store: Arc<PinStore>,
+    report: ProgramReport,
+}
+
+type Mapping = (Arc<dyn ExecutionPlan>, Feed, OutputNames);
+
+impl InputPlanner<'_> {
+    async fn lines(&mut self, task_bytes_max: u64) -> Result<Mapping> {
+        let Request { job, options } = self.request;
+        let splitter =
+            Splitter { pins: &self.pins, store: &self.store, task_bytes_max, respects_quotes: options.repeats_header };
+        // One process may then fail, be skipped or leave files, whatever the others of its task do.
+        let is_named_by_split = job.output.is_some()
+            && job.reduce.is_none()
+            && (options.keeps_going || options.resumes || options.collect.is_some());
+        let (tasks, names) = if is_named_by_split {
+            let splits = splitter.stable_splits().await?;
+            self.missing_splits(splits)?
+        } else {
+            (splitter.balanced_tasks().await?, OutputNames::Parts(self.request.ending().to_owned()))
+        };
+        let feed = if options.repeats_header {
+            repeat_headers(&self.pins, &tasks, &self.store).await?
+        } else {
+            warn_of_headers(&self.pins, &tasks, &self.store, &mut self.report).await?;
+            Feed::Lines { headers: Vec::new(), header_of: Vec::new() }
+        };
+        Ok((self.scan(&tasks, true)?, feed, names))
+    }
+
+    /// The tasks for the splits that have no output yet, and a name for the output of each split.
+    fn missing_splits(&mut self, splits: Vec<Unit>) -> Result<(Vec<Vec<Unit>>, OutputNames)> {
+        let ids: Vec<String> = splits.iter().map(|split| split_id(&self.pins[split.file], split)).collect();
+        let done = self.existing.splits(&ids.iter().cloned().collect())?;
+        let missing = (0..splits.len()).filter(|index| !done.contains(ids[*index].as_str())).collect();
+        let tasks = self.tasks_of(missing, splits.len());
+        let name = |index: &usize| split_output(*index, &ids[*index], self.request.ending());
+        let names = tasks.iter().map(|task| task.iter().map(name).collect()).collect();
+        let tasks = tasks.iter().map(|task| task.iter().map(|index| splits[*index]).collect()).collect();
+        Ok((tasks, OutputNames::Listed(names)))
+    }
+
+    fn objects(&mut self, patterns: &[String]) -> Result<Mapping> {
+        let (names, mut taken, mut missing) = (names_below(patterns), BTreeSet::new(), Vec::new());
+        for (file, pin) in self.pins.iter().enumerate() {
+            let name = names.of(&pin.name, 0, 0);
+            if !self.existing.contains(&name) {
+                missing.push(Unit { file, start: 0, end: pin.bytes });
+            }
+            if let Some(name) = taken.replace(name) {
+                return Err(Error::invalid(
+                    format!("two objects of the input would both be '{name}' in the output"),
+                    "name the folder that they are both in as the input, or run them one after the other",
+                ));
+            }
+        }
+        let tasks = self.tasks_of(missing, self.pins.len());
+        Ok((self.scan(&tasks, false)?, Feed::Objects, names))
+    }
+
+    fn arguments(&mut self, lines: &[String]) -> Result<Mapping> {
+        let (template, ending) = (Template::parse(&self.request.job.map)?, self.request.ending().to_owned());
+        let (done, has_byte_lines) = (self.existing.line_numbers(&ending), self.request.options.has_byte_lines);
+        let missing = (1..).zip(lines).filter(|(number, _)| !done.contains(number));
+        let missing = missing.map(|(number, line)| Ok((number, argument(number, line, has_byte_lines)?)));
+        let tasks = self.tasks_of(missing.collect::<Result<_>>()?, lines.len());
+        let names = OutputNames::Numbered { digits: lines.len().to_string().len(), ending };
+        Ok((Arc::new(ArgumentsExec::new(ArgumentList::new(&tasks))), Feed::Arguments(template), names))
+    }
+
+    /// Groups the missing ones of so many items into tasks, and reports the others as skipped.
+    fn tasks_of<T>(&mut self, missing: Vec<T>, items: usize) -> Vec<Vec<T>> {
+        self.report.skipped = (items - missing.len()) as u64;
+        group_by_count(missing)
+    }
+
+    fn scan(&self, tasks: &[Vec<Unit>], is_lines: bool) -> Result<Arc<dyn ExecutionPlan>> {
+        let file = |pin: &Pin| ScanFile {
+            key: pin.key.clone(),
+            columns: Vec::new(),
+            dialect: Dialect::new(b'\t'),
+            compression: if is_lines { Compression::of_name(&pin.name).0 } else { Compression::None },
+            encoding: Encoding::Utf8,
+            path_values: Vec::new(),
+        };
+        let slice = |unit: &Unit| Slice { file: unit.file as u32, start: unit.start, end: unit.end };
+        let scan = RecordScan {
+            reader: Reader::Pieces { is_lines },
+            files: self.pins.iter().map(file).collect(),
+            partitions: tasks.iter().map(|units| units.iter().map(slice).collect()).collect(),
+            projection: vec![0, 1],
+            limit: None,
+            told: Vec::new(),
+            unseen: Vec::new(),
+            new_members: NewMembers::None,
+        };
+        let schema = pieces_schema();
+        let statistics = Statistics::new_unknown(&schema);
+        Ok(Arc::new(RecordScanExec::new(scan, schema, statistics, Arc::clone(&self.store)).map_err(planning_error)?))
+    }
+}
+
+/// The bytes of a line of `--each`, if a process can be given them.
+fn argument(number: u32, line: &str, has_byte_lines: bool) -> Result<Vec<u8>> {
+    let refuse = |what: &str, hint: &str| Error::invalid(format!("line {number} {what}"), hint);
+    let bytes: Option<Vec<u8>> =
+        if has_byte_lines { line.chars().map(|char| u8::try_from(char).ok()).collect() } else { Some(line.into()) };
+    let bytes = bytes.ok_or_else(|| refuse("is not Latin-1", "leave out each_latin1"))?;
+    if bytes.contains(&0) {
+        return Err(refuse("has a NUL byte, which no argument can have", "end lines by newlines: tr '\\0' '\\n'"));
+    }
+    // What is not UTF-8 is written into the script, as four characters for each byte and placeholder.
+    let most = if str::from_utf8(&bytes).is_ok() { LINE_BYTES_MAX } else { LINE_BYTES_MAX / 32 };
+    if bytes.len() > most {
+        let what = format!("has {} bytes, and an argument at most {most}", bytes.len());
+        return Err(refuse(&what, "a program reads lines of any length on its standard input: --input"));
+    }
+    Ok(bytes)
+}
+
+/// The batches of an Arrow IPC stream, a task for each.
+fn batches(table: &[u8]) -> Result<Arc<dyn ExecutionPlan>> {
+    let broken = |error| Error::invalid(format!("the table is no Arrow IPC stream: {error}"), "");
+    let reader = StreamReader::try_new(table, None).map_err(broken)?;
+    let schema = reader.schema();
+    let mut batches = reader.collect::<Result<Vec<_>, _>>().map_err(broken)?;
+    if batches.is_empty() {
+        batches.push(RecordBatch::new_empty(Arc::clone(&schema)));
+    }
+    Ok(MemorySourceConfig::try_new_exec(&group_by_count(batches), schema, None).map_err(planning_error)?)
+}
+
+/// The objects that names, folders and patterns stand for, each once.
+async fn pin_files(patterns: &[String], planning: &Arc<dyn Planning>) -> Result<Vec<Pin>> {
+    only_here(patterns.iter().map(String::as_str))?;
+    let (mut pins, mut names) = (Vec::new(), BTreeSet::new());
+    for pattern in patterns {
+        for file in planning.resolve(pattern.clone()).await? {
+            if names.insert(file.name.clone()) {
+                pins.push(Pin::new(file)?);
+            }
+        }
+    }
+    if pins.is_empty() {
+        return Err(Error::invalid("a program without input", "name some: --input 'logs/**'"));
+    }
+    if pins.len() > TABLE_FILES_MAX {
+        return Err(Error::invalid(
+            format!("the input has {} objects; a job reads at most {TABLE_FILES_MAX}", pins.len()),
+            "name fewer of them, or put them together into larger ones",
+        ));
+    }
+    Ok(pins)
+}
+
+/// What objects that are given whole are called in the output.
+fn names_below(patterns: &[String]) -> OutputNames {
+    OutputNames::Below(patterns.iter().map(|pattern| folder_of(pattern)).collect())
+}
+
+/// The folder that a name, folder or pattern is in, with `/` behind it. What it
+/// stands for keeps the rest of its name.
+fn folder_of(pattern: &str) -> String {
+    let pattern = pattern.trim_start_matches("shoal://");
+    let literal = pattern.find(['*', '?', '[', '{']).unwrap_or(pattern.len());
+    let end = if literal < pattern.len() || pattern.ends_with('/') {
+        pattern[..literal].rfind('/').map_or(0, |at| at + 1)
+    } else {
+        0
+    };
+    match end {
+        0 if literal == pattern.len() => format!("{pattern}/"),
+        end => pattern[..end].to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_pattern_stands_for_keeps_the_rest_of_its_name() {
+        for (pattern, folder) in
+            [("b", "b/"), ("b/in", "b/in/"), ("b/in/", "b/in/"), ("b/in/*.jpg", "b/in/"), ("b/**", "b/"), ("*.jpg", "")]
+        {
+            assert_eq!(folder_of(pattern), folder, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn output_is_called_as_the_input_and_never_leaves_its_folder() {
+        let patterns = ["b/in/", "b/one.jpg", "/data/*.jpg", "../up"].map(ToOwned::to_owned);
+        let cases = [
+            ("b/in/sub/x", "sub/x"),
+            ("b/one.jpg", "one.jpg"),
+            ("/data/x.jpg", "x.jpg"),
+            ("../up/x", "x"),
+            ("/else/x", "x"),
+        ];
+        for (input, output) in cases {
+            assert_eq!(names_below(&patterns).of(input, 0, 0), output, "{input}");
+        }
+    }
+
+    #[test]
+    fn a_line_that_no_process_can_be_given_is_refused_by_its_number() {
+        assert_eq!(argument(1, "é", false).unwrap(), "é".as_bytes());
+        assert_eq!(argument(1, "é", true).unwrap(), b"\xe9");
+        for (line, has_byte_lines) in [("a\0b", false), ("€", true), (&"x".repeat(LINE_BYTES_MAX + 1), false)] {
+            assert!(argument(7, line, has_byte_lines).unwrap_err().to_string().starts_with("line 7 "));
+        }
+    }
+}

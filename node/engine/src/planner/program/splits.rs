@@ -1,0 +1,155 @@
+//! Cuts input files into splits, one for each process, and groups those into tasks.
+
+use std::sync::Arc;
+
+use shoal_tables::scan::{Compression, MAGIC_BYTES};
+use shoal_tables::snapshot::{Pin, PinSource, PinStore};
+use shoal_tables::table::{Unit, aligned};
+use shoal_types::{Error, Format, Result};
+
+use super::headers::{is_csv, prefix};
+
+/// A job has about this many map tasks, before they grow to the size of a scan's.
+/// Programs take longer for their bytes than queries do.
+const MAP_TASKS_WANTED: u64 = 32;
+
+/// No map task is made for fewer bytes, to have more of them.
+const MAP_BYTES_MIN: u64 = 64 << 10;
+
+/// The same for splits that are cut file by file.
+const STABLE_SPLIT_BYTES_MIN: u64 = 4 << 20;
+
+/// Starting a process for another object takes as long as reading so many bytes, or longer.
+const START_BYTES: u64 = 1 << 20;
+
+/// The most map tasks. More items than this share tasks.
+const TASKS_MAX: usize = 1024;
+
+/// Cuts files at the ends of lines.
+pub(super) struct Splitter<'a> {
+    pub(super) pins: &'a [Pin],
+    pub(super) store: &'a Arc<PinStore>,
+    /// The bytes that a task reads at most, while there are few tasks.
+    pub(super) task_bytes_max: u64,
+    /// Whether a newline within the quotes of a local CSV file ends no line. This reads the whole file.
+    pub(super) respects_quotes: bool,
+}
+
+impl Splitter<'_> {
+    /// Tasks of about the same cost.
+    pub(super) async fn balanced_tasks(&self) -> Result<Vec<Vec<Unit>>> {
+        let total = self.pins.iter().map(|pin| pin.bytes + START_BYTES).sum::<u64>();
+        let target = self.target(total, MAP_BYTES_MIN);
+        let mut units = Vec::new();
+        for file in 0..self.pins.len() {
+            units.extend(self.cut(file, target).await?);
+        }
+        Ok(group_by_cost(&units, target))
+    }
+
+    /// Splits that depend on their own file alone, so that they are the same when a job resumes
+    /// with other files changed or added.
+    pub(super) async fn stable_splits(&self) -> Result<Vec<Unit>> {
+        let mut splits = Vec::new();
+        for (file, pin) in self.pins.iter().enumerate() {
+            let target = self.target(pin.bytes, STABLE_SPLIT_BYTES_MIN);
+            splits.extend(group_by_cost(&self.cut(file, target).await?, target).concat());
+        }
+        Ok(splits)
+    }
+
+    fn target(&self, total: u64, least: u64) -> u64 {
+        let most = self.task_bytes_max;
+        (total / MAP_TASKS_WANTED).clamp(least.min(most), most).max(total / TASKS_MAX as u64)
+    }
+
+    /// The parts of a file that begin and end where lines do. A compressed file is one part.
+    async fn cut(&self, file: usize, target: u64) -> Result<Vec<Unit>> {
+        let pin = &self.pins[file];
+        let may_be_cut = match &pin.source {
+            PinSource::Object(manifest) => {
+                matches!(manifest.format, Format::Csv | Format::Json | Format::Text) && manifest.chunks.len() > 1
+            }
+            PinSource::Local { .. } => pin.bytes > target,
+        };
+        if !may_be_cut
+            || Compression::of_name(&pin.name).0 != Compression::None
+            || Compression::of_magic(&prefix(pin, self.store, MAGIC_BYTES).await?).is_some()
+        {
+            return Ok(vec![Unit { file, start: 0, end: pin.bytes }]);
+        }
+        let ranges = match &pin.source {
+            PinSource::Object(manifest) => {
+                manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
+            }
+            PinSource::Local { path, .. } => {
+                let (path, bytes) = (path.clone(), pin.bytes);
+                let csv = (self.respects_quotes && is_csv(pin)).then(|| pin.name.clone());
+                tokio::task::spawn_blocking(move || aligned(&path, bytes, target, csv.as_deref()))
+                    .await
+                    .map_err(|error| Error::bug(format!("cutting a file was interrupted: {error}")))?
+                    .map_err(|error| Error::invalid(format!("cannot read '{}': {error}", pin.name), ""))?
+            }
+        };
+        Ok(ranges.into_iter().map(|(start, end)| Unit { file, start, end }).collect())
+    }
+}
+
+/// Puts adjacent units into one task while they cost less than reading `target` bytes.
+/// Parts of an object that touch become one.
+fn group_by_cost(units: &[Unit], target: u64) -> Vec<Vec<Unit>> {
+    let mut tasks: Vec<Vec<Unit>> = Vec::new();
+    let mut filled = 0;
+    for unit in units {
+        let cost = unit.bytes() + if unit.start == 0 { START_BYTES } else { 0 };
+        match tasks.last_mut() {
+            Some(task) if filled + cost <= target => {
+                filled += cost;
+                match task.last_mut() {
+                    Some(last) if last.file == unit.file && last.end == unit.start => last.end = unit.end,
+                    _ => task.push(*unit),
+                }
+            }
+            _ => {
+                filled = cost;
+                tasks.push(vec![*unit]);
+            }
+        }
+    }
+    tasks
+}
+
+/// Makes one task per item, or groups items to stay within [`TASKS_MAX`]. No items are one empty task.
+pub(super) fn group_by_count<T>(items: Vec<T>) -> Vec<Vec<T>> {
+    let each = items.len().div_ceil(TASKS_MAX).max(1);
+    let mut tasks: Vec<Vec<T>> = vec![Vec::new()];
+    for item in items {
+        match tasks.last_mut() {
+            Some(last) if last.len() < each => last.push(item),
+            _ => tasks.push(vec![item]),
+        }
+    }
+    tasks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_objects_share_a_task_and_parts_of_one_are_read_as_one() {
+        let unit = |file, start, end| Unit { file, start, end };
+        let units = [unit(0, 0, 4), unit(0, 4, 8), unit(1, 0, 2), unit(2, 0, 1)];
+        let target = 2 * START_BYTES + 10;
+        assert_eq!(group_by_cost(&units, target), [vec![unit(0, 0, 8), unit(1, 0, 2)], vec![unit(2, 0, 1)]]);
+        assert_eq!(group_by_cost(&units[2..], START_BYTES).len(), 2);
+    }
+
+    #[test]
+    fn there_is_at_least_one_task_and_never_more_than_the_bound() {
+        assert_eq!(group_by_count(vec![1, 2]), [[1], [2]]);
+        assert_eq!(group_by_count(Vec::<u8>::new()).len(), 1);
+        let many = group_by_count((0..TASKS_MAX * 2 + 1).collect());
+        assert!(many.len() <= TASKS_MAX && many.concat().len() == TASKS_MAX * 2 + 1);
+    }
+}

@@ -1,0 +1,161 @@
+//! Large sorts: rows are dealt by ranges of their keys, so that every task
+//! sorts one part of the answer, and the parts only have to follow each other.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::compute::{cast, concat_batches};
+use arrow::row::{RowConverter, SortField};
+use datafusion::common::{Result as DfResult, ScalarValue, SplitPoint};
+use datafusion::physical_expr::{Partitioning, RangePartitioning};
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use datafusion::physical_plan::limit::LocalLimitExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
+use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs, StatisticsContext, displayable};
+use shoal_arrow::answer_reader::read_frames;
+use shoal_arrow::error::planning as planning_error;
+use shoal_exec::exchange::VIEW_BYTES;
+use shoal_exec::operators::SORTED_ROW_BYTES;
+use shoal_types::Result;
+
+use super::cut_into_stages::partitions;
+use super::{Obstacle, Scope};
+
+/// One task merges the rows of fewer sorted partitions than this.
+const PARTITIONS_MIN: usize = 8;
+
+/// Ranges that a sort has at most.
+const RANGES_MAX: usize = 512;
+
+/// The share of a task's memory that a range should take. A sort may use half,
+/// and ranges are uneven.
+const RANGE_PERCENT: u64 = 44;
+
+/// Smaller ranges cost more to exchange than to spill.
+const RANGE_BYTES_MIN: u64 = 8 << 20;
+
+/// With fewer ranges than this, as where a key has few values, merging is as good.
+const RANGES_MIN: usize = 4;
+
+/// Rows of each partition that the ranges are drawn from: its first ones, so
+/// that little is read twice.
+const SAMPLED_ROWS: usize = 1_000;
+
+/// Nodes below a sort that are cheap to run for a sample.
+const CHEAP: [&str; 6] =
+    ["CoalesceBatchesExec", "CooperativeExec", "DataSourceExec", "FilterExec", "ProjectionExec", "RecordScanExec"];
+
+/// The plan, its last sort cut into ranges if that pays. Its partitions are
+/// then the answer in order.
+pub(super) async fn sorted_by_ranges(
+    scope: &Scope<'_>,
+    plan: &Arc<dyn ExecutionPlan>,
+    task_memory_bytes: u64,
+) -> Result<Option<Arc<dyn ExecutionPlan>>, Obstacle> {
+    let Some(sort) = last_sort(plan, false).filter(|sort| is_large_scan(sort.input())) else {
+        return Ok(None);
+    };
+    let sample = sample_of(sort).map_err(planning_error)?;
+    tracing::debug!(plan = %displayable(sample.as_ref()).one_line(), "a sort is sampled");
+    let frames = scope.planning.evaluate(scope.staged(sample, true)?.job).await?;
+    let (schema, batches) = read_frames(frames)?;
+    let sampled = concat_batches(&schema, &batches).map_err(|error| planning_error(error.into()))?;
+    let ranges = ranges_of(sort.input(), task_memory_bytes);
+    let split_points = split_points(sort, &sampled, ranges).map_err(planning_error)?;
+    if split_points.len() + 1 < RANGES_MIN {
+        return Ok(None);
+    }
+    let ranges =
+        Partitioning::Range(RangePartitioning::try_new(sort.expr().clone(), split_points).map_err(planning_error)?);
+    Ok(Some(with_ranges(plan, &ranges).map_err(planning_error)?))
+}
+
+/// The sort of the whole answer, if that is what comes last: below its merge,
+/// and projections around that.
+fn last_sort(plan: &Arc<dyn ExecutionPlan>, is_merged: bool) -> Option<&SortExec> {
+    if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+        return last_sort(projection.input(), is_merged);
+    }
+    if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
+        return if merge.fetch().is_none() { last_sort(merge.input(), true) } else { None };
+    }
+    plan.downcast_ref::<SortExec>().filter(|sort| is_merged && sort.fetch().is_none() && sort.preserve_partitioning())
+}
+
+fn is_large_scan(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    fn is_cheap(plan: &Arc<dyn ExecutionPlan>) -> bool {
+        CHEAP.contains(&plan.name()) && plan.children().into_iter().all(is_cheap)
+    }
+    partitions(plan) >= PARTITIONS_MIN && is_cheap(plan)
+}
+
+/// As many ranges as partitions, or more if each can then be sorted in memory.
+fn ranges_of(rows: &Arc<dyn ExecutionPlan>, task_memory_bytes: u64) -> usize {
+    let estimate = || {
+        let statistics = StatisticsContext::new().compute(rows.as_ref(), &StatisticsArgs::new()).ok()?;
+        let (count, bytes) = (statistics.num_rows.get_value()?, statistics.total_byte_size.get_value()?);
+        Some(bytes.saturating_add(count.saturating_mul(SORTED_ROW_BYTES + VIEW_BYTES)) as u64)
+    };
+    let range_bytes = (task_memory_bytes / 100 * RANGE_PERCENT).max(RANGE_BYTES_MIN);
+    let fitting = estimate().unwrap_or(0).div_ceil(range_bytes);
+    usize::try_from(fitting).unwrap_or(usize::MAX).max(partitions(rows)).min(RANGES_MAX)
+}
+
+/// The keys of the first rows of every partition.
+fn sample_of(sort: &SortExec) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let first_rows = |leaf: Arc<dyn ExecutionPlan>| Arc::new(LocalLimitExec::new(leaf, SAMPLED_ROWS)) as _;
+    let rows = with_leaf(sort.input(), &first_rows)?;
+    let keys =
+        sort.expr().iter().enumerate().map(|(at, key)| ProjectionExpr::new(Arc::clone(&key.expr), at.to_string()));
+    let keys = ProjectionExec::try_new(keys, rows)?;
+    Ok(Arc::new(keys))
+}
+
+fn with_leaf(
+    plan: &Arc<dyn ExecutionPlan>,
+    change: &impl Fn(Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan>,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let children: DfResult<Vec<_>> = plan.children().into_iter().map(|child| with_leaf(child, change)).collect();
+    match children? {
+        none if none.is_empty() => Ok(change(Arc::clone(plan))),
+        children => replace_children_if_necessary(Arc::clone(plan), children),
+    }
+}
+
+/// Keys that cut the rows into `ranges` parts, as even as the sample tells.
+fn split_points(sort: &SortExec, sampled: &RecordBatch, ranges: usize) -> DfResult<Vec<SplitPoint>> {
+    let (mut fields, mut columns) = (Vec::new(), Vec::new());
+    for (key, column) in sort.expr().iter().zip(sampled.columns()) {
+        // Answers have plainer types than plans.
+        let data_type = key.expr.data_type(&sort.input().schema())?;
+        columns.push(cast(column, &data_type)?);
+        fields.push(SortField::new_with_options(data_type, key.options));
+    }
+    let count = sampled.num_rows();
+    let keys = RowConverter::new(fields)?.convert_columns(&columns)?;
+    let mut order: Vec<usize> = (0..count).collect();
+    order.sort_by(|one, other| keys.row(*one).cmp(&keys.row(*other)));
+    let mut points: Vec<usize> = (1..ranges).filter_map(|at| order.get(at * count / ranges).copied()).collect();
+    // Nothing comes before the first key.
+    points.retain(|row| keys.row(*row) > keys.row(order[0]));
+    points.dedup_by(|one, other| keys.row(*one) == keys.row(*other));
+    let point = |row: usize| columns.iter().map(|column| ScalarValue::try_from_array(column, row)).collect();
+    points.into_iter().map(|row| DfResult::<Vec<_>>::map(point(row), SplitPoint::new)).collect()
+}
+
+/// The plan without the merge of its last sort, over rows that are dealt by range.
+fn with_ranges(plan: &Arc<dyn ExecutionPlan>, ranges: &Partitioning) -> DfResult<Arc<dyn ExecutionPlan>> {
+    if let Some(sort) = plan.downcast_ref::<SortExec>() {
+        let dealt = RepartitionExec::try_new(Arc::clone(sort.input()), ranges.clone())?;
+        return replace_children_if_necessary(Arc::clone(plan), vec![Arc::new(dealt)]);
+    }
+    let children: DfResult<Vec<_>> = plan.children().into_iter().map(|child| with_ranges(child, ranges)).collect();
+    let mut children = children?;
+    match plan.downcast_ref::<SortPreservingMergeExec>() {
+        Some(_) if children.len() == 1 => Ok(children.swap_remove(0)),
+        _ => replace_children_if_necessary(Arc::clone(plan), children),
+    }
+}

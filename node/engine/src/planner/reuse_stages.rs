@@ -1,0 +1,72 @@
+//! Equal stages run once, such as those of a `WITH` that is read several times.
+
+use std::sync::Arc;
+
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::error::planning as planning_error;
+use shoal_exec::exchange::ExchangeReadExec;
+use shoal_types::{Result, StageId, StageInput, StagePlan};
+
+use super::cut_into_stages::Draft;
+
+/// A stage that is written down.
+pub(super) struct Written {
+    pub stage: StagePlan,
+    /// Whether one run of it may stand for two: it draws no random values, and
+    /// does nothing but give rows.
+    pub is_repeatable: bool,
+}
+
+/// The stages of a job, each once.
+#[derive(Default)]
+pub(super) struct Distinct {
+    pub stages: Vec<StagePlan>,
+    repeatable: Vec<bool>,
+    /// The stage that gives the rows of each draft.
+    given_by: Vec<StageId>,
+}
+
+impl Distinct {
+    /// The draft, reading the stages that give the rows of its producers.
+    pub(super) fn redirected(&self, mut draft: Draft) -> Result<Draft> {
+        if self.given_by.len() == self.stages.len() {
+            return Ok(draft);
+        }
+        let given_by = |producer: StageId| self.given_by.get(producer.0 as usize).copied().unwrap_or(producer);
+        for input in &mut draft.inputs {
+            match input {
+                StageInput::Partitioned(producer) | StageInput::Broadcast(producer) => *producer = given_by(*producer),
+            }
+        }
+        draft.plan = readers(&draft.plan, given_by).map_err(planning_error)?;
+        Ok(draft)
+    }
+
+    /// Adds the stage of the next draft; `false` if an earlier one is equal.
+    pub(super) fn add(&mut self, written: Written) -> bool {
+        let Written { stage, is_repeatable } = written;
+        let mut earlier = self.stages.iter().zip(&self.repeatable);
+        let equal = earlier.position(|(known, repeatable)| *repeatable && *known == stage);
+        self.given_by.push(StageId(equal.unwrap_or(self.stages.len()) as u32));
+        if equal.is_none() {
+            self.stages.push(stage);
+            self.repeatable.push(is_repeatable);
+        }
+        equal.is_none()
+    }
+}
+
+fn readers(plan: &Arc<dyn ExecutionPlan>, given_by: impl Fn(StageId) -> StageId) -> DfResult<Arc<dyn ExecutionPlan>> {
+    Arc::clone(plan)
+        .transform_up(|node| {
+            let Some(reader) = node.downcast_ref::<ExchangeReadExec>() else { return Ok(Transformed::no(node)) };
+            let producer = given_by(reader.producer);
+            if producer == reader.producer {
+                return Ok(Transformed::no(node));
+            }
+            Ok(Transformed::yes(Arc::new(ExchangeReadExec { producer, ..reader.clone() }) as _))
+        })
+        .data()
+}

@@ -1,0 +1,115 @@
+//! Sessions for planning, kept for the next query: making one registers
+//! hundreds of functions.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use chrono::{DateTime, Utc};
+use datafusion::catalog::MemoryCatalogProviderList;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::execution_props::ExecutionProps;
+use object_store::ObjectStore;
+use object_store::memory::InMemory;
+
+use crate::session::{Surroundings, planning_state, read_from, runtime_env};
+
+/// Sessions that wait for a query, at most.
+const IDLE_MAX: usize = 8;
+
+/// The sessions in which no query is planned.
+#[derive(Clone, Default)]
+pub(crate) struct Sessions(Arc<Mutex<Vec<SessionState>>>);
+
+/// The session of one query.
+pub(crate) struct Session {
+    state: SessionState,
+    /// Where it goes afterwards. That of a task goes nowhere: it has the task's memory.
+    home: Option<Sessions>,
+}
+
+impl Sessions {
+    /// A session without tables, which plans into `partitions` as of `now`.
+    pub(super) fn open(&self, around: &Surroundings<'_>, partitions: usize, now: DateTime<Utc>) -> DfResult<Session> {
+        let home = around.memory.is_none().then(|| self.clone());
+        let idle = home.as_ref().and_then(|home| home.idle().pop());
+        let mut state = match idle {
+            Some(state) => state,
+            None => planning_state(runtime_env(around)?),
+        };
+        read_from(state.runtime_env(), Arc::clone(&around.store))?;
+        state.config_mut().options_mut().execution.target_partitions = partitions;
+        *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
+        Ok(Session { state, home })
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<SessionState>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        let Some(home) = &self.home else { return };
+        self.state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
+        let (env, nothing): (_, Arc<dyn ObjectStore>) = (self.state.runtime_env(), Arc::new(InMemory::new()));
+        // Another holder of the environment would read the files of the next query.
+        if Arc::strong_count(env) == 1 && read_from(env, nothing).is_ok() {
+            let mut idle = home.idle();
+            if idle.len() < IDLE_MAX {
+                idle.push(self.state.clone());
+            }
+        }
+    }
+}
+
+impl Deref for Session {
+    type Target = SessionState;
+
+    fn deref(&self) -> &SessionState {
+        &self.state
+    }
+}
+
+impl DerefMut for Session {
+    fn deref_mut(&mut self) -> &mut SessionState {
+        &mut self.state
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::datatypes::Schema;
+    use datafusion::datasource::empty::EmptyTable;
+    use datafusion::execution::cache::default_cache::DefaultCache;
+
+    use super::*;
+    use crate::EngineConfig;
+    use crate::planner::logical_plan::register;
+
+    #[test]
+    fn a_session_keeps_nothing_of_the_query_before() {
+        let (sessions, config) = (Sessions::default(), EngineConfig::new(1, "spill"));
+        let store: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+        let open = |partitions, now| {
+            let footers = Arc::new(DefaultCache::new(0));
+            let around = Surroundings { store: Arc::clone(&store), footers, config: &config, memory: None };
+            sessions.open(&around, partitions, now).unwrap()
+        };
+        let first = open(4, DateTime::UNIX_EPOCH);
+        register(&first, "t".into(), Arc::new(EmptyTable::new(Arc::new(Schema::empty())))).unwrap();
+        let id = first.session_id().to_owned();
+        drop(first);
+        assert_eq!(Arc::strong_count(&store), 1);
+
+        let second = open(7, DateTime::<Utc>::MAX_UTC);
+        assert_eq!(second.session_id(), id);
+        assert!(second.catalog_list().catalog_names().is_empty());
+        assert_eq!(second.config().target_partitions(), 7);
+        assert_eq!(second.execution_props().query_execution_start_time, Some(DateTime::<Utc>::MAX_UTC));
+
+        let _held = second.task_ctx();
+        drop(second);
+        assert_ne!(open(1, DateTime::UNIX_EPOCH).session_id(), id, "its environment is still in use");
+    }
+}

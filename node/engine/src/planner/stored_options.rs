@@ -1,0 +1,130 @@
+//! Options that a put has given for its file: `shoal put --read "delim => ';'"`.
+//!
+//! They are kept beside the object's manifest as they were written, and count
+//! wherever a query does not say itself how the file is read.
+
+use datafusion::sql::sqlparser::ast::{Expr, FunctionArguments};
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
+use shoal_arrow::table_kind::TableKind;
+use shoal_ports::{TableFile, TableSource};
+use shoal_sql::Grammar;
+use shoal_tables::scan::Compression;
+use shoal_tables::table::{ReadOptions, Reference};
+use shoal_types::{Error, Format, Manifest, Result};
+
+/// Refuses options with which a file of that name and format cannot be read.
+pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()> {
+    if text.len() > Manifest::READING_BYTES_MAX {
+        let what = format!("the options for '{name}' have {} bytes", text.len());
+        return Err(Error::invalid(what, format!("they may have {}", Manifest::READING_BYTES_MAX)));
+    }
+    let format = match format {
+        Format::Gzip | Format::Zstd | Format::Bzip2 | Format::Bytes => Format::of_name(Compression::of_name(name).1),
+        format => format,
+    };
+    let kind = match format {
+        Format::Csv => TableKind::Csv,
+        Format::Json => TableKind::Json,
+        Format::Text => TableKind::Text,
+        other => {
+            let what = format!("'{name}' is {}, which is read without options", other.as_str());
+            return Err(Error::invalid(what, "CSV, JSON and text have some; --format csv says that a file is one"));
+        }
+    };
+    parsed(kind, text).map(drop)
+}
+
+/// Whether the first line of such a file names its columns, where that is said,
+/// and how many lines are above it.
+///
+/// # Errors
+/// [`Error::Invalid`] where these are no options of a CSV.
+pub fn lines_above_rows(reading: &str) -> Result<(Option<bool>, usize)> {
+    Ok(parsed(TableKind::Csv, reading)?.header_and_skipped_lines())
+}
+
+fn parsed(kind: TableKind, text: &str) -> Result<ReadOptions> {
+    let function = match kind {
+        TableKind::Json => "read_json",
+        TableKind::Text => "read_text",
+        _ => "read_csv",
+    };
+    let wrong = || {
+        let what = format!("the options are not understood: {}", text.chars().take(80).collect::<String>());
+        Error::invalid(what, format!("they are written as in {function}('…', …): delim => ';', header => false"))
+    };
+    let mut parser = Parser::new(&Grammar).try_with_sql(&format!("{function}({text})")).map_err(|_| wrong())?;
+    let Ok(Expr::Function(call)) = parser.parse_expr() else { return Err(wrong()) };
+    let FunctionArguments::List(list) = call.args else { return Err(wrong()) };
+    if parser.peek_token_ref().token != Token::EOF || list.args.is_empty() || !list.clauses.is_empty() {
+        return Err(wrong());
+    }
+    ReadOptions::from_arguments(kind, function, &list.args)
+}
+
+/// Gives a table the options of its files, if the query gives none.
+pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile]) -> Result<()> {
+    let may_be_told = matches!(reference.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
+    if !may_be_told || reference.options != ReadOptions::default() {
+        return Ok(());
+    }
+    let told = |file: &TableFile| match &file.source {
+        TableSource::Object(_, manifest) => manifest.reading.clone(),
+        TableSource::Local { .. } => None,
+    };
+    let Some((first, others)) = files.split_first() else { return Ok(()) };
+    let reading = told(first);
+    if let Some(other) = others.iter().find(|other| told(other) != reading) {
+        let said = |reading: Option<String>| reading.map_or("no options".into(), |reading| format!("({reading})"));
+        let what = format!(
+            "{} was put with {}, and {} with {}: no table of both",
+            first.name,
+            said(reading),
+            other.name,
+            said(told(other))
+        );
+        return Err(Error::invalid(what, "say how all are read: read_csv('…', delim => ';'); or put them again alike"));
+    }
+    let Some(reading) = reading else { return Ok(()) };
+    let kind = match (reference.kind, Format::of_name(Compression::of_name(&first.name).1), first.manifest()) {
+        (TableKind::ByName, by_name, manifest) => match manifest.map_or(by_name, |manifest| manifest.format) {
+            Format::Json => TableKind::Json,
+            Format::Text => TableKind::Text,
+            Format::Csv => TableKind::Csv,
+            _ if by_name == Format::Json => TableKind::Json,
+            _ if by_name == Format::Text => TableKind::Text,
+            _ => TableKind::Csv,
+        },
+        (kind, ..) => kind,
+    };
+    // Those of another format than the query reads it as are not for it.
+    if let Ok(options) = parsed(kind, &reading) {
+        reference.options = options;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn options_are_those_of_the_function_for_the_format() {
+        assert!(check_reading("b/x.csv", Format::Csv, "delim => ';', types => {'zip': 'VARCHAR'}").is_ok());
+        assert!(check_reading("b/x.csv.gz", Format::Gzip, "header = false").is_ok());
+        assert!(check_reading("b/x.jsonl", Format::Json, "encoding => 'latin-1'").is_ok());
+        for (name, format, text) in [
+            ("b/x.csv", Format::Csv, "delimm => ';'"),
+            ("b/x.csv", Format::Csv, "';'"),
+            ("b/x.csv", Format::Csv, ""),
+            ("b/x.csv", Format::Csv, "skip => 1) OR (1"),
+            ("b/x.txt", Format::Text, "delim => ';'"),
+            ("b/x.parquet", Format::Parquet, "header => true"),
+        ] {
+            assert!(matches!(check_reading(name, format, text), Err(Error::Invalid { .. })), "{name} {text}");
+        }
+        assert!(check_reading("b/x.csv", Format::Csv, &format!("nullstr => '{}'", "x".repeat(1000))).is_err());
+        assert_eq!(lines_above_rows("header => false, skip => 2").unwrap(), (Some(false), 2));
+    }
+}

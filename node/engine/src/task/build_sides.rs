@@ -1,0 +1,304 @@
+//! Build sides of joins that several tasks of a stage read whole.
+//!
+//! The first task on a peer makes the hash table, and the others wait for it.
+//! A side that turns out too large is not shared: each task joins it in parts.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use arrow::array::RecordBatch;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_err, resources_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
+use datafusion::logical_expr::Accumulator;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_arrow::bloom::{Bloom, KEYS_MAX, key_hashes};
+use shoal_exec::exchange::ExchangeReadExec;
+use shoal_exec::operators::{may_broadcast, table_bytes};
+use shoal_tables::parquet_scan::{KeyRange, has_range, narrowed};
+use shoal_types::{JobId, TaskSpec};
+
+use super::per_stage::PerStage;
+
+/// A shared hash table takes at most this share of a task's memory.
+const SHARED_SHARE: u64 = 3;
+
+/// Joins without a probe side whose hash tables are made, by the input of the
+/// stage that they were made of.
+pub(super) type Built = BTreeMap<usize, Arc<HashJoinExec>>;
+
+/// The hash tables of broadcast joins; `None` for those that are too large.
+#[derive(Debug, Default)]
+pub(crate) struct BuildSides(PerStage<Option<Arc<HashJoinExec>>>);
+
+impl BuildSides {
+    /// The hash tables of a task's broadcast joins, made now if no other task has.
+    pub(super) async fn of(
+        &self,
+        task: &TaskSpec,
+        plan: &Arc<dyn ExecutionPlan>,
+        context: &Arc<TaskContext>,
+    ) -> DfResult<Built> {
+        let (mut built, mut nodes) = (Built::new(), vec![plan]);
+        while let Some(node) = nodes.pop() {
+            nodes.extend(node.children());
+            if let Some(join) = node.downcast_ref::<HashJoinExec>()
+                && let Some(input) = broadcast_input(join)
+            {
+                let build = build(join, task.memory_bytes / SHARED_SHARE, context);
+                if let Some(table) = &*self.0.get_or_make(task, input, build).await? {
+                    built.insert(input, Arc::clone(table));
+                }
+            }
+        }
+        Ok(built)
+    }
+
+    /// Frees the memory of all; tasks make them again.
+    pub(super) fn clear(&self) {
+        self.0.clear();
+    }
+
+    pub(crate) fn release(&self, job: JobId) {
+        self.0.release(job);
+    }
+}
+
+/// The input of the stage that is a join's build side, if tasks can share it.
+/// A join that marks rows of it as matched cannot.
+fn broadcast_input(join: &HashJoinExec) -> Option<usize> {
+    let reader = join.left().downcast_ref::<ExchangeReadExec>()?;
+    let may_share = *join.partition_mode() == PartitionMode::CollectLeft && may_broadcast(*join.join_type());
+    (may_share && reader.broadcast && !join.null_aware).then_some(reader.input)
+}
+
+/// Makes the hash table of a join by joining it with nothing; `None` if it
+/// needs more than `bytes_max`.
+async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) -> DfResult<Option<Arc<HashJoinExec>>> {
+    let (side, probe) = BuildSideExec::of(join)?;
+    let room = Arc::new(Room { bytes_max, bytes: AtomicU64::new(0) });
+    let side = BuildSideExec { shared: Some(Arc::clone(&room)), ..side };
+    let nothing = EmptyExec::new(probe.schema());
+    let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
+    let made = join.execute(0, Arc::clone(context))?.try_next().await;
+    if room.is_exceeded() { Ok(None) } else { made.map(|_| Some(Arc::new(join))) }
+}
+
+/// Whether a join uses a hash table that was made for all tasks of its stage.
+pub(super) fn is_shared(join: &HashJoinExec) -> bool {
+    build_side(join).is_some_and(|side| side.shared.is_some())
+}
+
+fn build_side(join: &HashJoinExec) -> Option<&BuildSideExec> {
+    join.left().downcast_ref()
+}
+
+/// The plan of one task, whose joins take the hash tables that are `built`, and
+/// tell the scans of their probe sides which keys they look for.
+pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let plan = plan.transform_up(|node| {
+        let Some(join) = node.downcast_ref::<HashJoinExec>() else { return Ok(Transformed::no(node)) };
+        if *join.partition_mode() != PartitionMode::CollectLeft {
+            return Ok(Transformed::no(node));
+        }
+        let known = broadcast_input(join).and_then(|input| built.get(&input));
+        let mut probe = Arc::clone(join.right());
+        let join = match known {
+            // It keeps the hash table, whatever it is joined with.
+            Some(known) => {
+                for key in build_side(known).into_iter().flat_map(|side| &side.keys) {
+                    probe = narrowed(&probe, key.partner, &key.range)?.unwrap_or(probe);
+                }
+                known.builder().with_new_children(vec![Arc::clone(known.left()), probe])?
+            }
+            None => {
+                let (build, probe) = BuildSideExec::of(join)?;
+                join.builder().with_new_children(vec![Arc::new(build), probe])?
+            }
+        };
+        Ok(Transformed::yes(join.build_exec()?))
+    });
+    plan.data()
+}
+
+/// The build side of a join. At its end it tells the least and greatest keys.
+#[derive(Debug)]
+struct BuildSideExec {
+    input: Arc<dyn ExecutionPlan>,
+    keys: Vec<Key>,
+    /// There if tasks share the hash table.
+    shared: Option<Arc<Room>>,
+}
+
+/// The bytes of a hash table, against the most that it may have.
+#[derive(Debug)]
+struct Room {
+    bytes_max: u64,
+    bytes: AtomicU64,
+}
+
+impl Room {
+    fn add(&self, batch: &RecordBatch) -> DfResult<()> {
+        self.bytes.fetch_add(table_bytes(batch) as u64, Ordering::Relaxed);
+        if self.is_exceeded() { resources_err!("the build side of a join is too large to share") } else { Ok(()) }
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.bytes.load(Ordering::Relaxed) > self.bytes_max
+    }
+}
+
+/// A key of which a scan on the probe side wants to know the range.
+#[derive(Debug, Clone)]
+struct Key {
+    expr: Arc<dyn PhysicalExpr>,
+    /// The column of the probe side that it is compared with.
+    partner: usize,
+    range: Arc<KeyRange>,
+}
+
+impl BuildSideExec {
+    /// The build side of a join, and its probe side, which knows of the ranges.
+    fn of(join: &HashJoinExec) -> DfResult<(Self, Arc<dyn ExecutionPlan>)> {
+        let (input, mut probe) = (Arc::clone(join.left()), Arc::clone(join.right()));
+        let mut keys = Vec::new();
+        for (expr, partner) in join.on().iter().filter(|_| drops_unmatched(join)) {
+            let data_type = expr.data_type(&input.schema())?;
+            let Some(column) = partner.downcast_ref::<Column>().filter(|_| has_range(&data_type)) else { continue };
+            // Equal values of two types have different hashes.
+            if partner.data_type(&probe.schema())? != data_type {
+                continue;
+            }
+            let range = Arc::new(KeyRange::default());
+            if let Some(narrowed) = narrowed(&probe, column.index(), &range)? {
+                probe = narrowed;
+                keys.push(Key { expr: Arc::clone(expr), partner: column.index(), range });
+            }
+        }
+        Ok((Self { input, keys, shared: None }, probe))
+    }
+
+    fn with_input(&self, mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match children.pop() {
+            Some(input) => Ok(Arc::new(Self { input, keys: self.keys.clone(), shared: self.shared.clone() })),
+            None => internal_err!("BuildSideExec has one input"),
+        }
+    }
+}
+
+/// Whether rows of the probe side without a partner play no part.
+fn drops_unmatched(join: &HashJoinExec) -> bool {
+    let drops = match join.join_type() {
+        JoinType::Inner | JoinType::Left | JoinType::LeftSemi | JoinType::LeftMark | JoinType::RightSemi => true,
+        JoinType::LeftAnti | JoinType::Right | JoinType::Full | JoinType::RightAnti | JoinType::RightMark => false,
+    };
+    drops && !join.null_aware && join.null_equality() == NullEquality::NullEqualsNothing
+}
+
+impl DisplayAs for BuildSideExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("BuildSideExec")
+    }
+}
+
+impl ExecutionPlan for BuildSideExec {
+    fn name(&self) -> &'static str {
+        "BuildSideExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.input.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        for key in &self.keys {
+            if visit(&key.expr)? == TreeNodeRecursion::Stop {
+                return Ok(TreeNodeRecursion::Stop);
+            }
+        }
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn replace_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+        _: ReplaceChildrenOptions,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.with_input(children)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.with_input(children)
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let rows = self.input.execute(partition, context)?;
+        let mut keys = self.keys.iter().map(|key| Seen::new(key, self)).collect::<DfResult<Vec<_>>>()?;
+        let shared = self.shared.clone();
+        // `None` marks the end of the rows, when the ranges of the keys are known.
+        let items = rows.map(Some).chain(stream::iter([None]));
+        let seen = items.filter_map(move |item| {
+            let seen = match &item {
+                Some(Ok(batch)) => shared
+                    .iter()
+                    .try_for_each(|room| room.add(batch))
+                    .and_then(|()| keys.iter_mut().try_for_each(|key| key.see(batch))),
+                Some(Err(_)) => Ok(()),
+                None => keys.iter_mut().try_for_each(Seen::tell),
+            };
+            std::future::ready(seen.map_or_else(|error| Some(Err(error)), |()| item))
+        });
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), seen)))
+    }
+}
+
+/// What has been seen of a key.
+struct Seen {
+    key: Key,
+    least: MinAccumulator,
+    greatest: MaxAccumulator,
+    /// `None` if they are too many.
+    hashes: Option<Vec<u32>>,
+}
+
+impl Seen {
+    fn new(key: &Key, side: &BuildSideExec) -> DfResult<Self> {
+        let data_type = key.expr.data_type(&side.schema())?;
+        let (least, greatest) = (MinAccumulator::try_new(&data_type)?, MaxAccumulator::try_new(&data_type)?);
+        Ok(Self { key: key.clone(), least, greatest, hashes: Some(Vec::new()) })
+    }
+
+    fn see(&mut self, batch: &RecordBatch) -> DfResult<()> {
+        let keys = [self.key.expr.evaluate(batch)?.into_array(batch.num_rows())?];
+        self.hashes.take_if(|hashes| hashes.len() + batch.num_rows() > KEYS_MAX);
+        if let Some(hashes) = &mut self.hashes {
+            hashes.extend(key_hashes(&keys)?);
+        }
+        self.least.update_batch(&keys)?;
+        self.greatest.update_batch(&keys)
+    }
+
+    fn tell(&mut self) -> DfResult<()> {
+        if let Some(hashes) = self.hashes.take() {
+            self.key.range.bloom.get_or_init(|| Arc::new(Bloom::of(&hashes)));
+        }
+        self.key.range.tell(self.least.evaluate()?, self.greatest.evaluate()?);
+        Ok(())
+    }
+}

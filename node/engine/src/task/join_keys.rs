@@ -1,0 +1,95 @@
+//! The keys of one side of a shuffled join, on their way to the other.
+//!
+//! ```text
+//! source stage ─▶ KeyWriter ─▶ hashes beside each output ─▶ one Bloom filter on each peer ─▶ target stage
+//! ```
+
+use std::sync::Arc;
+
+use arrow::array::{Array, AsArray, RecordBatch, UInt32Array};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt32Type};
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::joins::HashJoinExec;
+use futures::TryStreamExt;
+use shoal_arrow::bloom::{Bloom, KEYS_MAX, key_hashes};
+use shoal_arrow::error::external;
+use shoal_exec::exchange::{BucketWriter, KEYS_BUCKET, Output, Outputs, SpillDir, TaskInputs};
+use shoal_tables::parquet_scan::{KeyRange, narrowed};
+
+/// A task publishes up to this many times its even share of the keys of a filter.
+const SKEW_MAX: usize = 2;
+
+/// Hashes of keys. A NULL stands for too many of them.
+fn schema() -> SchemaRef {
+    Arc::new(Schema::new(vec![Field::new("hash", DataType::UInt32, true)]))
+}
+
+/// Collects the keys of one task's rows.
+pub(super) struct KeyWriter {
+    keys: Vec<Arc<dyn PhysicalExpr>>,
+    /// `None` once they are too many.
+    hashes: Option<Vec<u32>>,
+    hashes_max: usize,
+}
+
+impl KeyWriter {
+    /// For one of so many tasks.
+    pub(super) fn new(keys: Vec<Arc<dyn PhysicalExpr>>, tasks: usize) -> Self {
+        Self { keys, hashes: Some(Vec::new()), hashes_max: KEYS_MAX * SKEW_MAX / tasks.max(SKEW_MAX) }
+    }
+
+    pub(super) fn push(&mut self, batch: &RecordBatch) -> DfResult<()> {
+        if let Some(hashes) = &mut self.hashes {
+            let mut more = key_hashes(&evaluate_expressions_to_arrays(&self.keys, batch)?)?;
+            more.dedup();
+            hashes.extend(more);
+        }
+        self.hashes.take_if(|hashes| hashes.len() > self.hashes_max);
+        Ok(())
+    }
+
+    pub(super) fn finish(self, outputs: &Arc<Outputs>, spill_dir: &Arc<SpillDir>) -> DfResult<Arc<Output>> {
+        let hashes = self.hashes.map_or_else(|| UInt32Array::new_null(1), UInt32Array::from);
+        let mut writer = BucketWriter::new(schema(), 1, Arc::clone(outputs), Arc::clone(spill_dir));
+        writer.push(0, RecordBatch::try_new(schema(), vec![Arc::new(hashes)])?).map_err(external)?;
+        Ok(Arc::new(writer.finish().map_err(external)?.0))
+    }
+}
+
+/// The filter of the keys that an input has published; `None` if they are too many.
+pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<Bloom>>> {
+    let mut batches = inputs.in_order(inputs.producers(input)?, KEYS_BUCKET, &schema());
+    let mut hashes = Vec::new();
+    while let Some(batch) = batches.try_next().await? {
+        let more = batch.column(0).as_primitive::<UInt32Type>();
+        if more.null_count() > 0 || hashes.len() + more.len() > KEYS_MAX {
+            return Ok(None);
+        }
+        hashes.extend_from_slice(more.values());
+    }
+    Ok(Some(Arc::new(Bloom::of(&hashes))))
+}
+
+/// The plan with the filter in the scan that its key comes from, if there is one.
+pub(super) fn in_scan(
+    plan: &Arc<dyn ExecutionPlan>,
+    keys: &[Arc<dyn PhysicalExpr>],
+    bloom: &Arc<Bloom>,
+) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
+    let [key] = keys else { return Ok(None) };
+    // An outer join makes NULL of a row that its scan drops, and NULL may be a key.
+    let keeps_unmatched = |node: &Arc<dyn ExecutionPlan>| {
+        Ok(node.downcast_ref::<HashJoinExec>().is_some_and(|join| join.join_type().is_outer()))
+    };
+    match key.downcast_ref::<Column>() {
+        Some(column) if !plan.exists(keeps_unmatched)? => {
+            narrowed(plan, column.index(), &Arc::new(KeyRange::of(bloom)))
+        }
+        _ => Ok(None),
+    }
+}

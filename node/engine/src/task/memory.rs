@@ -1,0 +1,160 @@
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use datafusion::common::{DataFusionError, Result as DfResult};
+use datafusion::execution::memory_pool::{
+    MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, human_readable_size,
+};
+
+use super::budget::Account;
+
+/// The memory that the operators of one task may use.
+///
+/// Those that spill share one half of it equally. When one of them spills, it
+/// first merges what it holds, and that takes about as much again. DataFusion's
+/// own pool gives them everything, and a sort of long texts then fails where it
+/// should spill.
+#[derive(Debug)]
+pub(crate) struct TaskMemory {
+    bytes: usize,
+    used: Mutex<Used>,
+    account: Arc<Account>,
+}
+
+#[derive(Debug, Default)]
+struct Used {
+    by_spilling: usize,
+    by_others: usize,
+    spilling: usize,
+}
+
+impl Used {
+    fn of(&mut self, consumer: &MemoryConsumer) -> &mut usize {
+        if consumer.can_spill() { &mut self.by_spilling } else { &mut self.by_others }
+    }
+}
+
+impl TaskMemory {
+    pub(super) fn new(bytes: u64, account: Arc<Account>) -> Self {
+        Self { bytes: usize::try_from(bytes).unwrap_or(usize::MAX), used: Mutex::default(), account }
+    }
+
+    fn used(&self) -> MutexGuard<'_, Used> {
+        self.used.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Display for TaskMemory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes for a task", self.bytes)
+    }
+}
+
+impl MemoryPool for TaskMemory {
+    fn name(&self) -> &'static str {
+        "task"
+    }
+
+    fn register(&self, consumer: &MemoryConsumer) {
+        self.used().spilling += usize::from(consumer.can_spill());
+    }
+
+    fn unregister(&self, consumer: &MemoryConsumer) {
+        self.used().spilling -= usize::from(consumer.can_spill());
+    }
+
+    fn grow(&self, reservation: &MemoryReservation, additional: usize) {
+        *self.used().of(reservation.consumer()) += additional;
+        self.account.take(additional);
+    }
+
+    fn shrink(&self, reservation: &MemoryReservation, shrink: usize) {
+        *self.used().of(reservation.consumer()) -= shrink;
+        self.account.give_back(shrink);
+    }
+
+    fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> DfResult<()> {
+        let mut used = self.used();
+        let consumer = reservation.consumer();
+        let free = self.bytes.saturating_sub(used.by_spilling + used.by_others);
+        let room = if consumer.can_spill() {
+            let share = self.bytes / 2 / used.spilling.max(1);
+            free.min(share.saturating_sub(reservation.size()))
+        } else {
+            free
+        };
+        if additional > room {
+            return Err(DataFusionError::ResourcesExhausted(format!(
+                "{} needs {} more, and {} of {} are left",
+                consumer.name(),
+                human_readable_size(additional),
+                human_readable_size(room),
+                human_readable_size(self.bytes)
+            )));
+        }
+        if !self.account.try_take(additional) {
+            return Err(DataFusionError::Execution("the peer is out of memory".into()));
+        }
+        *used.of(consumer) += additional;
+        Ok(())
+    }
+
+    fn reserved(&self) -> usize {
+        let used = self.used();
+        used.by_spilling + used.by_others
+    }
+
+    fn memory_limit(&self) -> MemoryLimit {
+        MemoryLimit::Finite(self.bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::PeerId;
+
+    use super::*;
+    use crate::task::budget::Budget;
+    use shoal_tables::parquet_scan::ColumnCache;
+
+    fn budget(bytes: u64) -> Arc<Budget> {
+        Arc::new(Budget::new(PeerId::from_bytes([1; 32]), bytes, Arc::new(ColumnCache::new(0))))
+    }
+
+    fn pool(budget: &Arc<Budget>) -> Arc<dyn MemoryPool> {
+        Arc::new(TaskMemory::new(1_000, Account::new(budget)))
+    }
+
+    #[test]
+    fn tasks_together_take_no_more_than_their_peer_has() {
+        let budget = budget(1_500);
+        let [first, second, again] = [(); 3].map(|()| MemoryConsumer::new("join").register(&pool(&budget)));
+        first.try_grow(1_000).unwrap();
+        assert!(second.try_grow(501).is_err());
+        drop(first);
+        assert!(second.try_grow(1).is_err(), "a run that was refused is over");
+        again.try_grow(1_000).unwrap();
+    }
+
+    #[test]
+    fn operators_that_spill_leave_half_to_what_merges_them() {
+        let pool = pool(&budget(u64::MAX));
+        let sort = MemoryConsumer::new("sort").with_can_spill(true).register(&pool);
+        let merge = MemoryConsumer::new("merge").register(&pool);
+        sort.try_grow(500).unwrap();
+        assert!(sort.try_grow(1).is_err());
+        merge.try_grow(500).unwrap();
+        assert!(merge.try_grow(1).is_err());
+        merge.free();
+
+        let other = MemoryConsumer::new("other").with_can_spill(true).register(&pool);
+        assert!(other.try_grow(251).is_err());
+        other.try_grow(250).unwrap();
+        drop(other);
+        sort.shrink(400);
+        merge.try_grow(850).unwrap();
+        assert!(sort.try_grow(51).is_err(), "there is less than its half");
+        drop((sort, merge));
+        assert_eq!(pool.reserved(), 0);
+    }
+}

@@ -1,0 +1,31 @@
+//! The exchange: what a task makes, kept until its consumers have read it.
+//!
+//! ```text
+//!  producer task                      consumer task
+//!  plan ─▶ BucketWriter ─▶ Outputs ─▶ (same peer: by reference) ─▶ ExchangeReadExec ─▶ plan
+//!             └ spill file    └─ frames ─▶ transport ─▶ frames ──┘
+//! ```
+
+mod batch_boundaries;
+mod bucket;
+mod compact;
+mod fetch;
+mod frames;
+mod inputs;
+mod outputs;
+mod read;
+mod size;
+mod spill;
+
+pub(crate) use bucket::BATCH_BYTES_TARGET;
+pub use bucket::BucketWriter;
+pub(crate) use compact::compact;
+pub use frames::{FrameEncoder, output_frames};
+pub use inputs::TaskInputs;
+pub(crate) use inputs::local;
+pub use outputs::{KEYS_BUCKET, Output, Outputs};
+pub(crate) use read::limited;
+pub use read::{ExchangeReadExec, Gather};
+pub use size::VIEW_BYTES;
+pub(crate) use size::{row_bytes, value_bytes};
+pub use spill::SpillDir;

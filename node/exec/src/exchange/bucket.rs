@@ -1,0 +1,205 @@
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::compute::concat_batches;
+use arrow::datatypes::SchemaRef;
+use arrow::error::ArrowError;
+use shoal_arrow::batches::BATCH_ROWS;
+use shoal_types::{Error, Result};
+
+use super::compact::compact;
+use super::frames::FrameEncoder;
+use super::outputs::{Bucket, MemoryShare, Output, Outputs};
+use super::size::row_bytes;
+use super::spill::{SpillDir, SpillWriter};
+
+/// Rows of a bucket are put together into batches of about this many bytes
+/// (or [`BATCH_ROWS`] rows): smaller ones cost more than they hold.
+pub(crate) const BATCH_BYTES_TARGET: usize = 1 << 20;
+
+/// A task spills no less than this at once, so that each bucket gets a piece
+/// that is worth a read.
+const SPILL_BYTES_MIN: u64 = 16 << 20;
+
+/// Collects a task's rows by bucket, spilling when memory is short.
+pub struct BucketWriter {
+    schema: SchemaRef,
+    buckets: Vec<Open>,
+    memory: MemoryShare,
+    outputs: Arc<Outputs>,
+    spill_dir: Arc<SpillDir>,
+    spill: Option<(SpillWriter, FrameEncoder)>,
+}
+
+/// A bucket being filled.
+#[derive(Default)]
+struct Open {
+    bucket: Bucket,
+    /// Small pieces, not yet put together.
+    pieces: Vec<RecordBatch>,
+    piece_bytes: usize,
+    /// The batch that is being filled, with what was spilled of it.
+    batch_rows: usize,
+    batch_bytes: usize,
+    rows: u64,
+    bytes: u64,
+}
+
+impl BucketWriter {
+    pub fn new(schema: SchemaRef, buckets: usize, outputs: Arc<Outputs>, spill_dir: Arc<SpillDir>) -> Self {
+        let memory = outputs.memory().add(0);
+        let buckets = (0..buckets).map(|_| Open::default()).collect();
+        Self { schema, buckets, memory, outputs, spill_dir, spill: None }
+    }
+
+    pub fn push(&mut self, bucket: usize, batch: RecordBatch) -> Result<()> {
+        let mut rest = batch;
+        loop {
+            // With a row more than operators take at once, a batch is worked on
+            // in two parts, and each counts the memory of both.
+            let room = BATCH_ROWS - self.buckets.get(bucket).map_or(0, |open| open.batch_rows);
+            if rest.num_rows() <= room {
+                return self.add(bucket, rest);
+            }
+            self.add(bucket, rest.slice(0, room))?;
+            rest = rest.slice(room, rest.num_rows() - room);
+        }
+    }
+
+    fn add(&mut self, bucket: usize, piece: RecordBatch) -> Result<()> {
+        let count = self.buckets.len();
+        let Some(open) = self.buckets.get_mut(bucket) else {
+            return Err(Error::bug(format!("rows for bucket {bucket} of {count}")));
+        };
+        if piece.num_rows() == 0 {
+            return Ok(());
+        }
+        let bytes = row_bytes(&piece);
+        open.batch_rows += piece.num_rows();
+        open.batch_bytes += bytes;
+        open.piece_bytes += bytes;
+        open.pieces.push(piece);
+        self.memory.grow(bytes as u64);
+        if open.batch_rows >= BATCH_ROWS || open.batch_bytes >= BATCH_BYTES_TARGET {
+            self.end_batch(bucket)?;
+        }
+        // A single bucket spills whole batches, so that an answer has the same frames either way.
+        let may_spill = count > 1 || self.buckets[bucket].pieces.is_empty();
+        if may_spill && self.memory.bytes() >= SPILL_BYTES_MIN && self.outputs.memory().is_over() {
+            self.spill()?;
+        }
+        Ok(())
+    }
+
+    /// The finished output, with rows and bytes per bucket.
+    pub fn finish(mut self) -> Result<(Output, Vec<u64>, Vec<u64>)> {
+        for bucket in 0..self.buckets.len() {
+            self.end_batch(bucket)?;
+        }
+        if self.outputs.memory().is_over() {
+            self.spill()?;
+        }
+        let rows = self.buckets.iter().map(|open| open.rows).collect();
+        let bytes = self.buckets.iter().map(|open| open.bytes).collect();
+        let output = Output {
+            schema: self.schema,
+            buckets: self.buckets.into_iter().map(|open| open.bucket).collect(),
+            spilled: self.spill.map(|(writer, _)| writer.finish()),
+            is_answer: false,
+            keys: None,
+            _memory: self.memory,
+        };
+        Ok((output, rows, bytes))
+    }
+
+    fn end_batch(&mut self, bucket: usize) -> Result<()> {
+        let open = &mut self.buckets[bucket];
+        if open.batch_rows > 0 {
+            open.bucket.batch_rows.push(open.batch_rows);
+        }
+        (open.batch_rows, open.batch_bytes) = (0, 0);
+        self.put_together(bucket)
+    }
+
+    fn put_together(&mut self, bucket: usize) -> Result<()> {
+        let open = &mut self.buckets[bucket];
+        if open.pieces.is_empty() {
+            return Ok(());
+        }
+        let pieces = std::mem::take(&mut open.pieces);
+        let piece_bytes = std::mem::take(&mut open.piece_bytes);
+        let batch = together(&self.schema, &pieces)
+            .map_err(|error| Error::bug(format!("putting batches of an output together: {error}")))?;
+        let bytes = batch.get_array_memory_size() as u64;
+        open.rows += batch.num_rows() as u64;
+        open.bytes += bytes;
+        open.bucket.batches.push(batch);
+        self.memory.shrink(piece_bytes as u64);
+        self.memory.grow(bytes);
+        Ok(())
+    }
+
+    /// Moves everything that is in memory to the spill file.
+    fn spill(&mut self) -> Result<()> {
+        for bucket in 0..self.buckets.len() {
+            self.put_together(bucket)?;
+            let (writer, encoder) = match &mut self.spill {
+                Some(spill) => spill,
+                None => {
+                    let (encoder, _) = FrameEncoder::new(&self.schema)?;
+                    self.spill.insert((self.spill_dir.create()?, encoder))
+                }
+            };
+            let open = &mut self.buckets[bucket];
+            for batch in std::mem::take(&mut open.bucket.batches) {
+                for frame in encoder.encode(&batch)? {
+                    open.bucket.spans.push(writer.append(&frame)?);
+                }
+            }
+        }
+        self.memory.clear();
+        Ok(())
+    }
+}
+
+/// One batch of all rows, holding on to no more memory than they need.
+fn together(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
+    match pieces {
+        [one] => compact(one),
+        several => compact(&concat_batches(schema, several)?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{ArrayRef, StringViewArray};
+    use arrow::datatypes::{DataType, Field, Schema};
+    use shoal_types::PeerId;
+
+    use super::*;
+
+    #[test]
+    fn rows_for_many_buckets_spill_before_a_bucket_has_a_batch() {
+        const BUCKETS: usize = 100;
+        const LINE_BYTES: usize = 1000;
+        let dir = tempfile::tempdir().unwrap();
+        let spill_dir = Arc::new(SpillDir::new(dir.path().join("outputs"), PeerId::from_bytes([1; 32])).unwrap());
+        let schema = Arc::new(Schema::new(vec![Field::new("line", DataType::Utf8View, false)]));
+        let outputs = Arc::new(Outputs::new(1 << 20));
+        let mut writer = BucketWriter::new(Arc::clone(&schema), BUCKETS, outputs, spill_dir);
+
+        let lines: Vec<String> = (0..BUCKETS * 10).map(|n| format!("{n:0>LINE_BYTES$}")).collect();
+        let lines: ArrayRef = Arc::new(StringViewArray::from_iter_values(&lines));
+        let batch = RecordBatch::try_new(schema, vec![lines]).unwrap();
+        for _ in 0..40 {
+            for bucket in 0..BUCKETS {
+                writer.push(bucket, batch.slice(bucket * 10, 10)).unwrap();
+                assert!(writer.memory.bytes() < SPILL_BYTES_MIN + (1 << 20));
+            }
+        }
+        let (output, rows, _) = writer.finish().unwrap();
+        assert_eq!(rows, [400; BUCKETS]);
+        assert!(output.spilled.is_some());
+        assert!(output.buckets.iter().all(|bucket| !bucket.spans.is_empty() && bucket.batches.is_empty()));
+    }
+}

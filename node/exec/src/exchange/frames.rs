@@ -1,0 +1,173 @@
+//! Batches as frames: an Arrow IPC stream cut at its messages.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use arrow::error::ArrowError;
+use arrow::ipc::CompressionType;
+use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
+use bytes::Bytes;
+use shoal_types::{Error, Result, wire};
+
+use super::batch_boundaries::announcing;
+use super::compact::compact;
+use super::outputs::Output;
+use super::size::row_bytes;
+
+/// Batches are cut into messages of about this many bytes of values, so that
+/// most messages are one frame.
+const MESSAGE_BYTES_TARGET: usize = wire::FRAME_BYTES_MAX / 2;
+
+/// Writes frames of one schema.
+pub struct FrameEncoder {
+    writer: StreamWriter<Vec<u8>>,
+}
+
+impl FrameEncoder {
+    /// An encoder, and the schema's frames.
+    pub fn new(schema: &SchemaRef) -> Result<(Self, Vec<Bytes>)> {
+        Self::compressing(schema, Some(CompressionType::LZ4_FRAME))
+    }
+
+    fn compressing(schema: &SchemaRef, compression: Option<CompressionType>) -> Result<(Self, Vec<Bytes>)> {
+        let options = IpcWriteOptions::default().try_with_compression(compression).map_err(bug)?;
+        let mut writer = StreamWriter::try_new_with_options(Vec::new(), schema, options).map_err(bug)?;
+        let schema = frames_of(std::mem::take(writer.get_mut()).into());
+        Ok((Self { writer }, schema))
+    }
+
+    /// The frames of a batch; none for one without rows.
+    pub fn encode(&mut self, batch: &RecordBatch) -> Result<Vec<Bytes>> {
+        let mut frames = Vec::new();
+        let rows = batch.num_rows();
+        let bytes = row_bytes(batch).max(1);
+        let step = if bytes <= MESSAGE_BYTES_TARGET {
+            rows.max(1)
+        } else {
+            (rows as u128 * MESSAGE_BYTES_TARGET as u128 / bytes as u128).clamp(1, rows.max(1) as u128) as usize
+        };
+        for at in (0..rows).step_by(step) {
+            let slice = batch.slice(at, step.min(rows - at));
+            // A slice of text would be sent with the text of all rows.
+            let slice = if step < rows { compact(&slice).map_err(bug)? } else { slice };
+            self.writer.write(&slice).map_err(bug)?;
+            frames.extend(frames_of(std::mem::take(self.writer.get_mut()).into()));
+        }
+        Ok(frames)
+    }
+}
+
+/// A message as frames: one, or more when it is longer than a frame may be.
+pub(crate) fn frames_of(message: Bytes) -> Vec<Bytes> {
+    let mut frames = Vec::with_capacity(message.len().div_ceil(wire::FRAME_BYTES_MAX));
+    let mut rest = message;
+    while rest.len() > wire::FRAME_BYTES_MAX {
+        frames.push(rest.split_to(wire::FRAME_BYTES_MAX));
+    }
+    if !rest.is_empty() {
+        frames.push(rest);
+    }
+    frames
+}
+
+/// The frames of a bucket's spilled part, the schema first.
+pub(super) fn spilled_frames(
+    output: &Arc<Output>,
+    bucket: u32,
+) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
+    let (_, schema) = match output.buckets.get(bucket as usize) {
+        Some(bucket) if !output.is_answer => FrameEncoder::new(&announcing(&output.schema, &bucket.batch_rows))?,
+        _ => FrameEncoder::new(&output.schema)?,
+    };
+    let output = Arc::clone(output);
+    let spans = output.buckets.get(bucket as usize).map(|bucket| bucket.spans.clone()).unwrap_or_default();
+    let read = move |span| match &output.spilled {
+        Some(file) => file.read(span),
+        None => Err(Error::bug("an output has spilled rows and no spill file")),
+    };
+    Ok(schema.into_iter().map(Ok).chain(spans.into_iter().map(read)))
+}
+
+/// All frames of a bucket of an output, the schema first, encoded as they
+/// are asked for. What was spilled is compressed in any case.
+pub fn output_frames(
+    output: &Arc<Output>,
+    bucket: u32,
+    compression: Option<CompressionType>,
+) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
+    let count = output.buckets.len();
+    let Some(kept) = output.buckets.get(bucket as usize) else {
+        return Err(Error::bug(format!("bucket {bucket} of {count} was asked for")));
+    };
+    let batches = kept.batches.clone();
+    let (mut encoder, _) = FrameEncoder::compressing(&output.schema, compression)?;
+    let encoded = batches.into_iter().flat_map(move |batch| match encoder.encode(&batch) {
+        Ok(frames) => frames.into_iter().map(Ok).collect(),
+        Err(error) => vec![Err(error)],
+    });
+    Ok(spilled_frames(output, bucket)?.chain(encoded))
+}
+
+fn bug(error: ArrowError) -> Error {
+    Error::bug(format!("writing an exchange frame: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{Int64Array, StringViewArray};
+    use shoal_types::wire::FRAME_BYTES_MAX;
+
+    use super::*;
+    use shoal_arrow::answer_reader::{AnswerReader, read_frames};
+
+    #[test]
+    fn a_value_longer_than_a_frame_comes_through_in_several() {
+        let noise: String = (0..3 * FRAME_BYTES_MAX as u64)
+            .map(|at| char::from(b'a' + (at.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as u8 % 26))
+            .collect();
+        let batch = RecordBatch::try_from_iter([
+            ("n", Arc::new(Int64Array::from(vec![1, 2])) as _),
+            ("s", Arc::new(StringViewArray::from(vec![noise.as_str(), "short"])) as _),
+        ])
+        .unwrap();
+        let (mut encoder, mut frames) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(encoder.encode(&batch).unwrap());
+        assert!(frames.len() > 2 && frames.iter().all(|frame| frame.len() <= FRAME_BYTES_MAX));
+        let (schema, back) = read_frames(frames).unwrap();
+        assert_eq!(schema, batch.schema());
+        assert_eq!(arrow::compute::concat_batches(&schema, &back).unwrap(), batch);
+    }
+
+    #[test]
+    fn rows_without_columns_are_counted() {
+        let schema = Arc::new(arrow::datatypes::Schema::empty());
+        let options = arrow::array::RecordBatchOptions::new().with_row_count(Some(7));
+        let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), vec![], &options).unwrap();
+        let (mut encoder, mut frames) = FrameEncoder::new(&schema).unwrap();
+        frames.extend(encoder.encode(&batch).unwrap());
+        assert_eq!(read_frames(frames).unwrap().1, [batch]);
+    }
+
+    #[test]
+    fn frames_of_two_producers_are_one_stream_without_the_second_schema() {
+        let batch = RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from(vec![1, 2])) as _)]).unwrap();
+        let (mut first, mut frames) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(first.encode(&batch).unwrap());
+        let (mut second, _) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(second.encode(&batch).unwrap());
+        assert_eq!(read_frames(frames).unwrap().1.len(), 2);
+    }
+
+    #[test]
+    fn frames_that_stop_in_the_middle_are_an_error() {
+        let batch = RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from(vec![1, 2])) as _)]).unwrap();
+        let (mut encoder, mut frames) = FrameEncoder::new(&batch.schema()).unwrap();
+        frames.extend(encoder.encode(&batch).unwrap());
+        let last = frames.pop().unwrap();
+        frames.push(last.slice(0..last.len() / 2));
+        assert!(matches!(read_frames(frames), Err(Error::BadFrame { .. })));
+        let garbage = AnswerReader::new().push(Bytes::from_static(b"garbage in, error out"));
+        assert!(matches!(garbage, Err(Error::BadFrame { .. })));
+    }
+}

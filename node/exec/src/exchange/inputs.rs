@@ -1,0 +1,162 @@
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use arrow::datatypes::SchemaRef;
+use bytes::Bytes;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use shoal_arrow::answer_reader::AnswerReader;
+use shoal_arrow::batches::BatchStream;
+use shoal_arrow::error::external;
+use shoal_ports::TaskIo;
+use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
+
+use super::batch_boundaries::Borders;
+use super::fetch::Fetch;
+use super::frames::spilled_frames;
+use super::outputs::{Bucket, Output, Outputs};
+
+/// A group is fetched from at most this many peers, by one flow from each.
+const GROUP_HOLDERS_MAX: usize = 4;
+
+/// Producers that a group has at most.
+const GROUP_PINS_MAX: usize = 1024;
+
+/// Groups that are fetched at the same time: the one that is read, and the next.
+const GROUPS_AT_ONCE: usize = 2;
+
+/// Producers that follow each other, and are fetched together.
+#[derive(Default)]
+struct Group {
+    pins: Vec<InputPin>,
+    /// The outputs that other peers hold.
+    remote: BTreeMap<PeerId, Vec<OutputId>>,
+}
+
+/// What a task reads of other tasks: for each input of its stage, the pinned
+/// outputs in the fixed order of their partitions.
+pub struct TaskInputs {
+    pub pins: Vec<Vec<InputPin>>,
+    io: Arc<dyn TaskIo>,
+    outputs: Arc<Outputs>,
+    fetched_bytes: Arc<AtomicU64>,
+}
+
+impl fmt::Debug for TaskInputs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "TaskInputs({})", self.pins.len())
+    }
+}
+
+impl TaskInputs {
+    pub fn new(pins: Vec<Vec<InputPin>>, io: Arc<dyn TaskIo>, outputs: Arc<Outputs>) -> Self {
+        Self { pins, io, outputs, fetched_bytes: Arc::default() }
+    }
+
+    pub fn fetched_bytes(&self) -> u64 {
+        self.fetched_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The pinned outputs of an input.
+    pub fn producers(&self, input: usize) -> DfResult<&[InputPin]> {
+        let pins = self.pins.get(input);
+        pins.map(Vec::as_slice)
+            .ok_or_else(|| external(Error::bug(format!("a task was given no pins for input {input}"))))
+    }
+
+    /// One bucket of every producer, one after the other, the next ones
+    /// being fetched meanwhile.
+    pub fn in_order(self: &Arc<Self>, pins: &[InputPin], bucket: u32, schema: &SchemaRef) -> BatchStream {
+        let (this, schema) = (Arc::clone(self), Arc::clone(schema));
+        stream::iter(self.groups(pins))
+            .map(move |group| std::future::ready(this.open(group, bucket, &schema)))
+            .buffered(GROUPS_AT_ONCE)
+            .flatten()
+            .boxed()
+    }
+
+    /// One bucket of one producer.
+    pub(crate) fn one(self: &Arc<Self>, pin: InputPin, bucket: u32, schema: &SchemaRef) -> SendableRecordBatchStream {
+        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), self.in_order(&[pin], bucket, schema)))
+    }
+
+    /// The pins in their order, cut into groups of few other holders.
+    fn groups(&self, pins: &[InputPin]) -> Vec<Group> {
+        let mut groups: Vec<Group> = Vec::new();
+        for pin in pins {
+            let is_local = self.io.is_local(pin);
+            let has_room = |group: &Group| {
+                let has_flow =
+                    is_local || group.remote.contains_key(&pin.holder) || group.remote.len() < GROUP_HOLDERS_MAX;
+                has_flow && group.pins.len() < GROUP_PINS_MAX
+            };
+            let mut group = groups.pop_if(|group| has_room(group)).unwrap_or_default();
+            group.pins.push(*pin);
+            if !is_local {
+                group.remote.entry(pin.holder).or_default().push(pin.output);
+            }
+            groups.push(group);
+        }
+        groups
+    }
+
+    /// The batches of a group. Its flows begin now.
+    fn open(&self, group: Group, bucket: u32, schema: &SchemaRef) -> BatchStream {
+        let fetch = |(holder, outputs)| {
+            (holder, Fetch::start(self.io.fetch_several(holder, outputs, bucket), Arc::clone(&self.fetched_bytes)))
+        };
+        let fetches: BTreeMap<PeerId, Fetch> = group.remote.into_iter().map(fetch).collect();
+        let (outputs, schema) = (Arc::clone(&self.outputs), Arc::clone(schema));
+        let batches = move |pin: InputPin| match fetches.get(&pin.holder) {
+            Some(fetch) => Ok(rejoined(decoded(fetch.next_output()), Arc::clone(&schema))),
+            None => {
+                let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
+                let (output, bucket) = outputs.get(pin.output, bucket).ok_or_else(lost)?;
+                local(output, bucket, &schema)
+            }
+        };
+        stream::iter(group.pins).map(batches).try_flatten().boxed()
+    }
+}
+
+/// The batches of one bucket of an output that is here, by reference.
+pub(crate) fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
+    let Some(Bucket { spans, batches, .. }) = output.buckets.get(bucket as usize) else {
+        return Err(external(Error::bug(format!("bucket {bucket} of {} was asked for", output.buckets.len()))));
+    };
+    // The output's memory is counted for as long as it is read.
+    let held = Arc::clone(&output);
+    let batches = stream::iter(0..batches.len()).map(move |at| Ok(held.buckets[bucket as usize].batches[at].clone()));
+    if spans.is_empty() {
+        return Ok(batches.boxed());
+    }
+    let frames = stream::iter(spilled_frames(&output, bucket).map_err(external)?).boxed();
+    Ok(rejoined(decoded(frames).chain(batches).boxed(), Arc::clone(schema)))
+}
+
+/// Frames as the parts of batches.
+fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
+    let parts = stream::try_unfold((frames, AnswerReader::new()), |(mut frames, mut reader)| async move {
+        while let Some(frame) = frames.try_next().await? {
+            if let Some(part) = reader.push(frame)? {
+                return Ok(Some((part, (frames, reader))));
+            }
+        }
+        reader.finish().map(|()| None)
+    });
+    parts.map_err(external).boxed()
+}
+
+/// Parts as the batches that the first one announces, with the schema that the plan expects.
+fn rejoined(parts: BatchStream, schema: SchemaRef) -> BatchStream {
+    let mut borders = None;
+    let batches = parts.try_filter_map(move |part| {
+        let borders = borders.get_or_insert_with(|| Borders::announced(part.schema_ref()));
+        std::future::ready(borders.push(part, &schema).map_err(external))
+    });
+    batches.boxed()
+}

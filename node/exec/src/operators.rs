@@ -1,0 +1,22 @@
+//! Physical operators, and the rules that put them into a plan.
+
+mod cancellation;
+mod clear_equivalences;
+mod demote_broadcast;
+mod grace_join;
+mod key_prefix;
+mod ordered_coalesce;
+mod partitioner;
+mod plain_layout;
+mod rollup;
+mod sort;
+
+pub use cancellation::{Stop, StopOnDrop, stoppable};
+pub use clear_equivalences::{ApartExec, KeepApart};
+pub use demote_broadcast::{DemoteBroadcast, may_broadcast};
+pub use grace_join::{table_bytes, with_grace_joins};
+pub use ordered_coalesce::InOrderExec;
+pub use partitioner::Dealer;
+pub use plain_layout::{plain_batches, plain_schema};
+pub use rollup::{RollupExec, rolled_up};
+pub use sort::{SORTED_ROW_BYTES, with_stable_sorts};

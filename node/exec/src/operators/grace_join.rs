@@ -1,0 +1,247 @@
+//! Joins whose build side does not fit into a task's memory: the Grace hash join.
+//!
+//! Both sides are split by another hash of their keys and kept as outputs are,
+//! on disk when memory is short. Then one part after the other is joined.
+//! Whether that happens follows from the rows and `--task-memory` alone.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use arrow::array::{RecordBatch, UInt32Array};
+use arrow::compute::take_record_batch;
+use arrow::datatypes::SchemaRef;
+use datafusion::common::hash_utils::{RandomState, create_hashes};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
+use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use futures::stream::{self, StreamExt, TryStreamExt};
+use shoal_arrow::batches::BatchStream;
+use shoal_arrow::error::external;
+
+use super::demote_broadcast::may_broadcast;
+use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local, row_bytes};
+
+/// A build side takes at most this share of its task's memory. It is copied
+/// once, and a task may have several joins.
+const BUILD_SHARE: u64 = 6;
+
+/// Rows are split into two to the power of this many parts at once.
+const PART_BITS: u32 = 4;
+
+/// How often parts are split again. Rows of one key never come apart.
+const DEPTH_MAX: u64 = 3;
+
+/// What a hash table needs for each row.
+const TABLE_ROW_BYTES: usize = 32;
+
+/// The bytes of these rows in a hash table. They are the same on every peer.
+pub fn table_bytes(batch: &RecordBatch) -> usize {
+    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
+}
+
+/// The plan with hash joins that spill, unless they must keep an order or `is_shared`
+/// says that their hash table serves several tasks.
+pub fn with_grace_joins(
+    plan: Arc<dyn ExecutionPlan>,
+    is_shared: fn(&HashJoinExec) -> bool,
+    task_memory_bytes: u64,
+    outputs: &Arc<Outputs>,
+    spill_dir: &Arc<SpillDir>,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|join| {
+        if !join.downcast_ref().is_some_and(|join| may_split(join) && !is_shared(join)) {
+            return Ok(Transformed::no(join));
+        }
+        let (outputs, spill_dir) = (Arc::clone(outputs), Arc::clone(spill_dir));
+        let build_bytes_max = task_memory_bytes / BUILD_SHARE;
+        Ok(Transformed::yes(Arc::new(GraceJoinExec { join, build_bytes_max, outputs, spill_dir }) as _))
+    })
+    .data()
+}
+
+fn may_split(join: &HashJoinExec) -> bool {
+    let is_by_itself = *join.partition_mode() == PartitionMode::Partitioned
+        || join.properties().partitioning.partition_count() == 1
+        || is_broadcast(join);
+    is_by_itself && !join.null_aware && join.properties().output_ordering().is_none()
+}
+
+/// Whether each partition can read the build side for itself, and gets the same rows.
+fn is_broadcast(join: &HashJoinExec) -> bool {
+    let is_read = |node: &Arc<dyn ExecutionPlan>| Ok(node.downcast_ref::<ExchangeReadExec>().is_some());
+    may_broadcast(*join.join_type()) && join.left().exists(is_read).unwrap_or(false)
+}
+
+/// Runs the hash join below it, whole or part by part.
+#[derive(Debug, Clone)]
+struct GraceJoinExec {
+    join: Arc<dyn ExecutionPlan>,
+    build_bytes_max: u64,
+    outputs: Arc<Outputs>,
+    spill_dir: Arc<SpillDir>,
+}
+
+impl GraceJoinExec {
+    fn join(&self) -> DfResult<&HashJoinExec> {
+        self.join.downcast_ref().ok_or_else(|| internal_datafusion_err!("GraceJoinExec is over a hash join"))
+    }
+
+    /// The join of two sides that were split `depth` times.
+    fn joined(self, mut build: BatchStream, probe: BatchStream, depth: u64, context: Arc<TaskContext>) -> BatchStream {
+        let rows = async move {
+            let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
+            let mut read = Vec::new();
+            while let Some(batch) = build.try_next().await? {
+                let bytes = table_bytes(&batch);
+                read.push(Ok(batch));
+                if (memory.size() + bytes) as u64 > self.build_bytes_max && depth < DEPTH_MAX {
+                    return self.in_parts(stream::iter(read).chain(build).boxed(), probe, depth + 1, context).await;
+                }
+                memory.try_grow(bytes)?;
+            }
+            self.whole(stream::iter(read).boxed(), probe, context)
+        };
+        stream::once(rows).try_flatten().boxed()
+    }
+
+    fn whole(&self, build: BatchStream, probe: BatchStream, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+        let join = self.join()?;
+        let sides = vec![Side::plan(join.left().schema(), build)?, Side::plan(join.right().schema(), probe)?];
+        Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
+    }
+
+    async fn in_parts(
+        self,
+        build: BatchStream,
+        probe: BatchStream,
+        depth: u64,
+        context: Arc<TaskContext>,
+    ) -> DfResult<BatchStream> {
+        let join = self.join()?;
+        let (build_keys, probe_keys): (Vec<_>, Vec<_>) = join.on().iter().cloned().unzip();
+        let builds = self.split(build, join.left().schema(), &build_keys, depth).await?;
+        let probes = self.split(probe, join.right().schema(), &probe_keys, depth).await?;
+        let parts = stream::iter(builds.into_iter().zip(probes));
+        Ok(parts.flat_map(move |(build, probe)| self.clone().joined(build, probe, depth, Arc::clone(&context))).boxed())
+    }
+
+    async fn split(
+        &self,
+        mut rows: BatchStream,
+        schema: SchemaRef,
+        keys: &[Arc<dyn PhysicalExpr>],
+        depth: u64,
+    ) -> DfResult<Vec<BatchStream>> {
+        let (outputs, spill_dir) = (Arc::clone(&self.outputs), Arc::clone(&self.spill_dir));
+        let mut writer = BucketWriter::new(Arc::clone(&schema), 1 << PART_BITS, outputs, spill_dir);
+        while let Some(batch) = rows.try_next().await? {
+            let mut hashes = vec![0; batch.num_rows()];
+            create_hashes(&evaluate_expressions_to_arrays(keys, &batch)?, &RandomState::with_seed(depth), &mut hashes)?;
+            let mut parts = vec![Vec::new(); 1 << PART_BITS];
+            for (hash, row) in hashes.into_iter().zip(0u32..) {
+                // Hashes of two seeds are alike in some bits.
+                let hash = xxhash_rust::xxh3::xxh3_64_with_seed(&hash.to_le_bytes(), depth);
+                parts[(hash >> (u64::BITS - PART_BITS)) as usize].push(row);
+            }
+            for (part, rows) in parts.into_iter().enumerate().filter(|(_, rows)| !rows.is_empty()) {
+                writer.push(part, take_record_batch(&batch, &UInt32Array::from(rows))?).map_err(external)?;
+            }
+            tokio::task::consume_budget().await;
+        }
+        let output = Arc::new(writer.finish().map_err(external)?.0);
+        (0..1 << PART_BITS).map(|part| local(Arc::clone(&output), part, &schema)).collect()
+    }
+
+    fn over(&self, mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match children.pop() {
+            Some(join) => Ok(Arc::new(Self { join, ..self.clone() })),
+            None => internal_err!("GraceJoinExec has one input"),
+        }
+    }
+}
+
+impl DisplayAs for GraceJoinExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("GraceJoinExec")
+    }
+}
+
+impl ExecutionPlan for GraceJoinExec {
+    fn name(&self) -> &'static str {
+        "GraceJoinExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.join.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.join]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn replace_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+        _: ReplaceChildrenOptions,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.over(children)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.over(children)
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let join = self.join()?;
+        let of_build = if *join.partition_mode() == PartitionMode::Partitioned { partition } else { 0 };
+        let build = join.left().execute(of_build, Arc::clone(&context))?.boxed();
+        let probe = join.right().execute(partition, Arc::clone(&context))?.boxed();
+        let rows = RecordBatchStreamAdapter::new(self.schema(), self.clone().joined(build, probe, 0, context));
+        Ok(limited(Box::pin(rows), join.fetch(), partition))
+    }
+}
+
+/// Rows as a side of a join, to be read once.
+struct Side {
+    schema: SchemaRef,
+    rows: Mutex<Option<BatchStream>>,
+}
+
+impl Side {
+    fn plan(schema: SchemaRef, rows: BatchStream) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let side = Arc::new(Self { schema: Arc::clone(&schema), rows: Mutex::new(Some(rows)) });
+        Ok(Arc::new(StreamingTableExec::try_new(schema, vec![side], None, [], false, None)?))
+    }
+}
+
+impl fmt::Debug for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Side")
+    }
+}
+
+impl PartitionStream for Side {
+    fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
+        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let rows = rows.unwrap_or_else(|| stream::iter([internal_err!("a side of a join is read twice")]).boxed());
+        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), rows))
+    }
+}

@@ -1,0 +1,88 @@
+//! Dealing a task's rows to the partitions of the next stage.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
+use arrow::compute::take_record_batch;
+use arrow::row::{OwnedRow, RowConverter};
+use datafusion::common::{Result as DfResult, ScalarValue};
+use datafusion::physical_expr::{Partitioning, PhysicalExpr, RangePartitioning};
+use datafusion::physical_plan::metrics::Time;
+use datafusion::physical_plan::repartition::BatchPartitioner;
+
+use super::key_prefix::Prefix;
+use super::sort::sort_fields;
+
+/// Says for each row to which bucket it goes.
+pub enum Dealer {
+    Hash(BatchPartitioner, Vec<Arc<dyn PhysicalExpr>>),
+    Ranges(Ranges),
+}
+
+impl Dealer {
+    /// `None` for a partitioning that no stage has.
+    pub fn new(partitioning: &Partitioning, input: &arrow::datatypes::Schema) -> DfResult<Option<Self>> {
+        Ok(match partitioning {
+            Partitioning::Hash(exprs, count) => Some(Self::Hash(
+                BatchPartitioner::new_hash_partitioner(exprs.clone(), *count, Time::new())?,
+                exprs.clone(),
+            )),
+            Partitioning::Range(ranges) => Some(Self::Ranges(Ranges::new(ranges, input)?)),
+            Partitioning::RoundRobinBatch(_) | Partitioning::UnknownPartitioning(_) => None,
+        })
+    }
+
+    /// What rows are dealt by.
+    pub fn keys(&self) -> Vec<Arc<dyn PhysicalExpr>> {
+        match self {
+            Self::Hash(_, keys) | Self::Ranges(Ranges { keys, .. }) => keys.clone(),
+        }
+    }
+
+    /// The rows of each bucket that gets some, in their order.
+    pub fn deal(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
+        match self {
+            Self::Hash(hash, _) => hash.partition_iter(batch)?.collect(),
+            Self::Ranges(ranges) => ranges.deal(&batch),
+        }
+    }
+}
+
+/// Bucket `n` gets the rows from the `n`th bound on, up to the next.
+pub struct Ranges {
+    keys: Vec<Arc<dyn PhysicalExpr>>,
+    converter: RowConverter,
+    bounds: Vec<(Prefix, OwnedRow)>,
+    rows: Vec<Vec<u32>>,
+}
+
+impl Ranges {
+    fn new(ranges: &RangePartitioning, input: &arrow::datatypes::Schema) -> DfResult<Self> {
+        let ordering = ranges.ordering();
+        let converter = RowConverter::new(sort_fields(ordering, input)?)?;
+        let bound = |values: &[ScalarValue]| -> DfResult<(Prefix, OwnedRow)> {
+            let columns = values.iter().map(|value| value.to_array()).collect::<DfResult<Vec<ArrayRef>>>()?;
+            let key = converter.convert_columns(&columns)?.row(0).owned();
+            Ok((Prefix::of(key.row()), key))
+        };
+        let bounds = ranges.split_points().iter().map(|point| bound(point.values())).collect::<DfResult<Vec<_>>>()?;
+        let rows = vec![Vec::new(); bounds.len() + 1];
+        Ok(Self { keys: ordering.iter().map(|key| Arc::clone(&key.expr)).collect(), converter, bounds, rows })
+    }
+
+    fn deal(&mut self, batch: &RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
+        let columns = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
+        let keys = self.converter.convert_columns(&columns.collect::<DfResult<Vec<_>>>()?)?;
+        for (key, row) in keys.iter().zip(0u32..) {
+            let prefix = Prefix::of(key);
+            let bucket = self
+                .bounds
+                .partition_point(|(its, bound)| its.cmp(&prefix).then_with(|| bound.row().cmp(&key)).is_le());
+            self.rows[bucket].push(row);
+        }
+        let dealt = self.rows.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty());
+        dealt
+            .map(|(bucket, rows)| Ok((bucket, take_record_batch(batch, &UInt32Array::from(std::mem::take(rows)))?)))
+            .collect()
+    }
+}

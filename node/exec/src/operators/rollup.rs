@@ -1,0 +1,366 @@
+use std::collections::VecDeque;
+use std::fmt;
+use std::mem;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
+use datafusion::execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::aggregates::{
+    AggregateExec, AggregateMode, GroupClusteringMode, PhysicalGroupBy, evaluate_group_by,
+};
+use datafusion::physical_plan::stream::{EmptyRecordBatchStream, RecordBatchStreamAdapter};
+use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use futures::stream::{self, Stream, StreamExt};
+
+/// Puts a [`RollupExec`] over each first aggregate of grouping sets that it can run.
+pub fn rolled_up(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| match RollupExec::over(&node) {
+        Some(rollup) => Ok(Transformed::yes(Arc::new(rollup) as _)),
+        None => Ok(Transformed::no(node)),
+    })
+    .data()
+}
+
+/// Runs the first aggregate of `ROLLUP`, `CUBE` or `GROUPING SETS`: the finest
+/// set from the rows, and each other set from the groups of a finer one.
+///
+/// DataFusion puts each row into a group of every set. There are mostly far
+/// fewer groups than rows, and fewer still in each coarser set.
+#[derive(Debug)]
+pub struct RollupExec {
+    /// What is to be computed. It is not run itself.
+    aggregate: Arc<dyn ExecutionPlan>,
+    sets: Vec<Set>,
+}
+
+/// One grouping set.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Set {
+    /// For each grouping expression, whether it is NULL in this set.
+    is_null: Vec<bool>,
+    /// The set whose groups it is computed from; the first has none.
+    from: Option<usize>,
+}
+
+impl Set {
+    /// The grouping expressions that it keeps.
+    fn kept(&self) -> Vec<usize> {
+        (0..self.is_null.len()).filter(|at| !self.is_null[*at]).collect()
+    }
+
+    fn is_within(&self, finer: &Self) -> bool {
+        self.is_null.iter().zip(&finer.is_null).all(|(here, there)| *here || !there)
+    }
+}
+
+/// The finest set first, each other one from the smallest that has all of its
+/// columns. `None` if some set is in no other, or is there twice.
+fn sets(groups: &[Vec<bool>]) -> Option<Vec<Set>> {
+    let mut sets: Vec<Set> = groups.iter().map(|group| Set { is_null: group.clone(), from: None }).collect();
+    sets.sort_by_key(|set| set.is_null.iter().filter(|is_null| **is_null).count());
+    for at in 1..sets.len() {
+        let (finer, rest) = sets.split_at_mut(at);
+        let set = rest.first_mut()?;
+        if finer.iter().any(|finer| finer.is_null == set.is_null) {
+            return None;
+        }
+        set.from = Some(finer.iter().rposition(|finer| set.is_within(finer))?);
+    }
+    (sets.len() > 1).then_some(sets)
+}
+
+impl RollupExec {
+    /// `None` where the aggregate must see all rows for each set, as for
+    /// `count(DISTINCT x)` and those that depend on the order of rows.
+    pub fn over(node: &Arc<dyn ExecutionPlan>) -> Option<Self> {
+        let aggregate = node.downcast_ref::<AggregateExec>()?;
+        let is_first = *aggregate.mode() == AggregateMode::Partial && aggregate.group_expr().has_grouping_set();
+        let is_plain =
+            aggregate.limit_options().is_none() && *aggregate.group_clustering_mode() == GroupClusteringMode::None;
+        let functions = aggregate.aggr_expr();
+        let may_merge = functions.iter().all(|function| {
+            !function.is_distinct() && function.order_bys().is_empty() && function.order_sensitivity().is_insensitive()
+        });
+        if !is_first || !is_plain || !may_merge || functions.is_empty() {
+            return None;
+        }
+        Some(Self { aggregate: Arc::clone(node), sets: sets(aggregate.group_expr().groups())? })
+    }
+
+    fn with_aggregate(mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match children.pop().as_ref().and_then(Self::over) {
+            Some(rollup) => Ok(Arc::new(rollup)),
+            None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
+        }
+    }
+
+    /// The stream of each set's groups, and how they are fed.
+    fn levels(&self, aggregate: &AggregateExec, partition: usize, context: &Arc<TaskContext>) -> DfResult<Vec<Level>> {
+        let group_by = aggregate.group_expr();
+        let functions = aggregate.aggr_expr();
+        let mut levels: Vec<Level> = Vec::with_capacity(self.sets.len());
+        for (at, set) in self.sets.iter().enumerate() {
+            let kept = set.kept();
+            let (plan, feed, partition) = match set.from.and_then(|from| levels.get_mut(from)) {
+                None => {
+                    let by = kept.iter().map(|at| group_by.expr()[*at].clone()).collect();
+                    let plan = AggregateExec::try_new(
+                        AggregateMode::Partial,
+                        PhysicalGroupBy::new_single(by),
+                        functions.to_vec(),
+                        aggregate.filter_expr().to_vec(),
+                        Arc::clone(aggregate.input()),
+                        aggregate.input_schema(),
+                    )?;
+                    (plan, Feed::default(), partition)
+                }
+                Some(finer) => {
+                    let keys = kept.iter().filter_map(|at| finer.kept.iter().position(|known| known == at));
+                    let columns: Vec<usize> = keys.chain(finer.kept.len()..finer.schema.fields().len()).collect();
+                    let schema = Arc::new(finer.schema.project(&columns)?);
+                    let feed = Feed::default();
+                    let source = Arc::new(Fed { schema: Arc::clone(&schema), feed: feed.clone() });
+                    let source = StreamingTableExec::try_new(Arc::clone(&schema), vec![source], None, [], false, None)?;
+                    let by =
+                        kept.iter().enumerate().map(|(at, expr)| (column(group_by, *expr, at), name(group_by, *expr)));
+                    let plan = AggregateExec::try_new(
+                        AggregateMode::PartialReduce,
+                        PhysicalGroupBy::new_single(by.collect()),
+                        functions.to_vec(),
+                        vec![None; functions.len()],
+                        Arc::new(source),
+                        aggregate.input_schema(),
+                    )?;
+                    finer.coarser.push((at, columns));
+                    (plan, feed, 0)
+                }
+            };
+            levels.push(Level {
+                schema: plan.schema(),
+                groups: plan.execute(partition, Arc::clone(context))?,
+                layout: layout(group_by, set, &kept),
+                coarser: Vec::new(),
+                feed,
+                kept,
+            });
+        }
+        Ok(levels)
+    }
+}
+
+fn name(group_by: &PhysicalGroupBy, expr: usize) -> String {
+    group_by.expr()[expr].1.clone()
+}
+
+/// The column in which the groups of a set have that expression.
+fn column(group_by: &PhysicalGroupBy, expr: usize, at: usize) -> Arc<dyn PhysicalExpr> {
+    Arc::new(Column::new(&group_by.expr()[expr].1, at))
+}
+
+/// What gives all grouping columns and the number of the set, from the groups
+/// of a set with only those that it keeps.
+fn layout(group_by: &PhysicalGroupBy, set: &Set, kept: &[usize]) -> PhysicalGroupBy {
+    let nulls = group_by.null_expr().to_vec();
+    let mut all = nulls.clone();
+    for (at, expr) in kept.iter().enumerate() {
+        all[*expr].0 = column(group_by, *expr, at);
+    }
+    PhysicalGroupBy::new(all, nulls, vec![set.is_null.clone()], true)
+}
+
+impl DisplayAs for RollupExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RollupExec")
+    }
+}
+
+impl ExecutionPlan for RollupExec {
+    fn name(&self) -> &'static str {
+        "RollupExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.aggregate.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.aggregate]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn replace_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+        _: ReplaceChildrenOptions,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        Self::with_aggregate(children)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        Self::with_aggregate(children)
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let Some(aggregate) = self.aggregate.downcast_ref::<AggregateExec>() else {
+            return internal_err!("RollupExec has an aggregate");
+        };
+        let levels = self.levels(aggregate, partition, &context)?;
+        Ok(Box::pin(Rollup { schema: self.schema(), levels, current: 0, ready: VecDeque::new() }))
+    }
+}
+
+/// Groups of a finer set on their way to a coarser one.
+#[derive(Debug, Clone, Default)]
+struct Feed(Arc<Mutex<Fodder>>);
+
+#[derive(Debug, Default)]
+struct Fodder {
+    batches: VecDeque<RecordBatch>,
+    is_whole: bool,
+}
+
+impl Feed {
+    fn lock(&self) -> MutexGuard<'_, Fodder> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The reader's end of a [`Feed`]. It wakes no task: [`Rollup`] polls it after
+/// each batch that it adds.
+#[derive(Debug)]
+struct Fed {
+    schema: SchemaRef,
+    feed: Feed,
+}
+
+impl PartitionStream for Fed {
+    fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
+        let feed = self.feed.clone();
+        let batches = stream::poll_fn(move |_| {
+            let mut fodder = feed.lock();
+            match fodder.batches.pop_front() {
+                Some(batch) => Poll::Ready(Some(Ok(batch))),
+                None if fodder.is_whole => Poll::Ready(None),
+                None => Poll::Pending,
+            }
+        });
+        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), batches))
+    }
+}
+
+/// One grouping set while it runs.
+struct Level {
+    /// Grouping expressions that it keeps: the first columns of its groups.
+    kept: Vec<usize>,
+    schema: SchemaRef,
+    groups: SendableRecordBatchStream,
+    layout: PhysicalGroupBy,
+    feed: Feed,
+    /// Sets that are computed from it, and the columns that they want.
+    coarser: Vec<(usize, Vec<usize>)>,
+}
+
+struct Rollup {
+    schema: SchemaRef,
+    levels: Vec<Level>,
+    /// The set that gives its groups; those before it have given all.
+    current: usize,
+    ready: VecDeque<RecordBatch>,
+}
+
+impl Rollup {
+    /// Passes groups of a set on to the coarser ones and to the reader.
+    fn pass_on(&mut self, from: usize, groups: &RecordBatch, context: &mut Context<'_>) -> DfResult<()> {
+        for (at, columns) in self.levels[from].coarser.clone() {
+            self.levels[at].feed.lock().batches.push_back(groups.project(&columns)?);
+            // It takes them in; short of memory, it gives some groups early.
+            while let Poll::Ready(Some(early)) = self.levels[at].groups.poll_next_unpin(context) {
+                self.pass_on(at, &early?, context)?;
+            }
+        }
+        let level = &self.levels[from];
+        let keys = evaluate_group_by(&level.layout, groups)?.pop();
+        let mut columns = keys.ok_or_else(|| internal_datafusion_err!("a grouping set without columns"))?;
+        columns.extend(groups.columns().iter().skip(level.kept.len()).cloned());
+        self.ready.push_back(RecordBatch::try_new(Arc::clone(&self.schema), columns)?);
+        Ok(())
+    }
+
+    /// Ends the current set: those that are computed from it have all they get.
+    fn finish_set(&mut self) {
+        let level = &mut self.levels[self.current];
+        level.groups = Box::pin(EmptyRecordBatchStream::new(Arc::clone(&level.schema)));
+        for (at, _) in mem::take(&mut level.coarser) {
+            self.levels[at].feed.lock().is_whole = true;
+        }
+        self.current += 1;
+    }
+}
+
+impl Stream for Rollup {
+    type Item = DfResult<RecordBatch>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        loop {
+            if let Some(batch) = self.ready.pop_front() {
+                return Poll::Ready(Some(Ok(batch)));
+            }
+            let current = self.current;
+            let Some(level) = self.levels.get_mut(current) else { return Poll::Ready(None) };
+            match level.groups.poll_next_unpin(context) {
+                Poll::Pending => return Poll::Pending,
+                Poll::Ready(None) => self.finish_set(),
+                Poll::Ready(Some(groups)) => {
+                    if let Err(error) = groups.and_then(|groups| self.pass_on(current, &groups, context)) {
+                        self.current = self.levels.len();
+                        return Poll::Ready(Some(Err(error)));
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl RecordBatchStream for Rollup {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn from(groups: &[&[u8]]) -> Option<Vec<Option<usize>>> {
+        let groups: Vec<Vec<bool>> = groups.iter().map(|group| group.iter().map(|null| *null == 1).collect()).collect();
+        Some(sets(&groups)?.iter().map(|set| set.from).collect())
+    }
+
+    #[test]
+    fn each_set_comes_from_the_smallest_that_has_its_columns() {
+        let rollup = from(&[&[1, 1, 1], &[0, 1, 1], &[0, 0, 1], &[0, 0, 0]]);
+        assert_eq!(rollup, Some(vec![None, Some(0), Some(1), Some(2)]));
+        let cube = from(&[&[0, 0], &[0, 1], &[1, 0], &[1, 1]]);
+        assert_eq!(cube, Some(vec![None, Some(0), Some(0), Some(2)]));
+        assert_eq!(from(&[&[0, 1], &[1, 0]]), None, "neither has the other's column");
+        assert_eq!(from(&[&[0, 0], &[0, 1], &[0, 1]]), None, "a set twice");
+    }
+}

@@ -1,0 +1,182 @@
+//! A stable sort of rows in memory.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::compute::interleave_record_batch;
+use arrow::datatypes::{Schema, SchemaRef};
+use arrow::row::{RowConverter, Rows, SortField};
+use datafusion::common::Result as DfResult;
+use datafusion::execution::memory_pool::MemoryReservation;
+use datafusion::physical_expr::LexOrdering;
+use datafusion::physical_expr::expressions::Column;
+use futures::stream::{self, StreamExt};
+use shoal_arrow::batches::BatchStream;
+
+use crate::exchange::{compact, row_bytes, value_bytes};
+use crate::operators::key_prefix::{PREFIX_BYTES, Prefix};
+
+/// What sorting a row takes besides its values.
+pub const SORTED_ROW_BYTES: usize = size_of::<Entry>();
+
+/// A row. Those of one prefix are in the order in which they came.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    prefix: Prefix,
+    batch: u32,
+    row: u32,
+}
+
+/// Collects rows, and gives them in the order of their keys.
+pub(super) struct Buffer {
+    schema: SchemaRef,
+    ordering: LexOrdering,
+    converter: RowConverter,
+    batches: Vec<RecordBatch>,
+    /// The keys of each batch.
+    keys: Vec<Vec<ArrayRef>>,
+    entries: Vec<Entry>,
+    row_bytes: usize,
+    encoded_key_bytes: usize,
+    has_long_keys: bool,
+}
+
+impl Buffer {
+    pub(super) fn new(schema: &SchemaRef, ordering: &LexOrdering) -> DfResult<Self> {
+        Ok(Self {
+            schema: Arc::clone(schema),
+            ordering: ordering.clone(),
+            converter: RowConverter::new(sort_fields(ordering, schema)?)?,
+            batches: Vec::new(),
+            keys: Vec::new(),
+            entries: Vec::new(),
+            row_bytes: 0,
+            encoded_key_bytes: 0,
+            has_long_keys: false,
+        })
+    }
+
+    /// The memory that it holds, by values alone. Sorting takes up to as much again.
+    pub(super) fn bytes(&self) -> usize {
+        (self.row_bytes + self.entries.len() * SORTED_ROW_BYTES).max(self.encoded_key_bytes)
+    }
+
+    pub(super) fn push(&mut self, batch: RecordBatch) -> DfResult<()> {
+        let bytes = row_bytes(&batch);
+        let batch = if batch.get_array_memory_size() > 2 * bytes { compact(&batch)? } else { batch };
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        let batch = RecordBatch::try_new_with_options(Arc::clone(&self.schema), batch.columns().to_vec(), &options)?;
+        self.row_bytes += bytes;
+        let mut keys = Vec::with_capacity(self.ordering.len());
+        for key in &self.ordering {
+            let values = key.expr.evaluate(&batch)?.into_array(batch.num_rows())?;
+            if key.expr.downcast_ref::<Column>().is_none() {
+                self.row_bytes += value_bytes(&values);
+            }
+            keys.push(values);
+        }
+        // Each batch takes memory, so there are far fewer than u32::MAX.
+        let number = self.batches.len() as u32;
+        for (key, row) in self.converter.convert_columns(&keys)?.iter().zip(0..) {
+            self.encoded_key_bytes += key.data().len();
+            self.has_long_keys |= key.data().len() > PREFIX_BYTES;
+            self.entries.push(Entry { prefix: Prefix::of(key), batch: number, row });
+        }
+        self.batches.push(batch);
+        self.keys.push(keys);
+        Ok(())
+    }
+
+    /// The rows in order, in batches of `batch_rows`.
+    pub(super) fn sorted(mut self, batch_rows: usize, memory: &MemoryReservation) -> DfResult<BatchStream> {
+        self.entries.sort_unstable();
+        if self.has_long_keys && self.entries.windows(2).any(|pair| pair[0].prefix == pair[1].prefix) {
+            memory.grow(self.encoded_key_bytes);
+            self.break_ties()?;
+            memory.shrink(self.encoded_key_bytes);
+        }
+        let Self { schema, batches, entries, .. } = self;
+        let sorted = (0..entries.len()).step_by(batch_rows).map(move |first| {
+            let rows = entries[first..].iter().take(batch_rows);
+            let rows: Vec<_> = rows.map(|entry| (entry.batch as usize, entry.row as usize)).collect();
+            if schema.fields().is_empty() {
+                let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
+                return Ok(RecordBatch::try_new_with_options(Arc::clone(&schema), Vec::new(), &options)?);
+            }
+            Ok(interleave_record_batch(&batches.iter().collect::<Vec<_>>(), &rows)?)
+        });
+        Ok(stream::iter(sorted).boxed())
+    }
+
+    /// Sorts the rows of each prefix by their whole keys.
+    fn break_ties(&mut self) -> DfResult<()> {
+        let keys = self.keys.iter().map(|keys| self.converter.convert_columns(keys));
+        let keys = keys.collect::<Result<Vec<Rows>, _>>()?;
+        for tied in self.entries.chunk_by_mut(|one, other| one.prefix == other.prefix) {
+            tied.sort_by_key(|entry| keys[entry.batch as usize].row(entry.row as usize));
+        }
+        Ok(())
+    }
+}
+
+/// How the keys of an ordering are encoded as bytes in their order.
+pub(in crate::operators) fn sort_fields(ordering: &LexOrdering, schema: &Schema) -> DfResult<Vec<SortField>> {
+    ordering.iter().map(|key| Ok(SortField::new_with_options(key.expr.data_type(schema)?, key.options))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{AsArray, Int64Array, StringViewArray, UInt32Array};
+    use arrow::compute::SortOptions;
+    use arrow::datatypes::UInt32Type;
+    use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, UnboundedMemoryPool};
+    use datafusion::physical_expr::PhysicalSortExpr;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    type Key = (Option<String>, Option<i64>);
+
+    /// The places of the keys once they are sorted, NULL first or all the other way round.
+    fn sorted(keys: &[Key], descending: bool, batch_rows: usize) -> Vec<u32> {
+        let columns: [(&str, ArrayRef, bool); 3] = [
+            ("text", Arc::new(keys.iter().map(|key| key.0.clone()).collect::<StringViewArray>()), true),
+            ("number", Arc::new(keys.iter().map(|key| key.1).collect::<Int64Array>()), true),
+            ("place", Arc::new(UInt32Array::from_iter_values(0..keys.len() as u32)), false),
+        ];
+        let all = RecordBatch::try_from_iter_with_nullable(columns).unwrap();
+        let options = SortOptions { descending, nulls_first: !descending };
+        let key = |name, at| PhysicalSortExpr::new(Arc::new(Column::new(name, at)), options);
+        let ordering = LexOrdering::new([key("text", 0), key("number", 1)]).unwrap();
+        let mut buffer = Buffer::new(&all.schema(), &ordering).unwrap();
+        for first in (0..keys.len()).step_by(batch_rows) {
+            buffer.push(all.slice(first, batch_rows.min(keys.len() - first))).unwrap();
+        }
+        let pool: Arc<dyn MemoryPool> = Arc::new(UnboundedMemoryPool::default());
+        let batches = buffer.sorted(batch_rows, &MemoryConsumer::new("sort").register(&pool)).unwrap();
+        let places = |batch: RecordBatch| batch.column(2).as_primitive::<UInt32Type>().values().to_vec();
+        futures::executor::block_on_stream(batches).flat_map(|batch| places(batch.unwrap())).collect()
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn keys_around_the_length_of_a_prefix_are_sorted_stably(
+            keys in prop::collection::vec(
+                (prop::option::of("(a{6}){0,4}[\\x00aé]{0,3}"), prop::option::of(-2..2_i64)),
+                0..80,
+            ),
+            descending: bool,
+            batch_rows in 1..40_usize,
+        ) {
+            let mut expected: Vec<u32> = (0..keys.len() as u32).collect();
+            expected.sort_by(|one, other| {
+                let order = keys[*one as usize].cmp(&keys[*other as usize]);
+                if descending { order.reverse() } else { order }
+            });
+            prop_assert_eq!(sorted(&keys, descending, batch_rows), expected);
+        }
+    }
+}

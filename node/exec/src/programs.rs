@@ -1,0 +1,32 @@
+//! Programs as operators of a plan.
+//!
+//! ```text
+//!  pieces of objects ─▶ map ─▶ (sort ─▶ combine) ─▶ exchange by key ─▶ sort ─▶ reduce ─▶ pieces of output
+//!  rows of a query ──▶ map ─▶ Arrow streams, or pieces of Parquet
+//!
+//!  pieces of output ─▶ store: unnamed objects, task by task ─▶ publish: their names, all at once
+//! ```
+//!
+//! Rows are sorted by value as well as by key, so that a reducer reads the same
+//! bytes wherever the mappers ran.
+
+mod arguments;
+mod arrow_end;
+mod exec;
+mod line_end;
+mod output;
+mod pieces;
+mod placeholders;
+mod records;
+mod rows;
+mod runner;
+mod shell;
+mod step;
+mod text;
+
+pub use arguments::{ArgumentList, ArgumentsExec};
+pub use exec::ProgramExec;
+pub use placeholders::Template;
+pub use records::records_schema;
+pub use runner::Runner;
+pub use step::{Feed, OutputNames, Role, Step, StepOutput, Work};

@@ -1,0 +1,136 @@
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_plan::execution_plan::{Boundedness, ChildrenPropertiesMode, EmissionType};
+use datafusion::physical_plan::stream::RecordBatchReceiverStream;
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
+    ReplaceChildrenOptions,
+};
+use shoal_arrow::object_pieces::pieces_schema;
+
+use super::{Feed, Role, Runner, StepOutput, Work, output, records_schema, rows, text};
+
+/// Batches that wait for the next operator.
+const BATCHES_AHEAD: usize = 2;
+
+/// Runs a program over each partition of its input, or stores what a program wrote.
+#[derive(Debug)]
+pub struct ProgramExec {
+    pub work: Arc<Work>,
+    input: Arc<dyn ExecutionPlan>,
+    /// `None` while it is planned.
+    runner: Option<Arc<Runner>>,
+    properties: Arc<PlanProperties>,
+}
+
+impl ProgramExec {
+    pub fn new(work: Arc<Work>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> Self {
+        let properties = Arc::new(PlanProperties::new(
+            EquivalenceProperties::new(schema_of(&work)),
+            Partitioning::UnknownPartitioning(input.output_partitioning().partition_count()),
+            EmissionType::Incremental,
+            Boundedness::Bounded,
+        ));
+        Self { work, input, runner, properties }
+    }
+}
+
+fn schema_of(work: &Work) -> SchemaRef {
+    match work {
+        Work::Program(step) => match step.output {
+            StepOutput::Records => records_schema(),
+            StepOutput::Pieces(_) | StepOutput::Parquet => pieces_schema(),
+            StepOutput::Streams => rows::streams_schema(),
+        },
+        Work::Store { .. } => output::stored_schema(),
+        Work::Publish(_) | Work::PublishEach { .. } => output::published_schema(),
+    }
+}
+
+impl DisplayAs for ProgramExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.work.as_ref() {
+            Work::Program(step) => write!(f, "ProgramExec: {} {:?}", step.role.as_str(), step.command),
+            Work::Store { folder } => write!(f, "StoreExec: {folder:?}"),
+            Work::Publish(output) => write!(f, "PublishExec: {:?}", output.folder),
+            Work::PublishEach { folder } => write!(f, "PublishExec: each into {folder:?}"),
+        }
+    }
+}
+
+impl ExecutionPlan for ProgramExec {
+    fn name(&self) -> &'static str {
+        match self.work.as_ref() {
+            Work::Program(step) => match step.role {
+                Role::Map => "ProgramExec(map)",
+                Role::Combine => "ProgramExec(combine)",
+                Role::Reduce => "ProgramExec(reduce)",
+            },
+            Work::Store { .. } => "StoreExec",
+            Work::Publish(_) | Work::PublishEach { .. } => "PublishExec",
+        }
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn replace_children(
+        self: Arc<Self>,
+        mut children: Vec<Arc<dyn ExecutionPlan>>,
+        _: ReplaceChildrenOptions,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match children.pop() {
+            Some(input) => Ok(Arc::new(Self::new(Arc::clone(&self.work), input, self.runner.clone()))),
+            None => internal_err!("{} has one input", self.name()),
+        }
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let runner =
+            self.runner.clone().ok_or_else(|| internal_datafusion_err!("{} runs in tasks only", self.name()))?;
+        let (work, input) = (Arc::clone(&self.work), Arc::clone(&self.input));
+        let mut stream = RecordBatchReceiverStream::builder(self.schema(), BATCHES_AHEAD);
+        let out = stream.tx();
+        stream.spawn(async move {
+            let execute = || input.execute(partition, Arc::clone(&context));
+            let errors = out.clone();
+            let done = match work.as_ref() {
+                Work::Program(step) if step.feed == Feed::Rows => {
+                    rows::run(step, &runner, partition, execute, out).await
+                }
+                Work::Program(step) => text::run(step, &runner, partition, execute()?, out).await,
+                Work::Store { folder } => output::store(folder, &runner, execute()?, out).await,
+                Work::Publish(output) => output::publish(output, &runner, execute()?, out).await,
+                Work::PublishEach { folder } => output::publish_each(folder, &runner, execute()?, out).await,
+            };
+            if let Err(error) = done {
+                // Behind its rows, so that what was finished before is still published. The reader may be gone.
+                let _ = errors.send(Err(error)).await;
+            }
+            Ok(())
+        });
+        Ok(stream.build())
+    }
+}

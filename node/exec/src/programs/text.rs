@@ -1,0 +1,209 @@
+//! Runs programs over text: objects, records, or arguments.
+
+use bytes::Bytes;
+use datafusion::common::{Result as DfResult, internal_datafusion_err};
+use datafusion::execution::SendableRecordBatchStream;
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_arrow::error::external;
+use shoal_ports::{ByteStream, Launch, ProgramEvent};
+use shoal_types::ProgramReport;
+
+use super::line_end::LineEnd;
+use super::pieces::{Out, PieceWriter, Pieces, channel};
+use super::placeholders::Template;
+use super::records::{RecordWriter, lines};
+use super::{Feed, OutputNames, Runner, Step, StepOutput};
+
+/// Runs a step over one partition of its input.
+pub(super) async fn run(
+    step: &Step,
+    runner: &Runner,
+    partition: usize,
+    input: SendableRecordBatchStream,
+    out: Out,
+) -> DfResult<()> {
+    let sink = match &step.output {
+        StepOutput::Pieces(names) => Sink::Pieces(PieceWriter::new(out), names),
+        StepOutput::Records | StepOutput::Streams | StepOutput::Parquet => Sink::Records(RecordWriter::new(out)),
+    };
+    let report = if partition == 0 { step.planner_report.clone() } else { ProgramReport::default() };
+    let mut task = Task { step, runner, partition, processes: 0, sink, report };
+    match &step.feed {
+        Feed::Records => task.over_records(input).await?,
+        Feed::Arguments(template) => task.over_arguments(template, Pieces::new(input)).await?,
+        Feed::Lines { .. } | Feed::Objects | Feed::Rows => task.over_objects(Pieces::new(input)).await?,
+    }
+    runner.io.report_programs(step.role.as_str(), task.report);
+    task.sink.flush().await
+}
+
+/// The processes of one step and partition, which run one after the other.
+struct Task<'a> {
+    step: &'a Step,
+    runner: &'a Runner,
+    partition: usize,
+    /// How many have ended.
+    processes: usize,
+    sink: Sink<'a>,
+    report: ProgramReport,
+}
+
+impl Task<'_> {
+    async fn over_records(&mut self, input: SendableRecordBatchStream) -> DfResult<()> {
+        let mut input = input.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
+        // As in Hadoop, no process starts without input: many reducers print their last key in any case.
+        let Some(first) = input.try_next().await? else {
+            return self.sink.begin(&self.output_name("")).await;
+        };
+        let (to_program, fed) = channel();
+        let feed = async move {
+            let mut input = stream::iter([Ok(first)]).chain(input);
+            while let Some(batch) = input.try_next().await? {
+                // The program may end before its input does.
+                if to_program.send(Ok(lines(&batch)?)).await.is_err() {
+                    break;
+                }
+            }
+            Ok(())
+        };
+        let launch = self.launch(&format!("partition {}", self.partition));
+        tokio::try_join!(feed, self.run_process(launch, "", fed)).map(drop)
+    }
+
+    async fn over_arguments(&mut self, template: &Template, mut pieces: Pieces) -> DfResult<()> {
+        while let Some(object) = pieces.object().await? {
+            let line = pieces.next_of(&object).await?.unwrap_or_default();
+            let number = object.parse().map_err(|_| internal_datafusion_err!("a line has the number '{object}'"))?;
+            let mut launch = self.launch(&String::from_utf8_lossy(&line));
+            let (script, variables) = template.bind(&line, number);
+            launch.script = script;
+            launch.program.environment.extend(variables);
+            self.run_process(launch, &object, stream::empty().boxed()).await?;
+        }
+        Ok(())
+    }
+
+    async fn over_objects(&mut self, mut pieces: Pieces) -> DfResult<()> {
+        let is_text = matches!(self.step.feed, Feed::Lines { .. });
+        while let Some(object) = pieces.object().await? {
+            let header = self.step.feed.header(self.partition, self.processes);
+            let (to_program, fed) = channel();
+            let feed = async {
+                // Sending fails once the program has ended. The rest of its object is skipped then.
+                let (to_program, mut end) = (to_program, LineEnd::default());
+                if let Some(header) = header {
+                    let _ = to_program.send(Ok(header)).await;
+                }
+                while let Some(piece) = pieces.next_of(&object).await? {
+                    end.push(&piece);
+                    let _ = to_program.send(Ok(piece)).await;
+                }
+                if is_text && end.is_missing() {
+                    let _ = to_program.send(Ok(Bytes::from_static(b"\n"))).await;
+                }
+                Ok(())
+            };
+            tokio::try_join!(feed, self.run_process(self.launch(&object), &object, fed))?;
+        }
+        Ok(())
+    }
+
+    fn launch(&self, reads: &str) -> Launch {
+        let mut launch = Launch::new(self.runner.program(self.step, self.partition, reads));
+        launch.retries = self.step.retries;
+        launch.holds_output = self.step.keeps_going;
+        launch.collect.clone_from(&self.step.collect);
+        launch
+    }
+
+    /// Runs one process over `object`, and passes on all that it makes.
+    async fn run_process(&mut self, launch: Launch, object: &str, input: ByteStream) -> DfResult<()> {
+        let name = self.output_name(object);
+        let mut events = self.runner.programs()?.launch(launch, self.runner.io.clone(), input);
+        let mut end = LineEnd::default();
+        self.processes += 1;
+        while let Some(event) = events.try_next().await.map_err(external)? {
+            match event {
+                ProgramEvent::File { path, bytes } => self.sink.push_file(&name, &path, &bytes).await?,
+                ProgramEvent::Output(bytes) => {
+                    end.push(&bytes);
+                    self.sink.begin(&name).await?;
+                    self.sink.push(&bytes).await?;
+                }
+                ProgramEvent::Ended { failure: Some(failure), .. } if !self.step.keeps_going => {
+                    return Err(external(failure));
+                }
+                ProgramEvent::Ended { report, failure: Some(_) } => {
+                    self.report.merge(&report);
+                    return Ok(());
+                }
+                ProgramEvent::Ended { report, failure: None } => {
+                    self.report.merge(&report);
+                    self.sink.begin(&name).await?;
+                    // The next output must not continue its last line. Whole files and arguments give bytes.
+                    if end.is_missing() && matches!(self.step.feed, Feed::Lines { .. } | Feed::Records) {
+                        self.sink.push(b"\n").await?;
+                    }
+                    return self.sink.end_process(self.step.publishes_early).await;
+                }
+            }
+        }
+        Err(internal_datafusion_err!("a program's events stopped before its end"))
+    }
+
+    /// What the output of the next process is called.
+    fn output_name(&self, object: &str) -> String {
+        match &self.sink {
+            Sink::Records(_) => String::new(),
+            Sink::Pieces(_, names) => names.of(object, self.partition, self.processes),
+        }
+    }
+}
+
+/// Where the output of programs goes.
+enum Sink<'a> {
+    Records(RecordWriter),
+    Pieces(PieceWriter, &'a OutputNames),
+}
+
+impl Sink<'_> {
+    /// The next bytes belong to this object, as the last ones may.
+    async fn begin(&mut self, object: &str) -> DfResult<()> {
+        match self {
+            Self::Records(_) => Ok(()),
+            Self::Pieces(writer, _) => writer.begin(object).await,
+        }
+    }
+
+    async fn push(&mut self, bytes: &[u8]) -> DfResult<()> {
+        match self {
+            Self::Records(writer) => writer.push(bytes).await,
+            Self::Pieces(writer, _) => writer.push(bytes).await,
+        }
+    }
+
+    /// Takes a piece of a file that the process with this output has left.
+    async fn push_file(&mut self, output: &str, path: &str, bytes: &[u8]) -> DfResult<()> {
+        let Self::Pieces(writer, names) = self else {
+            return Err(internal_datafusion_err!("files are collected from the last step only"));
+        };
+        writer.begin(&format!("{}/{path}", names.folder_beside(output))).await?;
+        writer.push(bytes).await
+    }
+
+    async fn end_process(&mut self, ends_object: bool) -> DfResult<()> {
+        match self {
+            Self::Records(writer) => writer.end(),
+            Self::Pieces(writer, _) if ends_object => writer.end_object().await?,
+            Self::Pieces(..) => {}
+        }
+        Ok(())
+    }
+
+    async fn flush(&mut self) -> DfResult<()> {
+        match self {
+            Self::Records(writer) => writer.flush().await,
+            Self::Pieces(writer, _) => writer.flush().await,
+        }
+    }
+}

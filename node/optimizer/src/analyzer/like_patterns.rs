@@ -1,0 +1,216 @@
+//! `LIKE … ESCAPE` and `SIMILAR TO`, whose patterns DataFusion does not read.
+//!
+//! Its LIKE knows the backslash alone as the sign that escapes
+//! (apache/datafusion#13304), and its SIMILAR TO knows none. So patterns are
+//! rewritten: here where they are constants, else row by row, by functions of ours.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, StringArray};
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
+use datafusion::logical_expr::expr::{Like, ScalarFunction};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, LogicalPlan, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    binary_expr, lit,
+};
+
+/// What escapes where ESCAPE does not say.
+const BACKSLASH: char = '\\';
+
+pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    plan.transform_up_with_subqueries(|node| {
+        let names = NamePreserver::new(&node);
+        node.map_expressions(|expr| {
+            let name = names.save(&expr);
+            Ok(expr.transform_up(reworded)?.update_data(|expr| name.restore(expr)))
+        })
+    })
+    .data()
+}
+
+fn reworded(expr: Expr) -> DfResult<Transformed<Expr>> {
+    match expr {
+        Expr::Like(like) if like.escape_char.is_some_and(|escape| escape != BACKSLASH) => {
+            Ok(Transformed::yes(Expr::Like(rewritten(like, &LIKE)?)))
+        }
+        Expr::SimilarTo(like) => {
+            let like = rewritten(like, &SIMILAR)?;
+            let matches = if like.negated { Operator::RegexNotMatch } else { Operator::RegexMatch };
+            Ok(Transformed::yes(binary_expr(*like.expr, matches, *like.pattern)))
+        }
+        other => Ok(Transformed::no(other)),
+    }
+}
+
+fn rewritten(like: Like, to: &'static Language) -> DfResult<Like> {
+    let escape = like.escape_char.unwrap_or(BACKSLASH);
+    let pattern = match *like.pattern {
+        Expr::Literal(value, metadata) => match value.try_as_str() {
+            Some(Some(pattern)) => match (to.translate)(pattern, escape) {
+                Some(pattern) => lit(pattern),
+                None => return plan_err!("{}", nothing_to_escape(pattern)),
+            },
+            _ => Expr::Literal(value, metadata),
+        },
+        pattern => Expr::ScalarFunction(ScalarFunction::new_udf(function(to), vec![pattern, lit(escape.to_string())])),
+    };
+    Ok(Like { pattern: Box::new(pattern), escape_char: None, ..like })
+}
+
+/// A language of patterns that another one is translated into.
+#[derive(Debug)]
+struct Language {
+    name: &'static str,
+    /// `None` where the pattern ends with the sign that escapes.
+    translate: fn(&str, char) -> Option<String>,
+}
+
+static LIKE: Language = Language { name: "like_pattern", translate: like };
+static SIMILAR: Language = Language { name: "similar_pattern", translate: similar };
+
+fn nothing_to_escape(pattern: &str) -> String {
+    format!("the pattern '{pattern}' ends with the character that escapes the next one")
+}
+
+/// A LIKE pattern with another escape, as one with backslashes.
+fn like(pattern: &str, escape: char) -> Option<String> {
+    let mut out = String::with_capacity(pattern.len() + 4);
+    let mut signs = pattern.chars();
+    while let Some(sign) = signs.next() {
+        match sign {
+            _ if sign == escape => out.extend([BACKSLASH, signs.next()?]),
+            BACKSLASH => out.push_str(r"\\"),
+            _ => out.push(sign),
+        }
+    }
+    Some(out)
+}
+
+/// A pattern of SIMILAR TO as a regular expression for the whole text.
+fn similar(pattern: &str, escape: char) -> Option<String> {
+    let mut out = String::from("(?s)^(?:");
+    let mut signs = pattern.chars();
+    let mut in_brackets = false;
+    while let Some(sign) = signs.next() {
+        match sign {
+            _ if sign == escape => {
+                let escaped = signs.next()?;
+                if !escaped.is_alphanumeric() {
+                    out.push(BACKSLASH);
+                }
+                out.push(escaped);
+            }
+            '[' | ']' => {
+                in_brackets = sign == '[';
+                out.push(sign);
+            }
+            _ if in_brackets => out.push(sign),
+            '%' => out.push_str(".*"),
+            '_' => out.push('.'),
+            '.' | '^' | '$' | BACKSLASH => out.extend([BACKSLASH, sign]),
+            _ => out.push(sign),
+        }
+    }
+    out.push_str(")$");
+    Some(out)
+}
+
+pub(crate) fn like_pattern() -> Arc<ScalarUDF> {
+    function(&LIKE)
+}
+
+pub(crate) fn similar_pattern() -> Arc<ScalarUDF> {
+    function(&SIMILAR)
+}
+
+fn function(to: &'static Language) -> Arc<ScalarUDF> {
+    let signature = Signature::string(2, Volatility::Immutable);
+    Arc::new(ScalarUDF::from(Translate { to, signature }))
+}
+
+/// Translates a column of patterns: `like_pattern(pattern, escape)`.
+#[derive(Debug)]
+struct Translate {
+    to: &'static Language,
+    signature: Signature,
+}
+
+impl PartialEq for Translate {
+    fn eq(&self, other: &Self) -> bool {
+        self.to.name == other.to.name
+    }
+}
+
+impl Eq for Translate {}
+
+impl std::hash::Hash for Translate {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        self.to.name.hash(state);
+    }
+}
+
+impl ScalarUDFImpl for Translate {
+    fn name(&self) -> &str {
+        self.to.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        Ok(DataType::Utf8)
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let [patterns, ColumnarValue::Scalar(escape)] = &args.args[..] else {
+            return exec_err!("{} takes a pattern and a constant", self.name());
+        };
+        let escape = escape.try_as_str().flatten().and_then(|text| text.chars().next()).unwrap_or(BACKSLASH);
+        let patterns = cast(&patterns.to_array(args.number_rows)?, &DataType::Utf8)?;
+        let translated = patterns.as_string::<i32>().iter().map(|pattern| {
+            let Some(pattern) = pattern else { return Ok(None) };
+            match (self.to.translate)(pattern, escape) {
+                Some(pattern) => Ok(Some(pattern)),
+                None => exec_err!("{}", nothing_to_escape(pattern)),
+            }
+        });
+        let translated: ArrayRef = Arc::new(translated.collect::<DfResult<StringArray>>()?);
+        if args.args.iter().all(|arg| matches!(arg, ColumnarValue::Scalar(_))) {
+            return Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&translated, 0)?));
+        }
+        Ok(ColumnarValue::Array(translated))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_like_pattern_keeps_what_it_means_with_another_escape() {
+        for (pattern, expected) in
+            [("50!%", r"50\%"), ("a!!b", r"a\!b"), ("a%_", "a%_"), (r"c:\dir", r"c:\\dir"), ("!_x", r"\_x")]
+        {
+            assert_eq!(like(pattern, '!').as_deref(), Some(expected), "{pattern}");
+        }
+        assert_eq!(like("a!", '!'), None);
+    }
+
+    #[test]
+    fn a_similar_pattern_becomes_an_expression_for_the_whole_text() {
+        for (pattern, expected) in [
+            ("a%b_", "(?s)^(?:a.*b.)$"),
+            ("(a|b)+", "(?s)^(?:(a|b)+)$"),
+            ("a.b", r"(?s)^(?:a\.b)$"),
+            ("[%_.]", "(?s)^(?:[%_.])$"),
+            (r"100\%", r"(?s)^(?:100\%)$"),
+        ] {
+            assert_eq!(similar(pattern, BACKSLASH).as_deref(), Some(expected), "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! `+`, `-` and `*` of whole numbers that fail rather than wrap.
+//!
+//! DataFusion can check for overflow, but its planner never asks for it. So the
+//! check is added where a stage is decoded, and where constants are computed while
+//! planning. Single-task plans get it from `checked_arithmetic`.
+
+use std::sync::Arc;
+
+use arrow::array::{RecordBatch, RecordBatchOptions};
+use arrow::datatypes::Schema;
+use arrow::error::ArrowError;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchema, DataFusionError, Result as DfResult, ScalarValue};
+use datafusion::execution::context::ExecutionProps;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{BinaryExpr as LogicalBinary, Expr, ExprSchemable, LogicalPlan, Operator};
+use datafusion::optimizer::AnalyzerRule;
+use datafusion::physical_expr::expressions::BinaryExpr;
+use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
+
+use super::rewrite_expressions::rewrite_expressions;
+
+pub(super) fn can_wrap(op: &Operator) -> bool {
+    matches!(op, Operator::Plus | Operator::Minus | Operator::Multiply)
+}
+
+/// The expression, if it is one that wraps, as one that fails; what is below
+/// it is left alone but for a chain of the same sign.
+pub fn failing(expr: Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
+    let Some(binary) = expr.downcast_ref::<BinaryExpr>().filter(|binary| can_wrap(binary.op())) else { return expr };
+    let mut left = Arc::clone(binary.left());
+    // Decoding builds a chain as a whole.
+    if left.downcast_ref::<BinaryExpr>().is_some_and(|left| left.op() == binary.op()) {
+        left = failing(left);
+    }
+    Arc::new(BinaryExpr::new(left, *binary.op(), Arc::clone(binary.right())).with_fail_on_overflow(true))
+}
+
+fn failing_within(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr>> {
+    Arc::clone(expr)
+        .transform_up(|expr| match expr.downcast_ref::<BinaryExpr>() {
+            Some(binary) if can_wrap(binary.op()) => {
+                let binary = binary.clone().with_fail_on_overflow(true);
+                Ok(Transformed::yes(Arc::new(binary) as Arc<dyn PhysicalExpr>))
+            }
+            _ => Ok(Transformed::no(expr)),
+        })
+        .data()
+}
+
+/// Puts `0 - x` for `-x`, which always wraps.
+pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    rewrite_expressions(plan, |expr, inputs| match expr {
+        Expr::Negative(value) => match value.get_type(inputs) {
+            Ok(number) if number.is_signed_integer() => {
+                let zero = Expr::Literal(ScalarValue::new_zero(&number)?, None);
+                Ok(Transformed::yes(Expr::BinaryExpr(LogicalBinary::new(Box::new(zero), Operator::Minus, value))))
+            }
+            _ => Ok(Transformed::no(Expr::Negative(value))),
+        },
+        other => Ok(Transformed::no(other)),
+    })
+}
+
+/// Refuses constants that do not fit, before the optimizer computes them: it
+/// would let them wrap.
+#[derive(Debug)]
+pub struct ConstantsFit;
+
+impl AnalyzerRule for ConstantsFit {
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> DfResult<LogicalPlan> {
+        plan.apply_with_subqueries(|node| {
+            node.apply_expressions(|expr| {
+                expr.apply(|expr| {
+                    let arithmetic = matches!(expr, Expr::BinaryExpr(binary) if can_wrap(&binary.op));
+                    if !arithmetic || !is_constant(expr) {
+                        return Ok(TreeNodeRecursion::Continue);
+                    }
+                    match computed(expr) {
+                        Err(error) if is_overflow(&error) => Err(error),
+                        _ => Ok(TreeNodeRecursion::Jump),
+                    }
+                })
+            })
+        })?;
+        Ok(plan)
+    }
+
+    fn name(&self) -> &'static str {
+        "constants_fit"
+    }
+}
+
+fn is_constant(expr: &Expr) -> bool {
+    let other = expr.exists(|expr| {
+        let known = matches!(expr, Expr::Literal(_, _) | Expr::Cast(_) | Expr::BinaryExpr(_) | Expr::Alias(_));
+        Ok(!known)
+    });
+    other.is_ok_and(|other| !other)
+}
+
+fn computed(expr: &Expr) -> DfResult<()> {
+    let expr =
+        create_physical_expr(expr, &DFSchema::empty(), &ExecutionProps::new(), &PhysicalPlanningContext::default())?;
+    let options = RecordBatchOptions::new().with_row_count(Some(1));
+    let row = RecordBatch::try_new_with_options(Arc::new(Schema::empty()), Vec::new(), &options)?;
+    failing_within(&expr)?.evaluate(&row)?;
+    Ok(())
+}
+
+fn is_overflow(error: &DataFusionError) -> bool {
+    matches!(error.find_root(), DataFusionError::ArrowError(error, _) if matches!(**error, ArrowError::ArithmeticOverflow(_)))
+}

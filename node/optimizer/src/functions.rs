@@ -1,0 +1,64 @@
+//! Scalar and aggregate functions that Shoal adds to those of DataFusion, or puts in their place.
+
+mod at_time_zone;
+mod avg;
+mod date_diff;
+mod format;
+mod min_max;
+mod only_value;
+mod percentile;
+mod regexp_extract_all;
+mod scaled_interval;
+mod sum;
+mod type_of;
+
+pub use at_time_zone::UTC;
+pub(crate) use only_value::only_value;
+pub use only_value::several_rows;
+
+use std::sync::Arc;
+
+use datafusion::execution::registry::FunctionRegistry;
+use datafusion::execution::session_state::SessionState;
+
+use crate::analyzer::{like_pattern, similar_pattern};
+
+/// Makes the functions of ours known, for planning and for running alike.
+pub fn register(state: &mut SessionState) {
+    let functions = [
+        at_time_zone::at_time_zone(),
+        like_pattern(),
+        similar_pattern(),
+        only_value::only_value(),
+        date_diff::date_diff(),
+        type_of::lengths(),
+        scaled_interval::scaled_interval(),
+        type_of::type_names(),
+        format::format(),
+        format::printf(),
+        regexp_extract_all::all_matches(),
+    ];
+    for function in functions {
+        // Registering fails only where functions cannot be registered at all.
+        let _ = state.register_udf(function);
+    }
+    let aggregates = [
+        sum::sum(),
+        min_max::min(),
+        min_max::max(),
+        percentile::percentile(),
+        percentile::discrete_percentile(),
+        percentile::mode(),
+    ];
+    for function in aggregates {
+        let _ = state.register_udaf(function);
+    }
+    register_quotients(state);
+}
+
+/// Makes averages and quotients of decimals exact.
+pub fn register_quotients(state: &mut SessionState) {
+    let _ = state.register_udf(avg::quotient());
+    let _ = state.register_udaf(avg::average());
+    let _ = state.register_expr_planner(Arc::new(avg::Divisions));
+}

@@ -1,0 +1,398 @@
+//! `sum` that never wraps.
+//!
+//! DataFusion adds whole numbers in 64 bits and decimals in 128, and a sum
+//! that does not fit comes out as another number. Here both are added in 128
+//! bits: 64-bit numbers cannot overflow them on the way, so that an error does
+//! not depend on the order of the rows, and what does not fit in the end is
+//! told. Floats, durations and intervals are DataFusion's. Of conditions, those
+//! that are true are counted: `sum(price > 10)`.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, Decimal128Array, PrimitiveArray};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Decimal128Type, DecimalType, Field, FieldRef, Int64Type, UInt64Type};
+use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
+use datafusion::functions_aggregate::sum::sum_udaf;
+use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::utils::{AggregateOrderSensitivity, format_state_name};
+use datafusion::logical_expr::{
+    Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, ReversedUDAF, SetMonotonicity, Signature,
+    TypeSignature,
+};
+use shoal_arrow::error::external;
+use shoal_types::Error;
+
+/// Digits that 128 bits hold for certain.
+const DIGITS_MAX: u8 = 38;
+
+pub(super) fn sum() -> Arc<AggregateUDF> {
+    let plain = sum_udaf();
+    let conditions = TypeSignature::Exact(vec![DataType::Boolean]);
+    let signature = TypeSignature::OneOf(vec![plain.signature().type_signature.clone(), conditions]);
+    Arc::new(AggregateUDF::from(Sum { signature: Signature::new(signature, plain.signature().volatility), plain }))
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Sum {
+    signature: Signature,
+    plain: Arc<AggregateUDF>,
+}
+
+impl AggregateUDFImpl for Sum {
+    fn name(&self) -> &'static str {
+        "sum"
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> DfResult<DataType> {
+        if let [DataType::Boolean] = types {
+            return Ok(DataType::Int64);
+        }
+        self.plain.return_type(types)
+    }
+
+    fn accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
+        let to = args.return_type().clone();
+        match (is_wide(&to), args.is_distinct) {
+            (false, _) => self.plain.accumulator(args),
+            (true, false) => Ok(Box::new(Total::new(to))),
+            (true, true) => Ok(Box::new(DistinctTotal { values: self.plain.accumulator(args)?, to })),
+        }
+    }
+
+    fn state_fields(&self, args: StateFieldsArgs) -> DfResult<Vec<FieldRef>> {
+        if args.is_distinct || !is_wide(args.return_type()) {
+            return self.plain.state_fields(args);
+        }
+        Ok(vec![Arc::new(Field::new(format_state_name(args.name, "sum"), state_type(args.return_type()), true))])
+    }
+
+    fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
+        self.plain.groups_accumulator_supported(args)
+    }
+
+    fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
+        match is_wide(args.return_type()) {
+            true => Ok(Box::new(Totals::new(args.return_type().clone()))),
+            false => self.plain.create_groups_accumulator(args),
+        }
+    }
+
+    fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
+        match is_wide(args.return_type()) && !args.is_distinct {
+            true => Ok(Box::new(Total::new(args.return_type().clone()))),
+            false => self.plain.create_sliding_accumulator(args),
+        }
+    }
+
+    fn order_sensitivity(&self) -> AggregateOrderSensitivity {
+        self.plain.order_sensitivity()
+    }
+
+    fn reverse_expr(&self) -> ReversedUDAF {
+        ReversedUDAF::Identical
+    }
+
+    fn set_monotonicity(&self, data_type: &DataType) -> SetMonotonicity {
+        self.plain.inner().set_monotonicity(data_type)
+    }
+}
+
+/// Whether sums of this type are ours.
+fn is_wide(to: &DataType) -> bool {
+    matches!(to, DataType::Int64 | DataType::UInt64 | DataType::Decimal128(_, _))
+}
+
+/// The type in which a part of a sum travels.
+fn state_type(to: &DataType) -> DataType {
+    match to {
+        DataType::Decimal128(_, scale) => DataType::Decimal128(DIGITS_MAX, *scale),
+        _ => DataType::Decimal128(DIGITS_MAX, 0),
+    }
+}
+
+fn too_large(to: &DataType) -> datafusion::common::DataFusionError {
+    let (name, hint) = match to {
+        DataType::Int64 => ("BIGINT", "sum(cast(… AS DECIMAL(38, 0))) holds 38 digits"),
+        DataType::UInt64 => ("BIGINT UNSIGNED", "sum(cast(… AS DECIMAL(38, 0))) holds 38 digits"),
+        _ => {
+            ("DECIMAL of 38 digits", "cast to a DECIMAL with fewer digits after the point, or to DOUBLE, before adding")
+        }
+    };
+    external(Error::invalid(format!("a sum is too large for {name}"), hint))
+}
+
+/// The sum as a value of its type, if it fits.
+fn fitted(sum: i128, to: &DataType) -> DfResult<ScalarValue> {
+    let value = match to {
+        DataType::Int64 => i64::try_from(sum).ok().map(|sum| ScalarValue::Int64(Some(sum))),
+        DataType::UInt64 => u64::try_from(sum).ok().map(|sum| ScalarValue::UInt64(Some(sum))),
+        DataType::Decimal128(precision, scale) => {
+            fits(sum, *precision, *scale).then_some(ScalarValue::Decimal128(Some(sum), *precision, *scale))
+        }
+        _ => None,
+    };
+    value.ok_or_else(|| too_large(to))
+}
+
+fn fits(sum: i128, precision: u8, scale: i8) -> bool {
+    Decimal128Type::validate_decimal_precision(sum, precision, scale).is_ok()
+}
+
+/// Values that can be added: of conditions, 1 for each that is true.
+fn numbers(values: &ArrayRef) -> DfResult<ArrayRef> {
+    match values.data_type() {
+        DataType::Boolean => Ok(cast(values, &DataType::Int64)?),
+        _ => Ok(Arc::clone(values)),
+    }
+}
+
+/// Calls `add` with each value that is there.
+fn each<T: ArrowPrimitiveType<Native: Into<i128>>>(values: &PrimitiveArray<T>, mut add: impl FnMut(usize, i128)) {
+    match values.nulls().filter(|nulls| nulls.null_count() > 0) {
+        None => values.values().iter().enumerate().for_each(|(at, value)| add(at, (*value).into())),
+        Some(nulls) => nulls.valid_indices().for_each(|at| add(at, values.value(at).into())),
+    }
+}
+
+fn each_of(values: &ArrayRef, add: impl FnMut(usize, i128)) -> DfResult<()> {
+    match values.data_type() {
+        DataType::Int64 => each(values.as_primitive::<Int64Type>(), add),
+        DataType::UInt64 => each(values.as_primitive::<UInt64Type>(), add),
+        DataType::Decimal128(_, _) => each(values.as_primitive::<Decimal128Type>(), add),
+        other => return exec_err!("sum does not add values of type {other}"),
+    }
+    Ok(())
+}
+
+/// Adds each value to the sum of its group, where all values count; says
+/// whether a sum has wrapped. Most of a query's time with groups goes here.
+fn add_all<T>(values: &PrimitiveArray<T>, groups: &[usize], sums: &mut [i128]) -> bool
+where
+    T: ArrowPrimitiveType<Native: Into<i128>>,
+{
+    let mut wrapped = false;
+    for (value, group) in values.values().iter().zip(groups) {
+        let sum = &mut sums[*group];
+        let (next, over) = sum.overflowing_add((*value).into());
+        (*sum, wrapped) = (next, wrapped | over);
+    }
+    wrapped
+}
+
+/// Whether all groups from `known` on are among these, numbered as they came.
+/// They need not be: rows that a FILTER leaves out have groups too.
+fn has_new_groups(groups: &[usize], known: usize, total: usize) -> bool {
+    let mut next = known;
+    for group in groups {
+        if next == total {
+            break;
+        }
+        next += usize::from(*group == next);
+    }
+    next == total
+}
+
+/// One sum, also over a window that slides.
+#[derive(Debug)]
+struct Total {
+    sum: i128,
+    count: i64,
+    to: DataType,
+}
+
+impl Total {
+    fn new(to: DataType) -> Self {
+        Self { sum: 0, count: 0, to }
+    }
+
+    fn add(&mut self, values: &ArrayRef, sign: i64) -> DfResult<()> {
+        let (mut sum, mut wrapped) = (0_i128, false);
+        each_of(values, |_, value| {
+            let (next, over) = sum.overflowing_add(value);
+            (sum, wrapped) = (next, wrapped | over);
+        })?;
+        self.count += sign * (values.len() - values.null_count()) as i64;
+        let total = if sign > 0 { self.sum.checked_add(sum) } else { self.sum.checked_sub(sum) };
+        self.sum = total.filter(|_| !wrapped).ok_or_else(|| too_large(&self.to))?;
+        Ok(())
+    }
+}
+
+impl Accumulator for Total {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        self.add(&numbers(&values[0])?, 1)
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        self.add(&numbers(&values[0])?, -1)
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
+    }
+
+    fn evaluate(&mut self) -> DfResult<ScalarValue> {
+        if self.count == 0 { ScalarValue::try_from(&self.to) } else { fitted(self.sum, &self.to) }
+    }
+
+    fn state(&mut self) -> DfResult<Vec<ScalarValue>> {
+        let state = state_type(&self.to);
+        Ok(vec![if self.count == 0 { ScalarValue::try_from(&state)? } else { fitted(self.sum, &state)? }])
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> DfResult<()> {
+        self.add(&states[0], 1)
+    }
+
+    fn size(&self) -> usize {
+        size_of_val(self)
+    }
+}
+
+/// A sum of the values that DataFusion keeps as different ones.
+#[derive(Debug)]
+struct DistinctTotal {
+    values: Box<dyn Accumulator>,
+    to: DataType,
+}
+
+impl Accumulator for DistinctTotal {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        self.values.update_batch(values)
+    }
+
+    fn evaluate(&mut self) -> DfResult<ScalarValue> {
+        let mut total = Total::new(self.to.clone());
+        for state in self.values.state()? {
+            if let ScalarValue::List(list) = state {
+                total.add(list.values(), 1)?;
+            }
+        }
+        total.evaluate()
+    }
+
+    fn state(&mut self) -> DfResult<Vec<ScalarValue>> {
+        self.values.state()
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> DfResult<()> {
+        self.values.merge_batch(states)
+    }
+
+    fn size(&self) -> usize {
+        self.values.size()
+    }
+}
+
+/// The sums of many groups.
+#[derive(Debug)]
+struct Totals {
+    sums: Vec<i128>,
+    /// Which groups have had a value; not kept before one may have had none.
+    seen: Option<Vec<bool>>,
+    to: DataType,
+}
+
+impl Totals {
+    fn new(to: DataType) -> Self {
+        Self { sums: Vec::new(), seen: None, to }
+    }
+
+    fn add(&mut self, values: &ArrayRef, groups: &[usize], only: Option<&BooleanArray>, total: usize) -> DfResult<()> {
+        let may_miss = values.null_count() > 0 || only.is_some() || !has_new_groups(groups, self.sums.len(), total);
+        if self.seen.is_none() && may_miss {
+            self.seen = Some(vec![true; self.sums.len()]);
+        }
+        self.sums.resize(total, 0);
+        let sums = &mut self.sums;
+        let mut wrapped = false;
+        match &mut self.seen {
+            None => {
+                wrapped = match values.data_type() {
+                    DataType::Int64 => add_all(values.as_primitive::<Int64Type>(), groups, sums),
+                    DataType::UInt64 => add_all(values.as_primitive::<UInt64Type>(), groups, sums),
+                    _ => add_all(values.as_primitive::<Decimal128Type>(), groups, sums),
+                }
+            }
+            Some(seen) => {
+                seen.resize(total, false);
+                each_of(values, |at, value| {
+                    if only.is_none_or(|only| only.is_valid(at) && only.value(at)) {
+                        let sum = &mut sums[groups[at]];
+                        let (next, over) = sum.overflowing_add(value);
+                        (*sum, wrapped) = (next, wrapped | over);
+                        seen[groups[at]] = true;
+                    }
+                })?;
+            }
+        }
+        if wrapped { Err(too_large(&self.to)) } else { Ok(()) }
+    }
+
+    fn take(&mut self, emit_to: EmitTo) -> (Vec<i128>, Option<arrow::buffer::NullBuffer>) {
+        let sums = emit_to.take_needed(&mut self.sums);
+        let seen = self.seen.as_mut().map(|seen| emit_to.take_needed(seen).into());
+        (sums, seen)
+    }
+}
+
+impl GroupsAccumulator for Totals {
+    fn update_batch(
+        &mut self,
+        values: &[ArrayRef],
+        groups: &[usize],
+        only: Option<&BooleanArray>,
+        total: usize,
+    ) -> DfResult<()> {
+        self.add(&numbers(&values[0])?, groups, only, total)
+    }
+
+    fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
+        let (sums, nulls) = self.take(emit_to);
+        // A group without a value has the sum 0, which fits everywhere.
+        let too_large = || too_large(&self.to);
+        Ok(match &self.to {
+            DataType::Int64 => {
+                let sums: Option<Vec<i64>> = sums.into_iter().map(|sum| i64::try_from(sum).ok()).collect();
+                Arc::new(PrimitiveArray::<Int64Type>::new(sums.ok_or_else(too_large)?.into(), nulls))
+            }
+            DataType::UInt64 => {
+                let sums: Option<Vec<u64>> = sums.into_iter().map(|sum| u64::try_from(sum).ok()).collect();
+                Arc::new(PrimitiveArray::<UInt64Type>::new(sums.ok_or_else(too_large)?.into(), nulls))
+            }
+            DataType::Decimal128(precision, scale) => {
+                if !sums.iter().all(|sum| fits(*sum, *precision, *scale)) {
+                    return Err(too_large());
+                }
+                Arc::new(Decimal128Array::new(sums.into(), nulls).with_data_type(self.to.clone()))
+            }
+            other => return exec_err!("sum does not give values of type {other}"),
+        })
+    }
+
+    fn state(&mut self, emit_to: EmitTo) -> DfResult<Vec<ArrayRef>> {
+        let (sums, nulls) = self.take(emit_to);
+        Ok(vec![Arc::new(Decimal128Array::new(sums.into(), nulls).with_data_type(state_type(&self.to)))])
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], total: usize) -> DfResult<()> {
+        self.add(&states[0], groups, None, total)
+    }
+
+    fn convert_to_state(&self, values: &[ArrayRef], only: Option<&BooleanArray>) -> DfResult<Vec<ArrayRef>> {
+        let rows = values[0].len();
+        let mut alone = Self::new(self.to.clone());
+        let groups: Vec<usize> = (0..rows).collect();
+        alone.add(&numbers(&values[0])?, &groups, only, rows)?;
+        alone.state(EmitTo::All)
+    }
+
+    fn size(&self) -> usize {
+        self.sums.capacity() * size_of::<i128>() + self.seen.as_ref().map_or(0, Vec::capacity)
+    }
+}

@@ -1,0 +1,362 @@
+//! Names without quotes, found whatever their capitals, and columns that a
+//! join has merged.
+//!
+//! DataFusion makes small letters of every name without quotes, and so finds
+//! no column that a file spells with capitals. And after `JOIN … USING (k)` it
+//! takes one side's `k` for that of both, which is NULL where the other side
+//! alone has a row (apache/datafusion#22881). Both are decided here, before it
+//! plans: each name in the statement becomes the column that it means, in
+//! quotes, as its table spells it.
+//!
+//! What is not known here, as the columns of a table function, stays as it is
+//! written and is DataFusion's to find.
+
+mod asof;
+mod columns_expression;
+mod joins;
+mod scope;
+
+use std::collections::HashMap;
+use std::ops::ControlFlow;
+
+use arrow::datatypes::SchemaRef;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{
+    Distinct, Expr, GroupByExpr, Ident, OrderByKind, Query, Select, SelectItem, SetExpr, Statement as SqlStatement,
+    TableFactor, VisitMut, VisitorMut,
+};
+use shoal_types::Result;
+
+use crate::walk::walk;
+pub(crate) use columns_expression::has_columns;
+use scope::{Column, Relation, Scope, spelled};
+
+/// The columns of the statement's tables, by the path of their names.
+pub type Tables = HashMap<Vec<String>, SchemaRef>;
+
+/// Puts the column that is meant in the place of each name.
+pub fn resolved(statement: &mut Statement, tables: &Tables) -> Result<()> {
+    let Statement::Statement(statement) = statement else { return Ok(()) };
+    let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
+    let mut resolver = Resolver { tables, common: Vec::new(), scopes: Vec::new() };
+    resolver.query(query)?;
+    Ok(())
+}
+
+struct Resolver<'a> {
+    tables: &'a Tables,
+    /// What WITH has named, the innermost last.
+    common: Vec<(String, Relation)>,
+    /// The rows that can be named, the innermost last.
+    scopes: Vec<Scope>,
+}
+
+/// Which of a select's names an expression sees before the others.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum First {
+    Inputs,
+    Outputs,
+}
+
+impl Resolver<'_> {
+    /// Resolves a query, and gives the columns of its answer.
+    fn query(&mut self, query: &mut Query) -> Result<Relation> {
+        let known = self.common.len();
+        let recursive = query.with.as_ref().is_some_and(|with| with.recursive);
+        for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
+            let name = scope::folded(&table.alias.name);
+            let before = self.common.len();
+            // A recursive one may name itself, as what its first part gives.
+            if let (true, SetExpr::SetOperation { left, .. }) = (recursive, table.query.body.as_ref()) {
+                let mut first = self.body(&mut left.clone())?.0;
+                first.rename(&mut table.alias.columns);
+                self.common.push((name.clone(), first));
+            }
+            let mut columns = self.query(&mut table.query)?;
+            columns.rename(&mut table.alias.columns);
+            self.common.truncate(before);
+            self.common.push((name, columns));
+        }
+        let (columns, scope) = self.body(&mut query.body)?;
+        if let Some(order) = &mut query.order_by
+            && let OrderByKind::Expressions(terms) = &mut order.kind
+        {
+            let mut scope = scope.unwrap_or_default();
+            scope.outputs = columns.columns.clone();
+            self.scopes.push(scope);
+            for term in terms {
+                self.expr(&mut term.expr, First::Outputs)?;
+            }
+            self.scopes.pop();
+        }
+        self.common.truncate(known);
+        Ok(columns)
+    }
+
+    /// The columns of a query's body, and of a plain SELECT what ORDER BY may name too.
+    fn body(&mut self, body: &mut SetExpr) -> Result<(Relation, Option<Scope>)> {
+        match body {
+            SetExpr::Select(select) => self.select(select).map(|(columns, scope)| (columns, Some(scope))),
+            SetExpr::Query(query) => Ok((self.query(query)?, None)),
+            SetExpr::SetOperation { left, right, .. } => {
+                let (columns, _) = self.body(left)?;
+                self.body(right)?;
+                Ok((columns, None))
+            }
+            SetExpr::Values(values) => {
+                let count = values.rows.first().map_or(0, |row| row.len());
+                self.exprs(values.rows.iter_mut().flat_map(|row| &mut row.content), First::Inputs)?;
+                let columns = (1..=count).map(|at| Column::named(format!("column{at}"))).collect();
+                Ok((Relation::of(columns), None))
+            }
+            _ => Ok((Relation::unknown(), None)),
+        }
+    }
+
+    fn select(&mut self, select: &mut Select) -> Result<(Relation, Scope)> {
+        self.scopes.push(Scope::default());
+        for from in &mut select.from {
+            let first = self.relation(&mut from.relation)?;
+            self.scope().relations.push(first);
+            for join in &mut from.joins {
+                let right = self.joined(join)?;
+                self.join(&mut join.join_operator, right)?;
+            }
+        }
+        columns_expression::written_out(&mut select.projection, self.scope())?;
+        joins::expand_wildcards(&mut select.projection, self.scope());
+        asof::hide(&mut select.projection, self.scope());
+        for item in &mut select.projection {
+            self.item(item)?;
+            if let SelectItem::ExprWithAlias { expr, alias } = item {
+                self.scope().aliases.push((scope::folded(alias), expr.clone()));
+            }
+        }
+        if let Some(condition) = &mut select.selection {
+            columns_expression::condition(condition, self.scope())?;
+        }
+        self.exprs(&mut select.selection, First::Inputs)?;
+        self.scope().aliases.clear();
+        let columns = self.outputs(&select.projection);
+        self.scope().outputs = columns.columns.clone();
+        if let GroupByExpr::Expressions(terms, _) = &mut select.group_by {
+            self.exprs(terms, First::Inputs)?;
+        }
+        self.exprs(&mut select.having, First::Inputs)?;
+        self.exprs(&mut select.qualify, First::Inputs)?;
+        if let Some(Distinct::On(terms)) = &mut select.distinct {
+            self.exprs(terms, First::Outputs)?;
+        }
+        for window in &mut select.named_window {
+            self.visit(window, First::Inputs)?;
+        }
+        Ok((columns, self.scopes.pop().unwrap_or_default()))
+    }
+
+    /// Resolves a table of FROM.
+    fn relation(&mut self, factor: &mut TableFactor) -> Result<Relation> {
+        let (mut columns, alias) = match factor {
+            TableFactor::Table { name, args: None, alias, .. } => {
+                let path: Vec<String> = name.0.iter().filter_map(|part| part.as_ident()).map(scope::folded).collect();
+                let common = self.common.iter().rev().find(|(known, _)| path.len() == 1 && *known == path[0]);
+                let mut columns = match (common, self.tables.get(&path)) {
+                    (Some((_, columns)), _) => columns.clone(),
+                    (None, Some(schema)) => Relation::of(schema.fields().iter().map(Column::of).collect()),
+                    (None, None) => Relation::unknown(),
+                };
+                columns.path = path;
+                (columns, alias)
+            }
+            TableFactor::Derived { lateral, subquery, alias, .. } => {
+                // Only a lateral subquery sees the tables beside it.
+                let beside = (!*lateral).then(|| self.scopes.pop()).flatten();
+                let columns = self.query(subquery);
+                self.scopes.extend(beside);
+                (columns?, alias)
+            }
+            TableFactor::NestedJoin { table_with_joins, alias: None } => {
+                let first = self.relation(&mut table_with_joins.relation)?;
+                self.scope().relations.push(first);
+                for join in &mut table_with_joins.joins {
+                    let right = self.joined(join)?;
+                    self.join(&mut join.join_operator, right)?;
+                }
+                // Its tables can be named one by one.
+                let last = self.scope().relations.pop();
+                return Ok(last.unwrap_or_else(Relation::unknown));
+            }
+            TableFactor::Table { alias, .. }
+            | TableFactor::Function { alias, .. }
+            | TableFactor::UNNEST { alias, .. } => (Relation::unknown(), alias),
+            _ => return Ok(Relation::unknown()),
+        };
+        if let Some(alias) = alias {
+            columns.rename(&mut alias.columns);
+            columns.path = vec![scope::folded(&alias.name)];
+        }
+        Ok(columns)
+    }
+
+    fn item(&mut self, item: &mut SelectItem) -> Result<()> {
+        match item {
+            SelectItem::UnnamedExpr(expr) => {
+                // The column of two tables is called as both call it.
+                let name = match expr {
+                    Expr::Identifier(name) => self.scope().merged(name).map(|merged| merged.name.clone()),
+                    _ => None,
+                };
+                self.expr(expr, First::Inputs)?;
+                // The field of a struct is called as it is, without what is around it.
+                if let Expr::CompoundIdentifier(parts) = &*expr
+                    && self.scope().is_field(parts)
+                    && let Some(name) = parts.last()
+                {
+                    let alias = Ident::with_quote('"', &name.value);
+                    *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias };
+                    return Ok(());
+                }
+                if let Some(name) = name
+                    && self.scope().column_of(expr).name != name
+                {
+                    let alias = Ident::with_quote('"', name);
+                    *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias };
+                }
+                Ok(())
+            }
+            SelectItem::ExprWithAlias { expr, alias } => {
+                spelled(alias);
+                self.expr(expr, First::Inputs)
+            }
+            SelectItem::ExprWithAliases { expr, .. } => self.expr(expr, First::Inputs),
+            SelectItem::QualifiedWildcard(_, options) | SelectItem::Wildcard(options) => {
+                self.scope().spell_options(options);
+                self.visit(&mut options.opt_replace, First::Inputs)
+            }
+        }
+    }
+
+    /// What a select list is called by the query around it.
+    fn outputs(&mut self, items: &[SelectItem]) -> Relation {
+        let scope = self.scope();
+        let mut relation = Relation::of(Vec::new());
+        for item in items {
+            match item {
+                SelectItem::UnnamedExpr(expr) => relation.columns.push(scope.column_of(expr)),
+                SelectItem::ExprWithAlias { expr, alias } => {
+                    let column = scope.column_of(expr);
+                    relation.columns.push(Column { name: scope::folded(alias), ..column });
+                }
+                SelectItem::ExprWithAliases { .. } => relation.open = true,
+                SelectItem::QualifiedWildcard(kind, options) => relation.extend(scope.all_of(kind), options),
+                SelectItem::Wildcard(options) => relation.extend(scope.all(), options),
+            }
+        }
+        relation
+    }
+
+    fn scope(&mut self) -> &mut Scope {
+        if self.scopes.is_empty() {
+            self.scopes.push(Scope::default());
+        }
+        let last = self.scopes.len() - 1;
+        &mut self.scopes[last]
+    }
+
+    fn exprs<'e>(&mut self, exprs: impl IntoIterator<Item = &'e mut Expr>, first: First) -> Result<()> {
+        exprs.into_iter().try_for_each(|expr| self.expr(expr, first))
+    }
+
+    fn expr(&mut self, expr: &mut Expr, first: First) -> Result<()> {
+        self.visit(expr, first)
+    }
+
+    fn visit(&mut self, part: &mut impl VisitMut, first: First) -> Result<()> {
+        let mut names = Names { resolver: self, first, subqueries: Vec::new(), parameters: Vec::new() };
+        walk(part, &mut names)
+    }
+}
+
+/// Resolves the names in one expression.
+struct Names<'r, 'a> {
+    resolver: &'r mut Resolver<'a>,
+    first: First,
+    /// Subqueries, resolved by themselves and out of the visitor's way.
+    subqueries: Vec<Query>,
+    /// Parameters of lambda functions, which no column hides.
+    parameters: Vec<String>,
+}
+
+impl VisitorMut for Names<'_, '_> {
+    type Break = shoal_types::Error;
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
+        let resolved = match expr {
+            Expr::Subquery(query) | Expr::Exists { subquery: query, .. } | Expr::InSubquery { subquery: query, .. } => {
+                let mut taken = std::mem::replace(query.as_mut(), nothing());
+                let resolved = self.resolver.query(&mut taken);
+                self.subqueries.push(taken);
+                resolved.map(|_| ())
+            }
+            Expr::Lambda(lambda) => {
+                self.parameters.extend(lambda.params.iter().map(|parameter| scope::folded(&parameter.name)));
+                Ok(())
+            }
+            Expr::Identifier(name) if self.parameters.contains(&scope::folded(name)) => Ok(()),
+            Expr::Identifier(name) => {
+                scope::resolve(&self.resolver.scopes, self.first == First::Outputs, name).map(|meant| {
+                    if let Some(meant) = meant {
+                        *expr = meant;
+                    }
+                })
+            }
+            Expr::CompoundIdentifier(parts) => scope::resolve_path(&self.resolver.scopes, parts),
+            _ => Ok(()),
+        };
+        match resolved {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => ControlFlow::Break(error),
+        }
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
+        match expr {
+            Expr::Subquery(query) | Expr::Exists { subquery: query, .. } | Expr::InSubquery { subquery: query, .. } => {
+                if let Some(resolved) = self.subqueries.pop() {
+                    **query = resolved;
+                }
+            }
+            // `SELECT price * n AS total, total * 0.19 AS tax`.
+            Expr::Identifier(name) if !self.parameters.contains(&scope::folded(name)) => {
+                if let Some(meant) = scope::aliased(&self.resolver.scopes, name) {
+                    *expr = meant;
+                }
+            }
+            Expr::Lambda(lambda) => {
+                let before = self.parameters.len().saturating_sub(lambda.params.iter().count());
+                self.parameters.truncate(before);
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// What stands for a subquery while the expression around it is visited.
+fn nothing() -> Query {
+    Query {
+        with: None,
+        body: Box::new(SetExpr::Values(datafusion::sql::sqlparser::ast::Values {
+            explicit_row: false,
+            value_keyword: false,
+            rows: Vec::new(),
+        })),
+        order_by: None,
+        limit_clause: None,
+        fetch: None,
+        locks: Vec::new(),
+        for_clause: None,
+        settings: None,
+        format_clause: None,
+        pipe_operators: Vec::new(),
+    }
+}

@@ -1,0 +1,189 @@
+//! `ASOF JOIN`: to each row the latest one of another table that is not later.
+//!
+//! ```text
+//! a ASOF JOIN b ON a.k = b.k AND a.t >= b.t
+//!   ─▶ a JOIN (SELECT *, lead(b.t) OVER (PARTITION BY b.k ORDER BY b.t) AS until FROM b) b
+//!        ON a.k = b.k AND a.t >= b.t AND (until IS NULL OR a.t < until)
+//! ```
+//!
+//! A row holds until the next one of its key does, so that one at most is met.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, ExcludeSelectItem, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, SelectItem,
+    Spanned, TableAlias, TableFactor, Value, WildcardAdditionalOptions,
+};
+use shoal_arrow::error::place;
+use shoal_types::{Error, Result};
+
+use super::Resolver;
+use super::scope::{self, Relation, Scope};
+use crate::dialect::written;
+use crate::walk::visit_expressions;
+
+/// The column that says until when a row holds; no star shows it.
+const UNTIL: &str = "__until";
+
+const FORM: &str = "write one comparison of times and any number of keys: a ASOF JOIN b ON a.k = b.k AND a.t >= b.t";
+
+impl Resolver<'_> {
+    /// Resolves the table of a join, and puts an ordinary join in the place of an ASOF JOIN.
+    pub(super) fn joined(&mut self, join: &mut Join) -> Result<Relation> {
+        let JoinOperator::AsOf { match_condition, constraint } = &join.join_operator else {
+            return self.relation(&mut join.relation);
+        };
+        let at = place(match_condition.span());
+        let refused = |what: &str| Error::invalid(format!("{what}{at}"), FORM);
+        let mut terms = Vec::new();
+        let is_left = match match_condition {
+            // Where the query has no condition of that name: see `plan::shorthand`.
+            Expr::Value(marks) if matches!(marks.value, Value::Boolean(true)) => false,
+            Expr::Value(marks) if matches!(marks.value, Value::Null) => true,
+            given => {
+                terms.push(given.clone());
+                true
+            }
+        };
+        match constraint {
+            JoinConstraint::On(condition) => split(condition, &mut terms),
+            JoinConstraint::None => {}
+            JoinConstraint::Using(_) | JoinConstraint::Natural => {
+                return Err(refused("ASOF JOIN with USING is not supported"));
+            }
+        }
+        let mut right = self.relation(&mut join.relation.clone())?;
+        let (mut keys, mut order) = (Vec::new(), None);
+        for term in &terms {
+            let Expr::BinaryOp { left, op, right: other } = term else {
+                return Err(refused("an ASOF JOIN takes comparisons alone"));
+            };
+            let (here, op, there) = match [left, other].map(|side| self.scope().is_of(side, &right)) {
+                [false, true] => (left, op.clone(), other),
+                [true, false] => (other, mirrored(op), left),
+                _ => {
+                    return Err(refused(
+                        "each condition of an ASOF JOIN compares a column of one table with one of the other",
+                    ));
+                }
+            };
+            match op {
+                BinaryOperator::Eq => keys.push(there.to_string()),
+                BinaryOperator::GtEq | BinaryOperator::Gt | BinaryOperator::LtEq | BinaryOperator::Lt
+                    if order.is_none() =>
+                {
+                    order = Some((here.clone(), op, there.to_string()));
+                }
+                _ => return Err(refused("an ASOF JOIN takes one comparison by <, <=, > or >=, and others by =")),
+            }
+        }
+        let Some((time, op, there)) = order else {
+            return Err(refused("an ASOF JOIN needs a comparison by <, <=, > or >="));
+        };
+        // From the nearest on: the next one ends it.
+        let (direction, ends) = match op {
+            BinaryOperator::GtEq => ("", "<"),
+            BinaryOperator::Gt => ("", "<="),
+            BinaryOperator::LtEq => (" DESC", ">"),
+            _ => (" DESC", ">="),
+        };
+        let of_keys = if keys.is_empty() { String::new() } else { format!("PARTITION BY {} ", keys.join(", ")) };
+        let alias = Ident::with_quote('"', right.path.last().map_or("__right", String::as_str));
+        let subquery = written(&format!(
+            "SELECT *, lead({there}) OVER ({of_keys}ORDER BY {there}{direction} NULLS FIRST) AS \"{UNTIL}\" FROM {}",
+            join.relation
+        ))?;
+        join.relation = TableFactor::Derived {
+            lateral: false,
+            subquery: Box::new(subquery),
+            alias: Some(TableAlias { explicit: true, name: alias.clone(), columns: Vec::new(), at: None }),
+            sample: None,
+        };
+        let until = format!("{alias}.\"{UNTIL}\"");
+        let holds = format!("SELECT 1 WHERE {until} IS NULL OR {time} {ends} {until}");
+        let holds = condition_of(&holds)?;
+        let all = terms.into_iter().chain([Expr::Nested(Box::new(holds))]);
+        let both = |one, other| Expr::BinaryOp { left: Box::new(one), op: BinaryOperator::And, right: Box::new(other) };
+        let condition = JoinConstraint::On(all.reduce(both).ok_or_else(|| refused("an ASOF JOIN needs a condition"))?);
+        join.join_operator = if is_left { JoinOperator::LeftOuter(condition) } else { JoinOperator::Inner(condition) };
+        right = self.relation(&mut join.relation)?;
+        right.columns.retain(|column| column.name != UNTIL);
+        right.has_until = true;
+        Ok(right)
+    }
+}
+
+/// The condition of a query of ours.
+fn condition_of(sql: &str) -> Result<Expr> {
+    let query = written(sql)?;
+    let condition = query.body.as_select().and_then(|select| select.selection.clone());
+    condition.ok_or_else(|| Error::bug(format!("no condition in {sql}")))
+}
+
+/// The parts of a condition that AND holds together.
+fn split(condition: &Expr, terms: &mut Vec<Expr>) {
+    match condition {
+        Expr::Nested(inner) => split(inner, terms),
+        Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
+            split(left, terms);
+            split(right, terms);
+        }
+        one => terms.push(one.clone()),
+    }
+}
+
+/// The comparison with its sides exchanged.
+fn mirrored(op: &BinaryOperator) -> BinaryOperator {
+    match op {
+        BinaryOperator::Lt => BinaryOperator::Gt,
+        BinaryOperator::LtEq => BinaryOperator::GtEq,
+        BinaryOperator::Gt => BinaryOperator::Lt,
+        BinaryOperator::GtEq => BinaryOperator::LtEq,
+        other => other.clone(),
+    }
+}
+
+impl Scope {
+    /// Whether all columns of an expression, and one at least, are of that table.
+    fn is_of(&self, expr: &Expr, table: &Relation) -> bool {
+        let (mut ours, mut others) = (0, 0);
+        let _ = visit_expressions(expr, |part| {
+            let is_ours = match part {
+                Expr::Identifier(name) => {
+                    let has = |relation: &Relation| relation.columns.iter().any(|its| scope::matches(name, &its.name));
+                    has(table) && !self.relations.iter().any(has)
+                }
+                Expr::CompoundIdentifier(parts) => (1..parts.len()).any(|count| table.is_called(&parts[..count])),
+                _ => return ControlFlow::<()>::Continue(()),
+            };
+            if is_ours {
+                ours += 1
+            } else {
+                others += 1
+            }
+            ControlFlow::Continue(())
+        });
+        ours > 0 && others == 0
+    }
+}
+
+/// Leaves our own column out of what stars show.
+pub(super) fn hide(items: &mut [SelectItem], scope: &Scope) {
+    let leave_out = |options: &mut WildcardAdditionalOptions| {
+        let ours = ObjectName::from(vec![Ident::with_quote('"', UNTIL)]);
+        options.opt_exclude = Some(ExcludeSelectItem::Multiple(match options.opt_exclude.take() {
+            Some(ExcludeSelectItem::Single(other)) => vec![other, ours],
+            Some(ExcludeSelectItem::Multiple(others)) => others.into_iter().chain([ours]).collect(),
+            None => vec![ours],
+        }));
+    };
+    for item in items {
+        match item {
+            SelectItem::Wildcard(options) if scope.relations.iter().any(|relation| relation.has_until) => {
+                leave_out(options);
+            }
+            SelectItem::QualifiedWildcard(kind, options) if scope.all_of(kind).has_until => leave_out(options),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,304 @@
+//! `COLUMNS(…)`, and stars with RENAME or ILIKE: written out column by column,
+//! as DataFusion does not know them.
+//!
+//! ```text
+//! SELECT max(COLUMNS('^p')) FROM t  ─▶  SELECT max(t.price) AS price, max(t.product) AS product FROM t
+//! ```
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, IdentWithAlias,
+    RenameSelectItem, SelectItem, SelectItemQualifiedWildcardKind, Spanned, Value, WildcardAdditionalOptions,
+};
+use regex::Regex;
+use shoal_arrow::error::place;
+use shoal_types::{Error, Result};
+
+use super::scope::{self, Scope, Shown};
+use crate::walk::{rewrite_expressions, visit_expressions};
+
+const WANTED: &str = "COLUMNS takes a regular expression, COLUMNS('^price'), names, COLUMNS(['a', 'b']), or a star, COLUMNS(* EXCLUDE (a))";
+
+/// Whether an expression stands for one per column.
+pub(crate) fn has_columns(expr: &Expr) -> bool {
+    let found = visit_expressions(expr, |part| match call(part) {
+        Some(_) => ControlFlow::Break(()),
+        None => ControlFlow::Continue(()),
+    });
+    found.is_break()
+}
+
+fn call(expr: &Expr) -> Option<&Function> {
+    match expr {
+        Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("columns") => Some(call),
+        _ => None,
+    }
+}
+
+/// A column, and what the pattern has found in its name: the whole first.
+struct Chosen {
+    column: Shown,
+    found: Vec<String>,
+}
+
+/// Writes out what a select list has for several columns.
+pub(super) fn written_out(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<()> {
+    let mut all = Vec::with_capacity(items.len());
+    for item in std::mem::take(items) {
+        match item {
+            SelectItem::UnnamedExpr(expr) if has_columns(&expr) => {
+                let is_alone = call(&expr).is_some();
+                for (Chosen { column, .. }, expr) in each(&expr, scope)? {
+                    all.push(match is_alone && matches!(column.meant, Expr::CompoundIdentifier(_)) {
+                        true => SelectItem::UnnamedExpr(expr),
+                        false => named(expr, &column.name),
+                    });
+                }
+            }
+            SelectItem::ExprWithAlias { expr, alias } if has_columns(&expr) => {
+                for (Chosen { found, .. }, expr) in each(&expr, scope)? {
+                    all.push(named(expr, &filled(&alias.value, &found)));
+                }
+            }
+            SelectItem::UnnamedExpr(expr) => match fields(&expr, scope) {
+                Some(fields) => all.extend(fields),
+                None => all.push(SelectItem::UnnamedExpr(expr)),
+            },
+            SelectItem::Wildcard(options) if renames(&options) => all.extend(star(scope.shown(None), options)?),
+            SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options)
+                if renames(&options) =>
+            {
+                all.extend(star(scope.shown(Some(&of)), options)?);
+            }
+            other => all.push(other),
+        }
+    }
+    *items = all;
+    Ok(())
+}
+
+/// The condition with each of its columns, all of which have to hold.
+pub(super) fn condition(condition: &mut Expr, scope: &Scope) -> Result<()> {
+    if !has_columns(condition) {
+        return Ok(());
+    }
+    // Parts without them stay as they are.
+    if let Expr::BinaryOp { left, op: BinaryOperator::And, right } = condition {
+        self::condition(left, scope)?;
+        return self::condition(right, scope);
+    }
+    let both = |one, other| Expr::BinaryOp { left: Box::new(one), op: BinaryOperator::And, right: Box::new(other) };
+    let all = each(condition, scope)?.into_iter().map(|(_, one)| Expr::Nested(Box::new(one))).reduce(both);
+    if let Some(all) = all {
+        *condition = Expr::Nested(Box::new(all));
+    }
+    Ok(())
+}
+
+fn named(expr: Expr, name: &str) -> SelectItem {
+    SelectItem::ExprWithAlias { expr, alias: Ident::with_quote('"', name) }
+}
+
+/// `SELECT unnest(home)` of a struct: its fields.
+fn fields(expr: &Expr, scope: &Scope) -> Option<Vec<SelectItem>> {
+    let Expr::Function(call) = expr else { return None };
+    let FunctionArguments::List(list) = &call.args else { return None };
+    let [FunctionArg::Unnamed(FunctionArgExpr::Expr(of @ (Expr::Identifier(_) | Expr::CompoundIdentifier(_))))] =
+        &list.args[..]
+    else {
+        return None;
+    };
+    if !call.name.to_string().eq_ignore_ascii_case("unnest") {
+        return None;
+    }
+    let names = scope.fields_of(of)?;
+    let field = |name: String| {
+        let text = Expr::value(Value::SingleQuotedString(name.clone()));
+        named(crate::desugar::call("get_field", [of.clone(), text]), &name)
+    };
+    Some(names.into_iter().map(field).collect())
+}
+
+/// The expression once for each column that its COLUMNS chooses.
+fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
+    let mut calls = Vec::new();
+    let _ = visit_expressions(expr, |part| {
+        calls.extend(call(part).cloned());
+        ControlFlow::<()>::Continue(())
+    });
+    let Some((first, others)) = calls.split_first() else { return Ok(Vec::new()) };
+    if let Some(other) = others.iter().find(|other| other.args != first.args) {
+        let what = format!("{first} and {other} choose other columns{}", place(expr.span()));
+        return Err(Error::invalid(what, "within one expression both take the same; write the columns out"));
+    }
+    let one = |chosen: Chosen| {
+        let mut expr = expr.clone();
+        rewrite_expressions(&mut expr, |part| {
+            if call(part).is_some() {
+                *part = chosen.column.meant.clone();
+            }
+        });
+        (chosen, expr)
+    };
+    Ok(chosen(first, scope)?.into_iter().map(one).collect())
+}
+
+fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
+    let refused = || Error::invalid(format!("{call} is not understood{}", place(call.span())), WANTED);
+    let FunctionArguments::List(list) = &call.args else { return Err(refused()) };
+    let [FunctionArg::Unnamed(of)] = &list.args[..] else { return Err(refused()) };
+    let table = match of {
+        FunctionArgExpr::QualifiedWildcard(table) => Some(table),
+        _ => None,
+    };
+    let all = known(scope.shown(table))?;
+    let whole = |column: Shown| Chosen { found: vec![column.name.clone()], column };
+    let chosen: Vec<Chosen> = match of {
+        FunctionArgExpr::Wildcard | FunctionArgExpr::QualifiedWildcard(_) => all.iter().cloned().map(whole).collect(),
+        FunctionArgExpr::WildcardWithOptions(options) if options.opt_replace.is_none() => {
+            let left_out = left_out(options, &all)?;
+            all.iter().filter(|column| !left_out.contains(&column.name)).cloned().map(whole).collect()
+        }
+        FunctionArgExpr::Expr(Expr::Value(value)) => {
+            let Value::SingleQuotedString(pattern) = &value.value else { return Err(refused()) };
+            let pattern = Regex::new(pattern).map_err(|error| {
+                let why = error.to_string();
+                let why = why.lines().last().unwrap_or_default().trim_start_matches("error: ");
+                Error::invalid(format!("the regular expression '{pattern}' cannot be read: {why}"), WANTED)
+            })?;
+            let matched = |column: &Shown| {
+                let found = pattern.captures(&column.name)?;
+                let part = |part: Option<regex::Match<'_>>| part.map_or_else(String::new, |part| part.as_str().into());
+                Some(Chosen { found: found.iter().map(part).collect(), column: column.clone() })
+            };
+            all.iter().filter_map(matched).collect()
+        }
+        FunctionArgExpr::Expr(Expr::Array(names)) => {
+            let one = |name: &Expr| match name {
+                Expr::Value(value) => match &value.value {
+                    Value::SingleQuotedString(name) => Ok(column(&Ident::new(name), &all)?.name.clone()),
+                    _ => Err(refused()),
+                },
+                _ => Err(refused()),
+            };
+            let names = names.elem.iter().map(one).collect::<Result<Vec<_>>>()?;
+            all.iter().filter(|column| names.contains(&column.name)).cloned().map(whole).collect()
+        }
+        _ => return Err(refused()),
+    };
+    match chosen.is_empty() {
+        true => Err(Error::invalid(format!("{call} matches no column{}", place(call.span())), there_are(&all))),
+        false => Ok(chosen),
+    }
+}
+
+fn known(shown: Option<Vec<Shown>>) -> Result<Vec<Shown>> {
+    let what = "the columns of a table are not known here, as COLUMNS and RENAME need them";
+    shown
+        .ok_or_else(|| Error::invalid(what, "write the columns out, or put a SELECT with their names around the table"))
+}
+
+fn there_are(all: &[Shown]) -> String {
+    let names: Vec<&str> = all.iter().map(|column| column.name.as_str()).collect();
+    format!("there are: {}", names.join(", "))
+}
+
+/// The column of that name.
+fn column<'a>(name: &Ident, all: &'a [Shown]) -> Result<&'a Shown> {
+    let exact = all.iter().find(|column| column.name == name.value);
+    exact
+        .or_else(|| all.iter().find(|column| scope::matches(name, &column.name)))
+        .ok_or_else(|| Error::invalid(format!("there is no column {}{}", name.value, place(name.span)), there_are(all)))
+}
+
+/// Columns that EXCLUDE or EXCEPT names.
+fn left_out(options: &WildcardAdditionalOptions, all: &[Shown]) -> Result<Vec<String>> {
+    let excluded = scope::excluded(options).iter().filter_map(scope::last);
+    let except = options.opt_except.iter();
+    let except = except.flat_map(|except| std::iter::once(&except.first_element).chain(&except.additional_elements));
+    excluded.chain(except).map(|name| Ok(column(name, all)?.name.clone())).collect()
+}
+
+fn renames(options: &WildcardAdditionalOptions) -> bool {
+    options.opt_rename.is_some() || options.opt_ilike.is_some()
+}
+
+/// The columns of a star with all of its options.
+fn star(shown: Option<Vec<Shown>>, options: WildcardAdditionalOptions) -> Result<Vec<SelectItem>> {
+    let all = known(shown)?;
+    let left_out = left_out(&options, &all)?;
+    let renamed: &[IdentWithAlias] = match &options.opt_rename {
+        Some(RenameSelectItem::Single(one)) => std::slice::from_ref(one),
+        Some(RenameSelectItem::Multiple(several)) => several,
+        None => &[],
+    };
+    let renamed: Vec<(String, &Ident)> = renamed
+        .iter()
+        .map(|renamed| Ok((column(&renamed.ident, &all)?.name.clone(), &renamed.alias)))
+        .collect::<Result<_>>()?;
+    let replaced = options.opt_replace.iter().flat_map(|replace| &replace.items);
+    let replaced: Vec<(String, &Expr)> =
+        replaced.map(|item| Ok((column(&item.column_name, &all)?.name.clone(), &item.expr))).collect::<Result<_>>()?;
+    let pattern = options.opt_ilike.as_ref().map(|like| like_pattern(&like.pattern)).transpose()?;
+    let is_wanted = |column: &&Shown| {
+        !left_out.contains(&column.name) && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&column.name))
+    };
+    let one = |column: &Shown| {
+        let expr = replaced.iter().find(|(of, _)| *of == column.name).map_or(&column.meant, |(_, expr)| expr);
+        match renamed.iter().find(|(of, _)| *of == column.name) {
+            Some((_, alias)) => SelectItem::ExprWithAlias { expr: expr.clone(), alias: (*alias).clone() },
+            None => named(expr.clone(), &column.name),
+        }
+    };
+    let items: Vec<_> = all.iter().filter(is_wanted).map(one).collect();
+    match items.is_empty() {
+        true => Err(Error::invalid("the star matches no column", there_are(&all))),
+        false => Ok(items),
+    }
+}
+
+/// A pattern of LIKE that ignores case.
+fn like_pattern(like: &str) -> Result<Regex> {
+    let one = |sign: char| match sign {
+        '%' => ".*".to_owned(),
+        '_' => ".".to_owned(),
+        other => regex::escape(&other.to_string()),
+    };
+    let pattern: String = like.chars().map(one).collect();
+    Regex::new(&format!("(?is)^{pattern}$")).map_err(|error| Error::bug(error.to_string()))
+}
+
+/// An alias in which `\0` stands for the name, and `\1` for the first group of the pattern.
+fn filled(alias: &str, found: &[String]) -> String {
+    let mut name = String::new();
+    let mut signs = alias.chars().peekable();
+    while let Some(sign) = signs.next() {
+        match signs.peek().and_then(|next| next.to_digit(10)).filter(|_| sign == '\\') {
+            Some(group) => {
+                signs.next();
+                name.push_str(found.get(group as usize).map_or("", String::as_str));
+            }
+            None => name.push(sign),
+        }
+    }
+    name
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_alias_takes_parts_of_the_name() {
+        let found = ["jan_price".to_owned(), "jan".to_owned()];
+        assert_eq!(filled(r"max_\0", &found), "max_jan_price");
+        assert_eq!(filled(r"\1 \2\x", &found), r"jan \x");
+    }
+
+    #[test]
+    fn a_star_is_chosen_from_whatever_the_case() {
+        let pattern = like_pattern("p%e_").unwrap();
+        assert!(pattern.is_match("Price1") && !pattern.is_match("price") && !pattern.is_match("a.price1"));
+    }
+}

@@ -1,0 +1,42 @@
+//! Rewrites the syntax of other dialects into syntax that DataFusion plans correctly.
+
+mod at_time_zone;
+mod clauses;
+mod duplicate_aggregates;
+mod function_macros;
+mod interval_arithmetic;
+mod output_names;
+mod pivot;
+mod time_formats;
+mod tuple_in;
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
+};
+use shoal_types::Result;
+
+/// Puts a statement into words that DataFusion's planner takes as they are
+/// meant, or refuses what it would overlook.
+pub fn reworded(statement: &mut Statement) -> Result<()> {
+    function_macros::reworded(statement)?;
+    clauses::reworded(statement)?;
+    at_time_zone::reworded(statement);
+    duplicate_aggregates::reworded(statement);
+    Ok(())
+}
+
+/// A call as a statement writes it.
+pub(crate) fn call<const N: usize>(name: &str, args: [Expr; N]) -> Expr {
+    let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
+    Expr::Function(Function {
+        name: ObjectName::from(vec![Ident::new(name)]),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args: FunctionArguments::List(FunctionArgumentList { duplicate_treatment: None, args, clauses: vec![] }),
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: vec![],
+    })
+}

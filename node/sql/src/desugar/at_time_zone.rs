@@ -1,0 +1,17 @@
+//! Rewrites `t AT TIME ZONE z` as `at_time_zone(t, z)`. DataFusion would make a cast of it.
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::Expr;
+use shoal_arrow::function_names::AT_TIME_ZONE;
+
+use crate::walk::rewrite_expressions;
+
+pub(super) fn reworded(statement: &mut Statement) {
+    let Statement::Statement(statement) = statement else { return };
+    rewrite_expressions(statement.as_mut(), |expr| {
+        if let Expr::AtTimeZone { timestamp, time_zone } = expr {
+            let args = [timestamp.as_ref().clone(), time_zone.as_ref().clone()];
+            *expr = super::call(AT_TIME_ZONE, args);
+        }
+    });
+}

@@ -1,0 +1,65 @@
+//! Aggregates that differ by a cast alone: `count(x), count(try_cast(x AS INT))`.
+//!
+//! DataFusion names an aggregate without its casts, and refuses two of one name.
+//! So the casts of each are wrapped in `coalesce` another number of times, which
+//! changes the name and no value. This can go when its names tell of casts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::LazyLock;
+
+use datafusion::functions_aggregate::all_default_aggregate_functions;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::Expr;
+
+use super::output_names::written;
+use crate::walk::{rewrite_expressions, visit_expressions};
+
+static AGGREGATES: LazyLock<BTreeSet<String>> =
+    LazyLock::new(|| all_default_aggregate_functions().iter().map(|function| function.name().to_owned()).collect());
+
+const GO_ON: ControlFlow<()> = ControlFlow::Continue(());
+
+pub(super) fn reworded(statement: &mut Statement) {
+    let Statement::Statement(statement) = statement else { return };
+    let mut spellings: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let _ = visit_expressions(statement, |expr| {
+        if is_aggregate(expr) {
+            spellings.entry(without_casts(expr)).or_default().insert(written(expr));
+        }
+        GO_ON
+    });
+    let twins = spellings.into_values().filter(|spellings| spellings.len() > 1);
+    let wraps: BTreeMap<String, usize> = twins.flat_map(|spellings| spellings.into_iter().zip(1..)).collect();
+    rewrite_expressions(statement, |expr| {
+        if is_aggregate(expr)
+            && let Some(times) = wraps.get(&written(expr))
+        {
+            (0..*times).for_each(|_| wrap_casts(expr));
+        }
+    });
+}
+
+fn is_aggregate(expr: &Expr) -> bool {
+    let Expr::Function(call) = expr else { return false };
+    call.over.is_some() || AGGREGATES.contains(&call.name.to_string().to_lowercase())
+}
+
+fn without_casts(expr: &Expr) -> String {
+    let mut expr = expr.clone();
+    rewrite_expressions(&mut expr, |part| {
+        if let Expr::Cast { expr: inner, .. } | Expr::Nested(inner) = part {
+            *part = inner.as_ref().clone();
+        }
+    });
+    written(&expr)
+}
+
+fn wrap_casts(expr: &mut Expr) {
+    rewrite_expressions(expr, |part| {
+        // Some places take nothing but a constant.
+        if matches!(part, Expr::Cast { expr, .. } if !matches!(**expr, Expr::Value(_))) {
+            *part = super::call("coalesce", [part.clone()]);
+        }
+    });
+}

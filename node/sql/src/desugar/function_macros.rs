@@ -1,0 +1,356 @@
+//! Functions that people know from DuckDB, PostgreSQL and others, in the words
+//! of those that DataFusion has.
+
+use std::collections::HashMap;
+use std::ops::ControlFlow;
+use std::sync::LazyLock;
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{
+    Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    ObjectName, Query, Select, Value, VisitorMut,
+};
+use datafusion::sql::sqlparser::parser::Parser;
+use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
+use shoal_types::{Error, Result};
+
+use super::{interval_arithmetic, output_names, time_formats};
+use crate::dialect::Grammar;
+use crate::walk::{rewrite_expressions, walk};
+
+/// What a call stands for. A number of arguments that is not here is left to
+/// DataFusion, which knows some of the names too.
+const RULES: &[(&str, &str)] = &[
+    // Parts of times.
+    ("year(t)", "date_part('year', t)"),
+    ("quarter(t)", "date_part('quarter', t)"),
+    ("month(t)", "date_part('month', t)"),
+    ("week(t)", "date_part('week', t)"),
+    ("weekofyear(t)", "date_part('week', t)"),
+    ("day(t)", "date_part('day', t)"),
+    ("dayofmonth(t)", "date_part('day', t)"),
+    ("dayofweek(t)", "date_part('dow', t)"),
+    ("weekday(t)", "date_part('dow', t)"),
+    ("isodow(t)", "date_part('isodow', t)"),
+    ("dayofyear(t)", "date_part('doy', t)"),
+    ("hour(t)", "date_part('hour', t)"),
+    ("minute(t)", "date_part('minute', t)"),
+    ("second(t)", "date_part('second', t)"),
+    ("epoch(t)", "date_part('epoch', t)"),
+    ("dayname(t)", "to_char(t, '%A')"),
+    ("monthname(t)", "to_char(t, '%B')"),
+    ("strftime(t, f)", "to_char(t, f)"),
+    ("strptime(s, f)", "to_timestamp_micros(s, f)"),
+    ("last_day(t)", "CAST(date_trunc('month', t) + INTERVAL '1 month' - INTERVAL '1 day' AS DATE)"),
+    ("date_add(t, i)", "t + i"),
+    ("date_sub(t, i)", "t - i"),
+    ("time_bucket(i, t)", "date_bin(i, t, TIMESTAMP '2000-01-03 00:00:00')"),
+    ("time_bucket_of_months(i, t)", "date_bin(i, t, TIMESTAMP '2000-01-01 00:00:00')"),
+    ("epoch_ms(t)", "CAST(date_part('epoch', t) * 1000 AS BIGINT)"),
+    ("epoch_us(t)", "CAST(date_part('epoch', t) * 1000000 AS BIGINT)"),
+    ("to_years(n)", "scaled_interval(INTERVAL '1 year', n)"),
+    ("to_months(n)", "scaled_interval(INTERVAL '1 month', n)"),
+    ("to_weeks(n)", "scaled_interval(INTERVAL '7 days', n)"),
+    ("to_days(n)", "scaled_interval(INTERVAL '1 day', n)"),
+    ("to_hours(n)", "scaled_interval(INTERVAL '1 hour', n)"),
+    ("to_minutes(n)", "scaled_interval(INTERVAL '1 minute', n)"),
+    ("to_seconds(n)", "scaled_interval(INTERVAL '1 second', n)"),
+    ("gen_random_uuid()", "uuid()"),
+    // Texts.
+    ("lcase(s)", "lower(s)"),
+    ("ucase(s)", "upper(s)"),
+    ("strlen(s)", "octet_length(s)"),
+    ("prefix(s, p)", "starts_with(s, p)"),
+    ("suffix(s, p)", "ends_with(s, p)"),
+    ("string_split(s, p)", "string_to_array(s, p)"),
+    ("str_split(s, p)", "string_to_array(s, p)"),
+    ("split(s, p)", "string_to_array(s, p)"),
+    ("regexp_matches(s, p)", "regexp_like(s, p)"),
+    ("regexp_matches(s, p, o)", "regexp_like(s, p, o)"),
+    ("regexp_full_match(s, p)", "regexp_like(s, '^(?:' || p || ')$')"),
+    ("regexp_extract(s, p)", "coalesce((regexp_match(s, '(' || p || ')'))[1], CASE WHEN s IS NOT NULL THEN '' END)"),
+    (
+        "regexp_extract(s, p, g)",
+        "coalesce((regexp_match(s, '(' || p || ')'))[g + 1], CASE WHEN s IS NOT NULL THEN '' END)",
+    ),
+    // Numbers.
+    ("mod(a, b)", "a % b"),
+    ("sign(x)", "signum(x)"),
+    ("xor(a, b)", "a XOR b"),
+    ("isinf(x)", "abs(x) = CAST('inf' AS DOUBLE)"),
+    ("isfinite(x)", "abs(x) < CAST('inf' AS DOUBLE)"),
+    // Conditions.
+    ("if(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
+    ("iif(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
+    ("iff(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
+    // Lists and structs.
+    ("list_unique(l)", "array_length(array_distinct(l))"),
+    ("list_min(l)", "array_min(l)"),
+    ("list_sum(l)", "array_sum(l)"),
+    ("list_avg(l)", "array_avg(l)"),
+    ("list_last(l)", "l[-1]"),
+    ("list_reverse_sort(l)", "array_sort(l, 'DESC')"),
+    ("list_apply(l, f)", "array_transform(l, f)"),
+    ("array_apply(l, f)", "array_transform(l, f)"),
+    ("struct_extract(s, k)", "get_field(s, k)"),
+    // Aggregates.
+    ("count_if(c)", "count(*) FILTER (WHERE c)"),
+    ("countif(c)", "count(*) FILTER (WHERE c)"),
+    ("arg_max(x, y)", "first_value(x ORDER BY y DESC) FILTER (WHERE x IS NOT NULL AND y IS NOT NULL)"),
+    ("arg_min(x, y)", "first_value(x ORDER BY y) FILTER (WHERE x IS NOT NULL AND y IS NOT NULL)"),
+    ("max_by(x, y)", "first_value(x ORDER BY y DESC) FILTER (WHERE x IS NOT NULL AND y IS NOT NULL)"),
+    ("min_by(x, y)", "first_value(x ORDER BY y) FILTER (WHERE x IS NOT NULL AND y IS NOT NULL)"),
+    ("group_concat(s)", "string_agg(s, ',')"),
+    ("group_concat(s, p)", "string_agg(s, p)"),
+    ("listagg(s)", "string_agg(s, ',')"),
+    ("listagg(s, p)", "string_agg(s, p)"),
+    ("string_agg(s)", "string_agg(s, ',')"),
+    ("list(x)", "array_agg(x)"),
+    ("first(x)", "first_value(x)"),
+    ("last(x)", "last_value(x)"),
+    ("arbitrary(x)", "any_value(x)"),
+    ("variance(x)", "var_samp(x)"),
+    ("approx_count_distinct(x)", "approx_distinct(x)"),
+    ("approx_quantile(x, p)", "approx_percentile_cont(x, p)"),
+    ("quantile_disc(x, p)", "percentile_disc(x, p)"),
+    ("quantile(x, p)", "percentile_disc(x, p)"),
+];
+
+struct Rule {
+    parameters: Vec<String>,
+    meaning: Expr,
+}
+
+/// By name and number of arguments.
+static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
+    let parsed = |sql: &str| Parser::new(&Grammar).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
+    let rule = |(call, meaning): &(&str, &str)| {
+        let Some(Expr::Function(call)) = parsed(call) else { return None };
+        let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
+        let name = call.name.to_string();
+        Some(((name, parameters.len()), Rule { parameters, meaning: parsed(meaning)? }))
+    };
+    RULES.iter().filter_map(rule).collect()
+});
+
+/// Puts the words that DataFusion knows in the place of each call of others.
+/// A column of an answer keeps the name that the call has given it.
+pub(super) fn reworded(statement: &mut Statement) -> Result<()> {
+    let Statement::Statement(statement) = statement else { return Ok(()) };
+    walk(statement, &mut Calls)
+}
+
+struct Calls;
+
+impl VisitorMut for Calls {
+    type Break = Error;
+
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        output_names::ordered(query);
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        output_names::named(select);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if let Expr::BinaryOp { left, op, right } = expr
+            && matches!(op, BinaryOperator::Arrow | BinaryOperator::LongArrow)
+        {
+            let name = if *op == BinaryOperator::Arrow { JSON_EXTRACT } else { JSON_EXTRACT_TEXT };
+            *expr = super::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
+            return ControlFlow::Continue(());
+        }
+        if let Expr::BinaryOp { op: op @ BinaryOperator::DuckIntegerDivide, .. } = expr {
+            // That of whole numbers has no fraction anyway.
+            *op = BinaryOperator::Divide;
+        }
+        if let Expr::Cast { data_type, .. } = expr {
+            plain_type(data_type);
+        }
+        if let Some(mut several) = several_percentiles(expr) {
+            if let Err(error) = walk(&mut several, self) {
+                return ControlFlow::Break(error);
+            }
+            *expr = several;
+            return ControlFlow::Continue(());
+        }
+        if let Expr::Function(call) = expr
+            && let Err(error) = time_formats::reworded(call)
+        {
+            return ControlFlow::Break(error);
+        }
+        interval_arithmetic::reworded(expr);
+        unit_as_text(expr);
+        bucket_of_months(expr);
+        let Some(rule) = rule(expr) else { return ControlFlow::Continue(()) };
+        let Expr::Function(call) = expr else { return ControlFlow::Continue(()) };
+        match meaning(call, rule) {
+            Ok(meaning) => {
+                *expr = meaning;
+                ControlFlow::Continue(())
+            }
+            Err(error) => ControlFlow::Break(error),
+        }
+    }
+}
+
+fn rule(expr: &Expr) -> Option<&'static Rule> {
+    let Expr::Function(call) = expr else { return None };
+    let [name] = &call.name.0[..] else { return None };
+    BY_NAME.get(&(name.as_ident()?.value.to_lowercase(), arguments(call)?.len()))
+}
+
+/// The arguments of a call, if all are plain ones.
+fn arguments(call: &Function) -> Option<Vec<&Expr>> {
+    let FunctionArguments::List(list) = &call.args else { return None };
+    list.args
+        .iter()
+        .map(|argument| match argument {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+            _ => None,
+        })
+        .collect()
+}
+
+/// Types that others have, and that are kept as one of ours.
+fn plain_type(data_type: &mut DataType) {
+    match data_type {
+        DataType::Blob(_) => *data_type = DataType::Bytea,
+        DataType::JSON | DataType::JSONB => *data_type = DataType::Varchar(None),
+        _ => {}
+    }
+}
+
+/// `quantile_cont(x, [0.25, 0.75])` is a list of two.
+fn several_percentiles(expr: &Expr) -> Option<Expr> {
+    const NAMES: [&str; 6] =
+        ["quantile_cont", "quantile_disc", "quantile", "percentile_cont", "percentile_disc", "approx_quantile"];
+    let Expr::Function(call) = expr else { return None };
+    if !NAMES.contains(&call.name.to_string().to_lowercase().as_str()) {
+        return None;
+    }
+    let [_, Expr::Array(shares)] = arguments(call)?[..] else { return None };
+    let one = |share: &Expr| {
+        let mut call = call.clone();
+        if let FunctionArguments::List(list) = &mut call.args {
+            list.args.truncate(1);
+            list.args.push(FunctionArg::Unnamed(FunctionArgExpr::Expr(share.clone())));
+        }
+        Expr::Function(call)
+    };
+    Some(Expr::Array(Array { elem: shares.elem.iter().map(one).collect(), named: shares.named }))
+}
+
+/// `datediff(day, a, b)` names its unit without quotes in other dialects.
+fn unit_as_text(expr: &mut Expr) {
+    if let Expr::Function(call) = expr
+        && ["datediff", "date_diff", "dateadd", "date_trunc"].contains(&call.name.to_string().to_lowercase().as_str())
+        && let FunctionArguments::List(list) = &mut call.args
+        && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(unit))) = list.args.first_mut()
+        && let Expr::Identifier(name) = unit
+        && UNITS.contains(&name.value.to_lowercase().as_str())
+    {
+        *unit = Expr::value(Value::SingleQuotedString(name.value.to_lowercase()));
+    }
+}
+
+/// Weeks are counted from a Monday, and months from the first of one.
+fn bucket_of_months(expr: &mut Expr) {
+    if let Expr::Function(call) = expr
+        && call.name.to_string().eq_ignore_ascii_case("time_bucket")
+        && let Some(width) =
+            arguments(call).and_then(|given| given.first().map(|width| width.to_string().to_lowercase()))
+        && ["month", "quarter", "year", "decade", "centur"].iter().any(|unit| width.contains(unit))
+    {
+        call.name = ObjectName::from(vec![Ident::new("time_bucket_of_months")]);
+    }
+}
+
+const UNITS: [&str; 9] = ["microsecond", "millisecond", "second", "minute", "hour", "day", "week", "month", "year"];
+
+/// What a call means, with its arguments and clauses.
+fn meaning(call: &Function, rule: &Rule) -> Result<Expr> {
+    let given = arguments(call).unwrap_or_default();
+    let mut meant = rule.meaning.clone();
+    rewrite_expressions(&mut meant, |part| {
+        if let Expr::Identifier(name) = part
+            && let Some(at) = rule.parameters.iter().position(|parameter| *parameter == name.value)
+        {
+            *part = match given[at] {
+                simple @ (Expr::Identifier(_) | Expr::Value(_) | Expr::Function(_) | Expr::Lambda(_)) => simple.clone(),
+                other => Expr::Nested(Box::new(other.clone())),
+            };
+        }
+    });
+    with_clauses(call, &mut meant)?;
+    Ok(match meant {
+        function @ Expr::Function(_) => function,
+        other => Expr::Nested(Box::new(other)),
+    })
+}
+
+/// Gives the function that is meant the clauses that the call has.
+fn with_clauses(call: &Function, meant: &mut Expr) -> Result<()> {
+    let FunctionArguments::List(given) = &call.args else { return Ok(()) };
+    let is_plain = call.filter.is_none()
+        && call.over.is_none()
+        && call.null_treatment.is_none()
+        && given.duplicate_treatment.is_none()
+        && given.clauses.is_empty();
+    if is_plain {
+        return Ok(());
+    }
+    let what = format!("{} takes no OVER, FILTER, DISTINCT or ORDER BY", call.name);
+    let hint = format!("write what it stands for: {meant}");
+    let refused = || Err(Error::invalid(what, hint));
+    let Expr::Function(function) = &mut *meant else { return refused() };
+    let FunctionArguments::List(list) = &mut function.args else { return refused() };
+    if !given.clauses.is_empty() && !list.clauses.is_empty() || call.over.is_some() && !list.clauses.is_empty() {
+        return refused();
+    }
+    list.clauses.extend(given.clauses.iter().cloned());
+    list.duplicate_treatment = list.duplicate_treatment.or(given.duplicate_treatment);
+    function.over.clone_from(&call.over);
+    function.null_treatment = call.null_treatment;
+    function.filter = match (function.filter.take(), call.filter.clone()) {
+        (Some(one), Some(other)) => {
+            Some(Box::new(Expr::BinaryOp { left: one, op: BinaryOperator::And, right: Box::new(Expr::Nested(other)) }))
+        }
+        (one, other) => one.or(other),
+    };
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::sql::parser::DFParser;
+
+    use super::*;
+
+    fn check(sql: &str, same: &str) {
+        let mut statement = DFParser::parse_sql(sql).unwrap().pop_front().unwrap();
+        reworded(&mut statement).unwrap();
+        assert_eq!(statement.to_string(), same);
+    }
+
+    #[test]
+    fn every_rule_can_be_read() {
+        assert_eq!(BY_NAME.len(), RULES.len());
+    }
+
+    #[test]
+    fn a_call_keeps_its_clauses_and_its_name() {
+        check(
+            "SELECT Year(d + 1) FROM t GROUP BY year(d + 1)",
+            "SELECT date_part('year', (d + 1)) AS \"year(d + 1)\" FROM t GROUP BY date_part('year', (d + 1))",
+        );
+        check(
+            "SELECT count_if(a OR b) FILTER (WHERE c) AS n, list(DISTINCT x ORDER BY x) AS l FROM t",
+            "SELECT count(*) FILTER (WHERE (a OR b) AND (c)) AS n, array_agg(DISTINCT x ORDER BY x) AS l FROM t",
+        );
+        check("SELECT a FROM t WHERE if(a, b, c) = 1", "SELECT a FROM t WHERE (CASE WHEN a THEN b ELSE c END) = 1");
+    }
+}

@@ -1,0 +1,104 @@
+//! `PIVOT` and `UNPIVOT`, as the queries that they are short for.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, ExprWithAlias, Ident, NullInclusion, PivotValueSource, TableFactor, Value,
+};
+use shoal_types::{Error, Result};
+
+use crate::dialect::written;
+use crate::walk::visit_expressions;
+
+/// Puts a query in the place of the table.
+pub(super) fn reworded(table: &mut TableFactor) -> Result<()> {
+    let (sql, alias) = match table {
+        TableFactor::Pivot { table, aggregate_functions, value_column, value_source, default_on_null, alias } => {
+            let [column] = &value_column[..] else {
+                return Err(refused("PIVOT by several columns", "put them together first: a || '-' || b AS ab"));
+            };
+            let PivotValueSource::List(values) = value_source else {
+                return Err(refused("PIVOT without a list of values", LIST));
+            };
+            if default_on_null.is_some() {
+                return Err(refused("DEFAULT ON NULL", "use coalesce(…, 0) in the SELECT around it"));
+            }
+            (pivot(table, aggregate_functions, column, values)?, alias.take())
+        }
+        TableFactor::Unpivot { table, value, name, columns, null_inclusion, alias } => {
+            let with_nulls = matches!(null_inclusion, Some(NullInclusion::IncludeNulls));
+            (unpivot(table, value, name, columns, with_nulls), alias.take())
+        }
+        _ => return Ok(()),
+    };
+    *table = TableFactor::Derived { lateral: false, subquery: Box::new(written(&sql)?), alias, sample: None };
+    Ok(())
+}
+
+const LIST: &str = "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))";
+
+fn refused(what: &str, hint: &str) -> Error {
+    Error::invalid(format!("{what} is not supported"), hint)
+}
+
+/// An aggregate for each value, and a row for each group of all other columns.
+fn pivot(table: &TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[ExprWithAlias]) -> Result<String> {
+    let mut used = vec![by.to_string()];
+    for aggregate in aggregates {
+        let _ = visit_expressions(&aggregate.expr, |part| {
+            if let Expr::Identifier(name) = part
+                && !used.contains(&name.to_string())
+            {
+                used.push(name.to_string());
+            }
+            ControlFlow::<()>::Continue(())
+        });
+    }
+    let mut outputs = Vec::with_capacity(values.len() * aggregates.len());
+    for value in values {
+        let of = value.alias.as_ref().map_or_else(|| plain(&value.expr), |alias| alias.value.clone());
+        for ExprWithAlias { expr, alias } in aggregates {
+            let Expr::Function(function) = expr else {
+                return Err(refused(&format!("{expr} in PIVOT"), "it takes aggregates, as sum(x)"));
+            };
+            let mut function = function.clone();
+            let is_value = format!("{by} = {}", value.expr);
+            let condition = match function.filter.take() {
+                Some(filter) => format!("{is_value} AND ({filter})"),
+                None => is_value,
+            };
+            let name = match alias {
+                Some(alias) if aggregates.len() > 1 => format!("{of}_{}", alias.value),
+                None if aggregates.len() > 1 => format!("{of}_{expr}"),
+                _ => of.clone(),
+            };
+            outputs.push(format!("{function} FILTER (WHERE {condition}) AS {}", Ident::with_quote('"', name)));
+        }
+    }
+    Ok(format!("SELECT * EXCLUDE ({}), {} FROM {table} GROUP BY ALL", used.join(", "), outputs.join(", ")))
+}
+
+/// A row for each of the columns that are named.
+fn unpivot(table: &TableFactor, value: &Expr, name: &Ident, columns: &[ExprWithAlias], with_nulls: bool) -> String {
+    let all: Vec<String> = columns.iter().map(|column| column.expr.to_string()).collect();
+    let all = all.join(", ");
+    let one = |column: &ExprWithAlias| {
+        let of = column.alias.as_ref().map_or_else(|| plain(&column.expr), |alias| alias.value.clone());
+        let of = Value::SingleQuotedString(of);
+        let only = if with_nulls { String::new() } else { format!(" WHERE {} IS NOT NULL", column.expr) };
+        format!("SELECT * EXCLUDE ({all}), {of} AS {name}, {} AS {value} FROM {table}{only}", column.expr)
+    };
+    columns.iter().map(one).collect::<Vec<_>>().join(" UNION ALL ")
+}
+
+/// What a value or column is called.
+fn plain(expr: &Expr) -> String {
+    match expr {
+        Expr::Value(value) => match &value.value {
+            Value::SingleQuotedString(text) => text.clone(),
+            other => other.to_string(),
+        },
+        Expr::Identifier(name) => name.value.clone(),
+        other => other.to_string(),
+    }
+}

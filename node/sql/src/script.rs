@@ -1,0 +1,266 @@
+//! Splits a script into its statements, which run one after the other.
+
+mod copy;
+mod named_queries;
+
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
+use shoal_types::Result;
+
+use crate::statement::tables_of;
+
+pub use copy::Copied;
+pub use named_queries::{Named, NamedQueries};
+
+/// One statement of a script.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ScriptStatement {
+    /// The statement, behind as many blank lines and columns as there are
+    /// before it: so an error names its place in the script.
+    pub sql: String,
+    /// The line on which it begins, from 1.
+    pub line: usize,
+}
+
+impl ScriptStatement {
+    /// The query of `EXPLAIN ANALYZE query`, which is to be run for what it takes.
+    pub fn analyzed(&self) -> Option<Self> {
+        let words = leading_words(&self.sql, 3);
+        let is = |at: usize, names: &[&str]| words.get(at).is_some_and(|(word, _)| names.contains(&word.as_str()));
+        if !is(0, &["EXPLAIN"]) {
+            return None;
+        }
+        let end = if is(1, &["ANALYZE", "ANALYSE"]) {
+            words[if is(2, &["VERBOSE"]) { 2 } else { 1 }].1
+        } else {
+            // As Postgres has it: EXPLAIN (ANALYZE, VERBOSE) query.
+            let behind = words[0].1;
+            let (options, _) = self.sql[behind..].trim_start().strip_prefix('(')?.split_once(')')?;
+            let is_asked = |option: &str| {
+                let mut words = option.split_whitespace();
+                let is_analyze = words.next().is_some_and(|word| word.eq_ignore_ascii_case("analyze"));
+                is_analyze && !words.next().is_some_and(|value| ["false", "off", "0"].contains(&value))
+            };
+            options.split(',').any(is_asked).then_some(())?;
+            behind + self.sql[behind..].find(')')? + 1
+        };
+        Some(Self { sql: blank(&self.sql[..end]) + &self.sql[end..], line: self.line })
+    }
+
+    /// What `COPY query TO 'file'` copies, and to where; `None` of other statements.
+    ///
+    /// # Errors
+    /// A copy that cannot be made as it is asked for.
+    pub fn copied(&self) -> Result<Option<Copied>> {
+        copy::copied(self)
+    }
+
+    /// Whether it names a query for others, or takes such a name away: see [`NamedQueries`].
+    pub fn names_query(&self) -> bool {
+        leading_words(&self.sql, 1).first().is_some_and(|(word, _)| word == "CREATE" || word == "DROP")
+    }
+
+    /// The names and patterns of the tables that it reads; none where it is wrong.
+    pub fn tables(&self) -> Vec<String> {
+        tables_of(&self.sql)
+    }
+}
+
+/// The statements of a script, which semicolons separate. Text that is no SQL
+/// is a statement too, so that running it tells what is wrong.
+pub fn statements(script: &str) -> Vec<ScriptStatement> {
+    let mut tokens = Vec::new();
+    // From where a text or comment has no end, the rest is one statement.
+    let is_whole = Tokenizer::new(&GenericDialect {}, script).tokenize_with_location_into_buf(&mut tokens).is_ok();
+    let mut cursor = Cursor { text: script, at: 0, line: 1, column: 1 };
+    let mut statements = Vec::new();
+    let mut begun: Option<(usize, Location)> = None;
+    for token in &tokens {
+        match &token.token {
+            Token::Whitespace(_) | Token::EOF => {}
+            Token::SemiColon => {
+                let end = cursor.find(token.span.start);
+                if let Some((start, place)) = begun.take() {
+                    statements.push(statement(&script[start..end], place));
+                }
+            }
+            _ if begun.is_none() => begun = Some((cursor.find(token.span.start), token.span.start)),
+            _ => {}
+        }
+    }
+    if begun.is_none() && !is_whole {
+        let place = tokens.last().map_or(Location { line: 1, column: 1 }, |token| token.span.end);
+        begun = Some((cursor.find(place), place));
+    }
+    if let Some((start, place)) = begun {
+        statements.push(statement(script[start..].trim_end(), place));
+    }
+    statements.retain(|statement| !statement.sql.trim().is_empty());
+    statements
+}
+
+/// Whether the last statement of a script has its semicolon, and nothing is open.
+pub fn is_ended(script: &str) -> bool {
+    let mut tokens = Vec::new();
+    let is_whole = Tokenizer::new(&GenericDialect {}, script).tokenize_with_location_into_buf(&mut tokens).is_ok();
+    let last = tokens.iter().rfind(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF));
+    is_whole && last.is_some_and(|token| token.token == Token::SemiColon)
+}
+
+fn statement(text: &str, place: Location) -> ScriptStatement {
+    let line = usize::try_from(place.line.max(1)).unwrap_or(1);
+    let column = usize::try_from(place.column.max(1)).unwrap_or(1);
+    ScriptStatement { sql: "\n".repeat(line - 1) + &" ".repeat(column - 1) + text, line }
+}
+
+/// Walks through a text from place to place, each behind the one before.
+struct Cursor<'a> {
+    text: &'a str,
+    at: usize,
+    line: u64,
+    column: u64,
+}
+
+impl Cursor<'_> {
+    /// The byte at which a place is.
+    fn find(&mut self, place: Location) -> usize {
+        for c in self.text[self.at..].chars() {
+            if (self.line, self.column) >= (place.line, place.column) {
+                break;
+            }
+            self.at += c.len_utf8();
+            (self.line, self.column) = if c == '\n' { (self.line + 1, 1) } else { (self.line, self.column + 1) };
+        }
+        self.at
+    }
+}
+
+/// The words with which a statement begins, in capitals, and the byte behind
+/// each; up to what is none, and `most` of them.
+pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
+    let mut words = Vec::new();
+    let mut at = 0;
+    while words.len() < most {
+        at += blanks(&sql[at..]);
+        let rest = &sql[at..];
+        let length = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
+        // What goes on with a dot, a slash or a parenthesis is a name, and no keyword.
+        if length == 0 || rest[length..].starts_with(['.', '/', '(']) && !words.is_empty() {
+            break;
+        }
+        at += length;
+        words.push((rest[..length].to_uppercase(), at));
+    }
+    words
+}
+
+/// How many bytes of white space and comments a text begins with.
+fn blanks(text: &str) -> usize {
+    let mut rest = text;
+    loop {
+        let trimmed = rest.trim_start();
+        rest = if let Some(comment) = trimmed.strip_prefix("--") {
+            comment.find('\n').map_or("", |end| &comment[end..])
+        } else if let Some(comment) = trimmed.strip_prefix("/*") {
+            comment.find("*/").map_or("", |end| &comment[end + 2..])
+        } else {
+            return text.len() - trimmed.len();
+        };
+    }
+}
+
+/// As much white space, in as many lines.
+pub(crate) fn blank(text: &str) -> String {
+    text.chars().map(|c| if c == '\n' { '\n' } else { ' ' }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(script: &str, expected: &[(usize, &str)]) {
+        let found = statements(script);
+        let found: Vec<_> = found.iter().map(|found| (found.line, found.sql.trim())).collect();
+        assert_eq!(found, expected, "{script}");
+    }
+
+    #[test]
+    fn semicolons_separate_statements_but_not_within_texts_and_comments() {
+        check("SELECT 1", &[(1, "SELECT 1")]);
+        check(
+            "SELECT 1; ; -- no; more\n/* ; */ SELECT ';',\n \"a;b\";\n",
+            &[(1, "SELECT 1"), (2, "SELECT ';',\n \"a;b\"")],
+        );
+        check("-- nothing\n;", &[]);
+        check("", &[]);
+        check("SELECT 'ü'; SELECT 2", &[(1, "SELECT 'ü'"), (1, "SELECT 2")]);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn statements_come_apart_where_they_were_put_together(
+            parts in proptest::collection::vec(proptest::sample::select(&[
+                "SELECT 1",
+                "SELECT ';' AS \"a;b\"",
+                "SELECT 2 -- no; end\n",
+                "VALUES ('it''s;\none')",
+                "/* ; */ SELECT 'ü'",
+            ][..]), 1..6),
+            blank in proptest::sample::select(&["", " ", "\n\n", " -- ;\n"][..]),
+        ) {
+            let found = statements(&parts.join(&format!(";{blank}")));
+            let found: Vec<&str> = found.iter().map(|found| found.sql.trim()).collect();
+            let expected: Vec<&str> = parts.iter().map(|part| part.trim_start_matches("/* ; */").trim()).collect();
+            proptest::prop_assert_eq!(found, expected);
+        }
+    }
+
+    #[test]
+    fn a_text_without_an_end_is_left_to_whoever_runs_it() {
+        check("SELECT 1;\nSELECT 'open; SELECT 2", &[(1, "SELECT 1"), (2, "SELECT 'open; SELECT 2")]);
+        check("'open", &[(1, "'open")]);
+    }
+
+    #[test]
+    fn a_script_is_ended_by_a_semicolon_that_is_one() {
+        for (script, expected) in [
+            ("SELECT 1;", true),
+            ("SELECT 1; -- x\n", true),
+            ("SELECT 1", false),
+            ("SELECT ';", false),
+            ("SELECT ';'", false),
+        ] {
+            assert_eq!(is_ended(script), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_statement_keeps_its_place() {
+        let found = statements("SELECT 1;\n  SELECT x");
+        assert_eq!(found[1].sql, "\n  SELECT x");
+    }
+
+    #[test]
+    fn what_explain_analyze_is_asked_of_is_found() {
+        let analyzed = |sql: &str| statements(sql)[0].analyzed().map(|found| found.sql.trim().to_owned());
+        for sql in [
+            "EXPLAIN ANALYZE SELECT 1",
+            "explain /* x */ analyze verbose SELECT 1",
+            "EXPLAIN (ANALYZE, VERBOSE) SELECT 1",
+        ] {
+            assert_eq!(analyzed(sql).as_deref(), Some("SELECT 1"), "{sql}");
+        }
+        for other in ["EXPLAIN SELECT 1", "SELECT 1", "EXPLAIN (VERBOSE) SELECT 1", "EXPLAIN (ANALYZE false) SELECT 1"]
+        {
+            assert_eq!(analyzed(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn the_tables_of_a_statement_are_named_as_it_names_them() {
+        let tables = |sql: &str| statements(sql)[0].tables();
+        assert_eq!(tables("SELECT * FROM 'a/*.csv' JOIN days USING (d)"), ["a/*.csv", "days"]);
+        assert_eq!(tables("SUMMARIZE 'x.csv'"), ["x.csv"]);
+        assert!(tables("SELECT (").is_empty());
+    }
+}

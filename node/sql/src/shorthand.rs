@@ -1,0 +1,119 @@
+//! Clauses of DuckDB that the parser does not take, written out: it stops at
+//! the place where something is left out, and that is put in.
+//!
+//! | shorthand | written out |
+//! |---|---|
+//! | `FROM t WHERE x > 1` | `FROM t SELECT * WHERE x > 1` |
+//! | `a ASOF JOIN b ON …` | `a ASOF JOIN b MATCH_CONDITION (TRUE) ON …` |
+//! | `a ASOF LEFT JOIN b ON …` | `a ASOF JOIN b MATCH_CONDITION (NULL) ON …` |
+
+use datafusion::common::DataFusionError;
+use shoal_arrow::error::stopped;
+
+/// Places of one query that are written out.
+const PLACES_MAX: usize = 32;
+
+/// Clauses that may stand behind SELECT, and behind FROM alone.
+const BEHIND_FROM: [&str; 5] = ["WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY"];
+
+/// Parses a text, and writes out what it is short for where it cannot be.
+///
+/// # Errors
+/// The first one, if writing out does not help.
+pub(super) fn parsed<T>(
+    sql: &str,
+    parse: impl Fn(&str) -> Result<T, DataFusionError>,
+) -> Result<T, (DataFusionError, String)> {
+    let first = match parse(sql) {
+        Ok(parsed) => return Ok(parsed),
+        Err(error) => error,
+    };
+    let (mut text, mut is_left) = (sql.to_owned(), false);
+    let mut latest = None;
+    for _ in 0..PLACES_MAX {
+        let Some(longer) = written_out(&text, latest.as_ref().unwrap_or(&first), &mut is_left) else { break };
+        match parse(&longer) {
+            Ok(parsed) => return Ok(parsed),
+            Err(error) => (text, latest) = (longer, Some(error)),
+        }
+    }
+    match latest {
+        // What was put in is not what the text is short for.
+        Some(error) if !stopped(&error).is_some_and(|(what, ..)| what.ends_with("found: SELECT")) => Err((error, text)),
+        _ => Err((first, sql.to_owned())),
+    }
+}
+
+fn written_out(text: &str, error: &DataFusionError, is_left: &mut bool) -> Option<String> {
+    let (what, line, column) = stopped(error)?;
+    let (wanted, found) = what.strip_prefix("Expected: ")?.split_once(", found: ")?;
+    let at = offset(text, line, column)?;
+    let (before, behind) = text.split_at(at);
+    match wanted {
+        "JOIN" if found.eq_ignore_ascii_case("LEFT") => {
+            *is_left = true;
+            let mut rest = blank(behind, "LEFT")?;
+            if rest.trim_start().get(..5).is_some_and(|word| word.eq_ignore_ascii_case("OUTER")) {
+                let spaces = rest.len() - rest.trim_start().len();
+                rest = rest[..spaces].to_owned() + &blank(rest.trim_start(), "OUTER")?;
+            }
+            Some(format!("{before}{rest}"))
+        }
+        "MATCH_CONDITION" => {
+            let marks = if std::mem::take(is_left) { "NULL" } else { "TRUE" };
+            Some(format!("{before}MATCH_CONDITION ({marks}) {behind}"))
+        }
+        _ if BEHIND_FROM.iter().any(|clause| found.eq_ignore_ascii_case(clause)) => {
+            Some(format!("{before}SELECT * {behind}"))
+        }
+        _ => None,
+    }
+}
+
+/// The text with spaces for the word that it begins with: what follows keeps its place.
+fn blank(text: &str, word: &str) -> Option<String> {
+    Some(" ".repeat(word.len()) + text.get(word.len()..)?)
+}
+
+/// Where a character is, in bytes.
+fn offset(text: &str, line: u64, column: u64) -> Option<usize> {
+    let before = usize::try_from(line).ok()?.checked_sub(1)?;
+    let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();
+    let column = usize::try_from(column).ok()?.checked_sub(1)?;
+    text[start..].char_indices().nth(column).map(|(at, _)| start + at)
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::sql::parser::DFParserBuilder;
+
+    use super::*;
+    use crate::dialect::Grammar;
+
+    fn check(sql: &str) -> Result<String, String> {
+        let parse = |sql: &str| DFParserBuilder::new(sql).with_dialect(&Grammar).build()?.parse_statements();
+        parsed(sql, parse).map(|all| all[0].to_string()).map_err(|(error, _)| stopped(&error).unwrap().0)
+    }
+
+    #[test]
+    fn what_is_left_out_is_put_in() {
+        for (sql, same) in [
+            ("FROM 'ä.csv' WHERE x > 1", "FROM 'ä.csv' SELECT * WHERE x > 1"),
+            ("SELECT 1 FROM (FROM t\nWHERE x) q", "SELECT 1 FROM (FROM t SELECT * WHERE x) q"),
+            ("SELECT 1 FROM a ASOF JOIN b ON x", "SELECT 1 FROM a ASOF JOIN b MATCH_CONDITION (TRUE) ON x"),
+            (
+                "SELECT 1 FROM a ASOF left outer JOIN b ON x ASOF JOIN c ON y",
+                "SELECT 1 FROM a ASOF JOIN b MATCH_CONDITION (NULL) ON x ASOF JOIN c MATCH_CONDITION (TRUE) ON y",
+            ),
+        ] {
+            assert_eq!(check(sql), check(same), "{sql}");
+            assert!(check(sql).is_ok(), "{sql}");
+        }
+    }
+
+    #[test]
+    fn a_text_that_is_wrong_anyway_has_its_first_error() {
+        assert!(check("SELECT a FROM t ORDER BY a WHERE b").unwrap_err().ends_with("found: WHERE"));
+        assert!(check("FROM t WHERE x + + * 3").unwrap_err().ends_with("found: *"));
+    }
+}

@@ -1,0 +1,228 @@
+//! Parses a statement, and tells its kind.
+
+use datafusion::sql::parser::{DFParserBuilder, Statement};
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use shoal_arrow::error::syntax;
+use shoal_types::{Error, Result};
+
+use crate::dialect::Grammar;
+use crate::script::{blank, leading_words, statements};
+use crate::table_refs::table_refs;
+use crate::{shorthand, unsupported};
+
+/// How deep expressions and subqueries may nest.
+const NESTING_MAX: usize = 100;
+
+/// The longest query, in bytes.
+const QUERY_BYTES_MAX: usize = 1 << 20;
+
+/// The hint for a statement that would change something.
+pub const ONLY_QUERIES: &str = "statements only read: SELECT, WITH, VALUES, FROM, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN; \
+                            objects are put and removed with: shoal put, shoal rm";
+
+/// A statement that can be planned.
+pub struct Parsed {
+    /// The query, of which something is wanted.
+    pub statement: Statement,
+    pub wanted: Wanted,
+}
+
+/// What a statement wants of its query.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Wanted {
+    Rows,
+    /// EXPLAIN.
+    Plan,
+    /// DESCRIBE: names and types.
+    Columns,
+    /// SUMMARIZE: figures of each column. The query as text.
+    Summary(String),
+    /// SHOW TABLES, of which there is no query: below this prefix, with such names.
+    Tables {
+        below: Option<String>,
+        like: Option<String>,
+    },
+}
+
+/// The one statement in `sql`.
+pub fn parse(sql: &str) -> Result<Parsed> {
+    if sql.len() > QUERY_BYTES_MAX {
+        return Err(Error::invalid(
+            format!("the query has {} bytes", sql.len()),
+            format!("it may have {QUERY_BYTES_MAX}; put long lists into a table and join it"),
+        ));
+    }
+    let words = leading_words(sql, 4);
+    let words: Vec<(&str, usize)> = words.iter().map(|(word, end)| (word.as_str(), *end)).collect();
+    let of = |end: usize, wanted: fn(String) -> Wanted| {
+        let query = query_behind(sql, end);
+        Ok(Parsed { statement: parse_query(&query)?.0, wanted: wanted(query) })
+    };
+    match &words[..] {
+        [("SUMMARIZE", end), ..] => of(*end, |query| {
+            // Within other statements it can have no semicolon.
+            Wanted::Summary(statements(&query).into_iter().next().map_or(query, |first| first.sql))
+        }),
+        [("DESCRIBE" | "DESC", _), ("TABLE", end), ..] | [("DESCRIBE" | "DESC", end), ..] => {
+            of(*end, |_| Wanted::Columns)
+        }
+        [("SHOW", _), ("COLUMNS" | "FIELDS", _), ("FROM" | "IN", end), ..] => of(*end, |_| Wanted::Columns),
+        [("SHOW", _), ("TABLES", end), ..] | [("SHOW", _), ("ALL", _), ("TABLES", end), ..] => tables(&sql[*end..]),
+        [("SHOW", _), (what, _), ..] => {
+            Err(Error::invalid(format!("SHOW {what} is not there"), "there are SHOW TABLES, DESCRIBE and SUMMARIZE"))
+        }
+        _ => {
+            let (statement, is_explained) = parse_query(sql)?;
+            Ok(Parsed { statement, wanted: if is_explained { Wanted::Plan } else { Wanted::Rows } })
+        }
+    }
+}
+
+/// The names and patterns of the tables that a statement reads; none where it is wrong.
+pub fn tables_of(sql: &str) -> Vec<String> {
+    let found = parse(sql).and_then(|mut parsed| table_refs(&mut parsed.statement));
+    found.map(|found| found.into_iter().flat_map(|table| table.patterns).collect()).unwrap_or_default()
+}
+
+/// What stands behind a keyword: a query, or the name of a table, which is
+/// then one of all its rows. It keeps its place.
+fn query_behind(sql: &str, end: usize) -> String {
+    const FROM: &str = "FROM";
+    let rest = &sql[end..];
+    let is_query = rest.trim_start().starts_with('(')
+        || leading_words(rest, 1)
+            .first()
+            .is_some_and(|(word, _)| ["SELECT", "WITH", "VALUES", "FROM", "EXPLAIN"].contains(&word.as_str()));
+    let mut before = blank(&sql[..end]);
+    if !is_query {
+        // All keywords before it are as long at least.
+        before.truncate(before.len().saturating_sub(FROM.len()));
+        before.push_str(FROM);
+    }
+    before + rest
+}
+
+/// The options of SHOW TABLES: `FROM prefix`, `LIKE 'pattern'`.
+fn tables(options: &str) -> Result<Parsed> {
+    let (mut below, mut like) = (None, None);
+    let mut rest = options.trim().trim_end_matches(';').trim();
+    while !rest.is_empty() {
+        let (word, value) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+        let value = value.trim_start();
+        let place = match word.to_ascii_uppercase().as_str() {
+            "FROM" | "IN" => &mut below,
+            "LIKE" => &mut like,
+            _ => return Err(Error::invalid(format!("SHOW TABLES {word} is not there"), SHOW_TABLES)),
+        };
+        let (value, behind) = match value.strip_prefix(['\'', '"']) {
+            Some(quoted) => quoted.split_once(['\'', '"']).unwrap_or((quoted, "")),
+            None => value.split_once(char::is_whitespace).unwrap_or((value, "")),
+        };
+        if value.is_empty() {
+            return Err(Error::invalid(format!("SHOW TABLES {word} wants a name"), SHOW_TABLES));
+        }
+        *place = Some(value.to_owned());
+        rest = behind.trim_start();
+    }
+    let (statement, _) = parse_query("SELECT 1")?;
+    Ok(Parsed { statement, wanted: Wanted::Tables { below, like } })
+}
+
+const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; SHOW TABLES LIKE '%2026%'";
+
+/// The one query in `sql`, and whether its plan is wanted.
+fn parse_query(sql: &str) -> Result<(Statement, bool)> {
+    let parse = |sql: &str| {
+        let parser = DFParserBuilder::new(sql).with_dialect(&Grammar).with_recursion_limit(NESTING_MAX);
+        parser.build()?.parse_statements()
+    };
+    let mut statements = shorthand::parsed(sql, parse).map_err(|(error, text)| syntax(&error, &text))?;
+    let Some(statement) = statements.pop_front() else {
+        return Err(Error::invalid("there is no query", "for example: SELECT count(*) FROM 'trips/*.parquet'"));
+    };
+    if !statements.is_empty() {
+        return Err(Error::invalid("there is more than one statement", "send them one by one, as shoal sql does"));
+    }
+    match statement {
+        Statement::Explain(explain) => {
+            if explain.to_string().to_ascii_uppercase().starts_with("EXPLAIN ANALYZE") {
+                let hint = "shoal sql runs it, as in: shoal sql \"EXPLAIN ANALYZE SELECT …\"";
+                return Err(Error::invalid("EXPLAIN ANALYZE is no query that a peer answers", hint));
+            }
+            Ok((query(*explain.statement)?, true))
+        }
+        other => Ok((query(other)?, false)),
+    }
+}
+
+fn query(mut statement: Statement) -> Result<Statement> {
+    match &mut statement {
+        Statement::Statement(inner) if matches!(inner.as_ref(), SqlStatement::Query(_)) => {
+            unsupported::understood(inner)?;
+            Ok(statement)
+        }
+        other => {
+            let text = other.to_string();
+            let kind: Vec<&str> = text.split_whitespace().take(2).collect();
+            Err(Error::invalid(format!("{} is not a query", kind.join(" ")), ONLY_QUERIES))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_query_is_taken() {
+        assert!(parse("SELECT 1;").is_ok() && parse("VALUES (1)").is_ok());
+        assert_eq!(parse("EXPLAIN SELECT 1").unwrap().wanted, Wanted::Plan);
+        for bad in
+            ["", "SELECT 1; SELECT 2", "DROP TABLE x", "INSERT INTO x VALUES (1)", "SHOW STATUS", "COPY x TO 'y'"]
+        {
+            assert!(matches!(parse(bad), Err(Error::Invalid { .. })), "{bad}");
+        }
+        let Err(Error::Invalid { what, .. }) = parse("SELECT 1\n  FROM a b c d") else { panic!() };
+        assert!(what.contains("line 2"), "{what}");
+    }
+
+    #[test]
+    fn a_query_that_nests_too_deep_is_refused() {
+        let deep = format!("SELECT {}1{}", "(".repeat(5000), ")".repeat(5000));
+        assert!(matches!(parse(&deep), Err(Error::Invalid { .. })));
+    }
+
+    #[test]
+    fn of_a_table_or_a_query_the_columns_or_figures_can_be_wanted() {
+        let wanted = |sql: &str| parse(sql).unwrap_or_else(|error| panic!("{sql}: {error}")).wanted;
+        for columns in [
+            "DESCRIBE 'a b.csv'",
+            "DESC t",
+            "describe table t;",
+            "DESCRIBE SELECT 1",
+            "DESCRIBE read_csv('x')",
+            "DESCRIBE b.t",
+            "SHOW COLUMNS FROM 'x.csv'",
+        ] {
+            assert_eq!(wanted(columns), Wanted::Columns, "{columns}");
+        }
+        assert_eq!(wanted("SUMMARIZE 'x.csv' ; -- all"), Wanted::Summary("     FROM 'x.csv' ".into()));
+        assert!(parse("SUMMARIZE").is_err() && parse("DESCRIBE DROP TABLE x").is_err());
+        assert_eq!(wanted("SHOW TABLES;"), Wanted::Tables { below: None, like: None });
+        let some = Wanted::Tables { below: Some("trips/".into()), like: Some("%a b%".into()) };
+        assert_eq!(wanted("SHOW TABLES FROM 'trips/' LIKE '%a b%'"), some);
+        assert!(parse("SHOW TABLES WHERE x").is_err());
+    }
+
+    // What stands behind a keyword that is taken away keeps its place.
+    #[test]
+    fn an_error_within_a_description_names_its_place() {
+        let Err(Error::Invalid { what, .. }) = parse(
+            "DESCRIBE
+  SELECT 1 FROM a b c d",
+        ) else {
+            panic!()
+        };
+        assert!(what.contains("line 2, column 21"), "{what}");
+    }
+}

@@ -1,0 +1,193 @@
+//! Finds the tables that a statement reads.
+//!
+//! ```text
+//! before:  FROM read_csv('a.csv', delim => ';')
+//! after:   FROM "read_csv('a.csv', delim => ';')" AS read_csv
+//! ```
+//!
+//! A call of a reader becomes a plain table name, so DataFusion need not know the readers.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::ControlFlow;
+
+use datafusion::common::TableReference;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::resolve::resolve_table_references;
+use datafusion::sql::sqlparser::ast::{
+    Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, TableAlias, TableFactor, Value, VisitorMut,
+};
+use shoal_arrow::error::planning;
+use shoal_arrow::table_kind::TableKind;
+use shoal_types::{Error, Result};
+
+use crate::walk::walk;
+
+/// A table as a statement names it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableRef {
+    /// The name under which the planner looks for it: one part, or two or
+    /// three that the query wrote with dots.
+    pub path: Vec<String>,
+    /// The names or globs of the files that it stands for.
+    pub patterns: Vec<String>,
+    /// The name as it was written, if that has capitals and no quotes.
+    pub spelling: Option<String>,
+    pub kind: TableKind,
+    /// The name of the reader that was called, such as `read_csv`; empty for a plain name.
+    pub function: String,
+    /// The reader's arguments after the files, not interpreted.
+    pub options: Vec<FunctionArg>,
+}
+
+/// Returns the tables of a statement, and replaces each call of a reader by a name.
+pub fn table_refs(statement: &mut Statement) -> Result<Vec<TableRef>> {
+    let mut found = FoundTables::default();
+    if let Statement::Statement(statement) = statement {
+        walk(statement, &mut found)?;
+    }
+    let (names, _) = resolve_table_references(statement, true).map_err(planning)?;
+    Ok(names.iter().filter_map(|name| found.table_ref(name)).collect())
+}
+
+#[derive(Default)]
+struct FoundTables {
+    /// Calls of readers, by the name that replaced them.
+    readers: HashMap<String, TableRef>,
+    /// DataFusion's own table functions, such as `generate_series`.
+    other_functions: HashSet<String>,
+    /// Names with capitals, by the small letters that the planner makes of them.
+    spellings: HashMap<String, String>,
+}
+
+impl FoundTables {
+    fn table_ref(&self, name: &TableReference) -> Option<TableRef> {
+        let path = name.to_vec();
+        let pattern = path.join(".");
+        if self.other_functions.contains(&pattern) {
+            return None;
+        }
+        Some(self.readers.get(&pattern).cloned().unwrap_or_else(|| TableRef {
+            path,
+            spelling: self.spellings.get(&pattern).cloned(),
+            patterns: vec![pattern],
+            kind: TableKind::ByName,
+            function: String::new(),
+            options: Vec::new(),
+        }))
+    }
+}
+
+impl VisitorMut for FoundTables {
+    type Break = Error;
+
+    fn pre_visit_relation(&mut self, name: &mut ObjectName) -> ControlFlow<Error> {
+        let parts: Vec<_> = name.0.iter().filter_map(|part| part.as_ident()).collect();
+        if parts.iter().all(|part| part.quote_style.is_none()) {
+            let written = parts.iter().map(|part| part.value.as_str()).collect::<Vec<_>>().join(".");
+            if written.to_lowercase() != written {
+                self.spellings.insert(written.to_lowercase(), written);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
+        let TableFactor::Table { name, args, alias, .. } = factor else { return ControlFlow::Continue(()) };
+        let Some(call) = args.as_ref() else { return ControlFlow::Continue(()) };
+        let function = name.to_string().to_ascii_lowercase();
+        let Some(kind) = TableKind::of_function(&function) else {
+            self.other_functions.insert(function);
+            return ControlFlow::Continue(());
+        };
+        let [FunctionArg::Unnamed(FunctionArgExpr::Expr(files)), options @ ..] = &call.args[..] else {
+            return ControlFlow::Break(one_name(&function));
+        };
+        let Some(patterns) = patterns(files) else { return ControlFlow::Break(one_name(&function)) };
+        let arguments: Vec<String> = call.args.iter().map(ToString::to_string).collect();
+        let key = format!("{function}({})", arguments.join(", "));
+        let (path, options) = (vec![key.clone()], options.to_vec());
+        let table = TableRef { path, patterns, spelling: None, kind, function: function.clone(), options };
+        self.readers.insert(key.clone(), table);
+        *name = ObjectName::from(vec![Ident::with_quote('"', key)]);
+        *args = None;
+        // So that columns can be called `lines.line`.
+        alias.get_or_insert_with(|| TableAlias {
+            explicit: true,
+            name: Ident::new(function),
+            columns: Vec::new(),
+            at: None,
+        });
+        ControlFlow::Continue(())
+    }
+}
+
+/// The names of files in `'a.csv'` or `['a.csv', 'b.csv']`.
+fn patterns(files: &Expr) -> Option<Vec<String>> {
+    match files {
+        Expr::Value(value) => match &value.value {
+            Value::SingleQuotedString(pattern) => Some(vec![pattern.clone()]),
+            _ => None,
+        },
+        Expr::Array(several) if !several.elem.is_empty() => {
+            let all: Option<Vec<_>> = several.elem.iter().map(patterns).collect();
+            Some(all?.concat())
+        }
+        _ => None,
+    }
+}
+
+fn one_name(function: &str) -> Error {
+    Error::invalid(
+        format!("{function} wants the name of files in quotes, or a list of names"),
+        format!("for example {function}('bucket/*.txt') or {function}(['a.txt', 'b.txt'])"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::sql::parser::DFParser;
+
+    use super::*;
+
+    fn of(sql: &str) -> Result<Vec<(String, TableKind)>> {
+        let mut statement = DFParser::parse_sql(sql).unwrap().pop_front().unwrap();
+        let mut found: Vec<_> =
+            table_refs(&mut statement)?.into_iter().map(|found| (found.patterns.join(" "), found.kind)).collect();
+        found.sort_by(|one, other| one.0.cmp(&other.0));
+        Ok(found)
+    }
+
+    #[test]
+    fn names_paths_and_calls_are_found_wherever_they_are() {
+        let sql = "WITH c AS (SELECT * FROM 'trips/*.parquet') \
+                   SELECT * FROM c JOIN Orders o ON true WHERE EXISTS (SELECT 1 FROM read_csv('a b.csv')) \
+                   UNION ALL SELECT * FROM trips.january, lines('x/*.log'), generate_series(1, 3), \
+                   read_json(['y.json', 'z/*'])";
+        assert_eq!(
+            of(sql).unwrap(),
+            [
+                ("a b.csv".into(), TableKind::Csv),
+                ("orders".into(), TableKind::ByName),
+                ("trips.january".into(), TableKind::ByName),
+                ("trips/*.parquet".into(), TableKind::ByName),
+                ("x/*.log".into(), TableKind::Lines),
+                ("y.json z/*".into(), TableKind::Json),
+            ]
+        );
+    }
+
+    #[test]
+    fn a_name_with_capitals_keeps_its_spelling_beside_the_small_letters() {
+        let mut statement = DFParser::parse_sql("SELECT * FROM Rides, fares").unwrap().pop_front().unwrap();
+        let mut found = table_refs(&mut statement).unwrap();
+        found.sort_by(|one, other| one.path.cmp(&other.path));
+        let spellings: Vec<_> = found.iter().map(|table| table.spelling.as_deref()).collect();
+        assert_eq!(spellings, [None, Some("Rides")]);
+    }
+
+    #[test]
+    fn a_call_without_a_name_says_what_it_wants() {
+        assert!(matches!(of("SELECT * FROM words(3)"), Err(Error::Invalid { .. })));
+        assert!(matches!(of("SELECT * FROM lines()"), Err(Error::Invalid { .. })));
+    }
+}

@@ -1,0 +1,270 @@
+//! What the parser takes and DataFusion leaves out without a word: put in
+//! other words that it has, or refused by name.
+
+use std::collections::HashSet;
+use std::ops::ControlFlow;
+use std::sync::LazyLock;
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, Fetch, Function, FunctionArguments, GroupByExpr, GroupByWithModifier, LimitClause, OrderByExpr, OrderByKind,
+    OrderByOptions, Query, Select, SelectFlavor, SelectItem, SetExpr, Statement, TableFactor, TableWithJoins, Value,
+    VisitorMut,
+};
+use shoal_types::{Error, Result};
+
+use crate::binder::has_columns;
+use crate::dialect::written;
+use crate::walk::walk;
+
+/// Makes sure that all of a query counts.
+///
+/// # Errors
+/// Each part that would not is refused by name.
+pub(super) fn understood(statement: &mut Statement) -> Result<()> {
+    walk(statement, &mut Dialect)
+}
+
+struct Dialect;
+
+impl VisitorMut for Dialect {
+    type Break = Error;
+
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        if let Some(fetch) = query.fetch.take() {
+            limit(query, fetch)?;
+        }
+        if let Some(order) = &mut query.order_by
+            && let Some(options) = by_all(&mut order.kind)
+        {
+            match columns(&query.body) {
+                Some(count) => order.kind = by_numbers(count, options),
+                // DataFusion counts those of a SELECT alone.
+                None if matches!(query.body.as_ref(), SetExpr::Select(_)) => {}
+                None => around(query)?,
+            }
+        }
+        refuse(!query.locks.is_empty(), "FOR UPDATE", "queries lock nothing: leave it out")?;
+        refuse(query.for_clause.is_some(), "FOR XML, JSON or BROWSE", "choose how rows are written: --format json")?;
+        refuse(query.format_clause.is_some(), "FORMAT", "choose how rows are written: --format json")?;
+        refuse(query.settings.is_some(), "SETTINGS", "leave it out")
+    }
+
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        if matches!(select.flavor, SelectFlavor::FromFirstNoSelect) {
+            // FROM t alone is all of t.
+            select.projection = vec![SelectItem::Wildcard(Default::default())];
+            select.flavor = SelectFlavor::FromFirst;
+        }
+        group_with(&mut select.group_by)?;
+        refuse(select.prewhere.is_some(), "PREWHERE", "say WHERE")?;
+        refuse(!select.connect_by.is_empty(), "CONNECT BY", "use WITH RECURSIVE")?;
+        refuse(!select.distribute_by.is_empty(), "DISTRIBUTE BY", "leave it out: rows are spread by themselves")?;
+        refuse(select.value_table_mode.is_some(), "SELECT AS STRUCT or VALUE", "use named_struct('name', value, …)")?;
+        refuse(select.exclude.is_some(), "EXCLUDE behind the columns", "put it behind the star: SELECT * EXCLUDE (a)")
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
+        const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
+        match factor {
+            TableFactor::Table { sample, version, with_ordinality, partitions, json_path, with_hints, .. } => {
+                refuse(sample.is_some(), "TABLESAMPLE", SAMPLE)?;
+                refuse(version.is_some(), "a table as of another time", "a query reads what is there now")?;
+                refuse(*with_ordinality, "WITH ORDINALITY", "use row_number() OVER ()")?;
+                refuse(!partitions.is_empty(), "PARTITION behind a table", "use WHERE, or name fewer files")?;
+                refuse(json_path.is_some(), "a path behind a table", "choose the part in SELECT")?;
+                refuse(!with_hints.is_empty(), "a hint behind a table", "leave out WITH (…)")
+            }
+            TableFactor::Derived { sample, .. } => refuse(sample.is_some(), "TABLESAMPLE", SAMPLE),
+            TableFactor::Function { with_ordinality, .. } => {
+                refuse(*with_ordinality, "WITH ORDINALITY", "use row_number() OVER ()")
+            }
+            _ => ControlFlow::Continue(()),
+        }
+    }
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        let Expr::Function(function) = expr else { return ControlFlow::Continue(()) };
+        let has_parameters = !matches!(function.parameters, FunctionArguments::None);
+        refuse(has_parameters, &format!("{}(…)(…)", function.name), "put all arguments into one pair of parentheses")?;
+        match clause_of_aggregates(function) {
+            Some(clause) if SCALAR.contains(&function.name.to_string().to_ascii_lowercase()) => refuse(
+                true,
+                &format!("{clause} with {}", function.name),
+                "only aggregates and window functions have it: this one gives a value for each row",
+            ),
+            _ => ControlFlow::Continue(()),
+        }
+    }
+}
+
+/// How many columns a query gives, if no star is among them.
+fn columns(body: &SetExpr) -> Option<usize> {
+    let is_one = |item: &SelectItem| match item {
+        SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => !has_columns(expr),
+        _ => false,
+    };
+    match body {
+        SetExpr::Select(select) => {
+            let count = select.projection.len();
+            (count > 0 && select.projection.iter().all(is_one)).then_some(count)
+        }
+        SetExpr::Query(query) => columns(&query.body),
+        SetExpr::SetOperation { left, .. } => columns(left),
+        _ => None,
+    }
+}
+
+/// `ORDER BY 1, 2, …`.
+fn by_numbers(count: usize, options: OrderByOptions) -> OrderByKind {
+    let number = |at: usize| Expr::value(Value::Number(at.to_string(), false));
+    let one = |at| OrderByExpr { expr: number(at), options: options.clone(), with_fill: None };
+    OrderByKind::Expressions((1..=count).map(one).collect())
+}
+
+/// Puts a SELECT around UNION and the like, of which DataFusion does not know
+/// the columns to order by.
+fn around(query: &mut Query) -> ControlFlow<Error> {
+    let mut around = match written("SELECT * FROM (SELECT 1) AS \"__rows\"") {
+        Ok(around) => around,
+        Err(error) => return ControlFlow::Break(error),
+    };
+    std::mem::swap(&mut query.body, &mut around.body);
+    if let SetExpr::Select(select) = query.body.as_mut()
+        && let [TableWithJoins { relation: TableFactor::Derived { subquery, .. }, .. }] = &mut select.from[..]
+    {
+        subquery.body = around.body;
+    }
+    ControlFlow::Continue(())
+}
+
+fn refuse(is_there: bool, what: &str, hint: &str) -> ControlFlow<Error> {
+    match is_there {
+        true => ControlFlow::Break(Error::invalid(format!("{what} is not supported"), hint)),
+        false => ControlFlow::Continue(()),
+    }
+}
+
+/// How rows are ordered by all columns, if they are; the parser takes ALL for one of that name.
+fn by_all(order: &mut OrderByKind) -> Option<OrderByOptions> {
+    if let OrderByKind::Expressions(exprs) = order
+        && let [only] = &exprs[..]
+        && matches!(&only.expr, Expr::Identifier(name) if name.quote_style.is_none() && name.value.eq_ignore_ascii_case("all"))
+    {
+        *order = OrderByKind::All(only.options.clone());
+    }
+    match order {
+        OrderByKind::All(options) => Some(options.clone()),
+        OrderByKind::Expressions(_) => None,
+    }
+}
+
+/// `FETCH FIRST 5 ROWS ONLY` is the standard's `LIMIT 5`.
+fn limit(query: &mut Query, fetch: Fetch) -> ControlFlow<Error> {
+    refuse(fetch.with_ties, "FETCH … WITH TIES", "use rank() OVER (ORDER BY …) <= n in a subquery")?;
+    refuse(fetch.percent, "FETCH … PERCENT", "use ntile(100) OVER (ORDER BY …) <= n in a subquery")?;
+    let one = || Expr::value(Value::Number("1".into(), false));
+    let wanted = Some(fetch.quantity.unwrap_or_else(one));
+    match &mut query.limit_clause {
+        Some(LimitClause::LimitOffset { limit: limit @ None, .. }) => *limit = wanted,
+        Some(_) => return refuse(true, "FETCH beside LIMIT", "leave out one of them"),
+        none => *none = Some(LimitClause::LimitOffset { limit: wanted, offset: None, limit_by: Vec::new() }),
+    }
+    ControlFlow::Continue(())
+}
+
+/// `GROUP BY a, b WITH ROLLUP` is the standard's `GROUP BY ROLLUP (a, b)`.
+fn group_with(group_by: &mut GroupByExpr) -> ControlFlow<Error> {
+    const HINT: &str = "say GROUP BY ROLLUP (a, b), CUBE (a, b) or GROUPING SETS ((a), (b))";
+    let (exprs, modifiers) = match group_by {
+        GroupByExpr::All(modifiers) => return refuse(!modifiers.is_empty(), "GROUP BY ALL WITH …", HINT),
+        GroupByExpr::Expressions(exprs, modifiers) => (exprs, modifiers),
+    };
+    let sets = |exprs: &mut Vec<Expr>| std::mem::take(exprs).into_iter().map(|expr| vec![expr]).collect();
+    match &modifiers[..] {
+        [] => return ControlFlow::Continue(()),
+        [GroupByWithModifier::Rollup] => *exprs = vec![Expr::Rollup(sets(exprs))],
+        [GroupByWithModifier::Cube] => *exprs = vec![Expr::Cube(sets(exprs))],
+        _ => return refuse(true, "this way of GROUP BY … WITH …", HINT),
+    }
+    modifiers.clear();
+    ControlFlow::Continue(())
+}
+
+/// A clause that only counts for functions of several rows.
+fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
+    let (is_distinct, is_ordered) = match &function.args {
+        FunctionArguments::List(list) => (list.duplicate_treatment.is_some(), !list.clauses.is_empty()),
+        _ => (false, false),
+    };
+    match function {
+        Function { over: Some(_), .. } => Some("OVER"),
+        Function { filter: Some(_), .. } => Some("FILTER"),
+        Function { null_treatment: Some(_), .. } => Some("IGNORE or RESPECT NULLS"),
+        Function { within_group, .. } if !within_group.is_empty() => Some("WITHIN GROUP"),
+        _ if is_distinct => Some("DISTINCT"),
+        _ if is_ordered => Some("ORDER BY"),
+        _ => None,
+    }
+}
+
+/// Names of functions that give a value for each row.
+static SCALAR: LazyLock<HashSet<String>> = LazyLock::new(|| {
+    let functions = datafusion::functions::all_default_functions().into_iter();
+    let functions = functions.chain(datafusion::functions_nested::all_default_nested_functions());
+    functions.flat_map(|function| [vec![function.name().to_owned()], function.aliases().to_vec()].concat()).collect()
+});
+
+#[cfg(test)]
+mod tests {
+    use datafusion::sql::parser::{DFParser, Statement as DfStatement};
+
+    use super::*;
+
+    fn check(sql: &str) -> Result<String> {
+        let Some(DfStatement::Statement(mut statement)) = DFParser::parse_sql(sql).unwrap().pop_front() else {
+            panic!("{sql}")
+        };
+        understood(&mut statement).map(|()| statement.to_string())
+    }
+
+    // Each was left out, and the answer was another one's.
+    #[test]
+    fn what_would_be_left_out_is_refused_by_name() {
+        for (sql, name) in [
+            ("SELECT * FROM t TABLESAMPLE (10 PERCENT)", "TABLESAMPLE"),
+            ("SELECT * FROM (SELECT 1 FROM t TABLESAMPLE BERNOULLI (1)) q", "TABLESAMPLE"),
+            ("SELECT 1 FROM t FOR UPDATE", "FOR UPDATE"),
+            ("SELECT 1 WHERE EXISTS (SELECT 1 FROM t DISTRIBUTE BY a)", "DISTRIBUTE BY"),
+            ("SELECT quantile(0.5)(x) FROM t", "quantile"),
+            ("SELECT upper(x) OVER () FROM t", "OVER"),
+            ("SELECT abs(x) FILTER (WHERE x > 1) FROM t", "FILTER"),
+            ("SELECT a, sum(b) FROM t GROUP BY a WITH TOTALS", "GROUP BY"),
+            ("SELECT a FROM t FETCH FIRST 3 ROWS WITH TIES", "WITH TIES"),
+        ] {
+            let Err(Error::Invalid { what, hint }) = check(sql) else { panic!("taken: {sql}") };
+            assert!(what.contains(name) && !hint.is_empty(), "{sql}: {what}");
+        }
+    }
+
+    #[test]
+    fn what_can_be_said_otherwise_is() {
+        for (sql, same) in [
+            ("FROM t", "FROM t SELECT *"),
+            ("SELECT a FROM t FETCH FIRST 3 ROWS ONLY", "SELECT a FROM t LIMIT 3"),
+            ("SELECT a FROM t OFFSET 2 ROWS FETCH NEXT ROW ONLY", "SELECT a FROM t LIMIT 1 OFFSET 2 ROWS"),
+            ("SELECT a FROM t GROUP BY a, b WITH ROLLUP", "SELECT a FROM t GROUP BY ROLLUP (a, b)"),
+            (
+                "SELECT a FROM t UNION SELECT b FROM t ORDER BY ALL DESC LIMIT 1",
+                "SELECT a FROM t UNION SELECT b FROM t ORDER BY 1 DESC LIMIT 1",
+            ),
+            (
+                "SELECT * FROM t UNION SELECT b FROM t ORDER BY ALL",
+                "SELECT * FROM (SELECT * FROM t UNION SELECT b FROM t) AS \"__rows\" ORDER BY ALL",
+            ),
+            ("SELECT a, count(*) FROM t ORDER BY ALL", "SELECT a, count(*) FROM t ORDER BY 1, 2"),
+            ("SELECT sum(DISTINCT a) FILTER (WHERE b) FROM t", "SELECT sum(DISTINCT a) FILTER (WHERE b) FROM t"),
+        ] {
+            assert_eq!(check(sql).unwrap(), same, "{sql}");
+        }
+    }
+}

@@ -1,0 +1,417 @@
+//! What the beginning of a CSV file tells of all of it.
+
+use arrow::datatypes::DataType;
+use shoal_types::Format;
+
+use super::values::{Decimal, float, holds, may_be_thousands, widened};
+use super::{Dialect, Options, Records, Spelling};
+
+/// The separator is found by this many bytes. The cutter of chunks and the
+/// reader look at the same ones, and so find the same separator.
+pub const HEAD_BYTES: usize = 64 << 10;
+
+/// Records that are looked at.
+const RECORDS_MAX: usize = 100;
+
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// How a file is written, and the names of its columns.
+#[derive(Debug, Clone)]
+pub struct Head {
+    pub dialect: Dialect,
+    /// As written; empty ones for a file without a header.
+    pub names: Vec<String>,
+    pub has_header: bool,
+}
+
+/// Why the beginning of a file cannot be made sense of, and the remedy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Complaint {
+    pub what: String,
+    pub hint: String,
+}
+
+/// What separates the fields of a file of that name that begins with `head`,
+/// of which [`HEAD_BYTES`] are looked at, or is that.
+pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
+    let mark = if head.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+    // Less by a mark: a reader may not see it.
+    let end = head.len().min(HEAD_BYTES - BYTE_ORDER_MARK.len() + mark);
+    let is_whole = is_whole && end == head.len();
+    let head = &head[mark..end];
+    let above = Above::of(head, 0, Some(b'#'));
+    above.separator.unwrap_or_else(|| guessed(Format::delimiter_of_name(name), &head[above.bytes..], is_whole))
+}
+
+impl Head {
+    /// Of a file that begins with the records in `text`, or is that, and has
+    /// this separator unless the query says otherwise.
+    pub fn of(text: &[u8], separator: u8, told: &Options) -> Result<Self, Complaint> {
+        if told.comment.is_some() && text.contains(&b'\r') && !text.contains(&b'\n') {
+            // The parser ends a comment at a newline alone, and would leave out the rows behind it.
+            return Err(Complaint {
+                what: "its lines end in carriage returns alone, which does not go with 'comment'".into(),
+                hint: "leave the option out, or give the file newlines: tr '\\r' '\\n' < FILE".into(),
+            });
+        }
+        let mut dialect = told.dialect(separator);
+        let above = Above::of(text, told.skipped_lines, dialect.comment.or(Some(b'#')));
+        let mut begin = above.bytes;
+        if told.delimiter.is_none() && told.skipped_lines > 0 {
+            // The separator was looked for in what is skipped.
+            dialect.delimiter = above.separator.unwrap_or_else(|| guessed(separator, &text[begin..], true));
+        }
+        let mut records = read(&dialect, &text[begin..]);
+        // A last comment above that has as many fields as the rows below is their header.
+        if let Some(comment) = above.last_comment
+            && told.comment.is_none()
+            && is_data(&records, &dialect.spelling)
+        {
+            let with_comment = read(&dialect, &text[comment..]);
+            if with_comment.len() > 1 && with_comment.width(0) == with_comment.width(1) {
+                (begin, records) = (comment, with_comment);
+            }
+        }
+        dialect.spelling.decimal = told.decimal.unwrap_or_else(|| decimal(&records, dialect.delimiter));
+        dialect.is_spaced = is_spaced(&records, dialect.delimiter);
+        if records.len() == 0 {
+            dialect.skipped_bytes = begin as u64;
+            return Ok(Self { dialect, names: Vec::new(), has_header: false });
+        }
+        let has_header = told.header.unwrap_or_else(|| !is_data(&records, &dialect.spelling));
+        let width = common_width(&records);
+        if has_header && told.header.is_none() && told.skipped_lines == 0 {
+            title(&records, width, text, begin, &dialect)?;
+        }
+        let names = if has_header {
+            let name = |name: &[u8]| String::from_utf8_lossy(name).trim().to_owned();
+            let mut names: Vec<String> = records.fields(0).map(name).collect();
+            // Separators at the end of lines make no column without a name or a value.
+            let is_nothing =
+                |at: usize| (1..records.len()).all(|record| records.field(record, at).trim_ascii().is_empty());
+            while names.len() > 1 && names.last().is_some_and(String::is_empty) && is_nothing(names.len() - 1) {
+                names.pop();
+            }
+            begin += first_record_bytes(&dialect, &text[begin..]);
+            names
+        } else {
+            vec![String::new(); width]
+        };
+        dialect.skipped_bytes = begin as u64;
+        Ok(Self { dialect, names, has_header })
+    }
+}
+
+/// What stands above the header: a byte order mark, lines that were to be
+/// skipped, blank ones, `sep=;`, comments.
+#[derive(Debug, Default)]
+struct Above {
+    bytes: usize,
+    separator: Option<u8>,
+    /// Where the last comment begins, if it stands right above the rest.
+    last_comment: Option<usize>,
+}
+
+impl Above {
+    fn of(text: &[u8], skipped_lines: usize, comment: Option<u8>) -> Self {
+        let mut above = Self { bytes: if text.starts_with(BYTE_ORDER_MARK) { 3 } else { 0 }, ..Self::default() };
+        for _ in 0..skipped_lines {
+            above.bytes += line(&text[above.bytes..]).1;
+        }
+        loop {
+            let (first, bytes) = line(&text[above.bytes..]);
+            if bytes == 0 {
+                return above;
+            }
+            if let [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator] = first {
+                above.separator = Some(*separator);
+            } else if !first.is_empty() && first.first().copied() == comment {
+                above.last_comment = Some(above.bytes);
+            } else if first.iter().all(|byte| matches!(byte, b' ' | b'\t' | b',' | b';' | b'|')) {
+                // Blank, or a row of a sheet without a value.
+                above.last_comment = None;
+            } else {
+                return above;
+            }
+            above.bytes += bytes;
+        }
+    }
+}
+
+/// The first line without its end, and the bytes that it takes with it.
+fn line(text: &[u8]) -> (&[u8], usize) {
+    let Some(end) = memchr::memchr2(b'\n', b'\r', text) else { return (text, text.len()) };
+    let is_pair = text[end] == b'\r' && text.get(end + 1) == Some(&b'\n');
+    (&text[..end], end + 1 + usize::from(is_pair))
+}
+
+/// The first records; one that was cut off is none of them.
+fn first_records(dialect: &Dialect, head: &[u8], is_whole: bool) -> Records {
+    let mut records = Records::new(dialect);
+    records.push(head, RECORDS_MAX);
+    if is_whole && records.len() < RECORDS_MAX {
+        records.finish();
+    }
+    records
+}
+
+/// The first of these records, which are there to their end.
+fn read(dialect: &Dialect, text: &[u8]) -> Records {
+    first_records(dialect, text, true)
+}
+
+fn first_record_bytes(dialect: &Dialect, text: &[u8]) -> usize {
+    let taken = Records::new(dialect).push(text, 1);
+    // Of a pair that ends a line the first has ended the record.
+    taken + usize::from(text[..taken].ends_with(b"\r") && text.get(taken) == Some(&b'\n'))
+}
+
+/// The separator by which most records have the same number of fields.
+fn guessed(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
+    let mut best = (0, by_name);
+    for delimiter in [by_name, b';', b'\t', b'|', b','] {
+        let records = first_records(&Dialect::new(delimiter), text, is_whole);
+        let width = common_width(&records);
+        if width < 2 {
+            continue;
+        }
+        let alike = (0..records.len()).filter(|record| records.width(*record) == width).count();
+        let share = alike * 1000 / records.len();
+        let beats = match delimiter {
+            // Numbers with decimal commas fall into pieces of their own.
+            b';' if share == best.0 => best.1 == b',' && has_only_decimal_commas(text),
+            _ => share > best.0,
+        };
+        if beats {
+            best = (share, delimiter);
+        }
+    }
+    best.1
+}
+
+fn has_only_decimal_commas(text: &[u8]) -> bool {
+    memchr::memchr_iter(b',', text).all(|at| {
+        let is_digit = |at: Option<usize>| at.and_then(|at| text.get(at)).is_some_and(u8::is_ascii_digit);
+        is_digit(at.checked_sub(1)) && is_digit(Some(at + 1))
+    })
+}
+
+/// How many fields most records have.
+fn common_width(records: &Records) -> usize {
+    let mut widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
+    widths.sort_unstable();
+    let mut runs: Vec<(usize, usize)> = Vec::new();
+    for width in widths {
+        match runs.last_mut() {
+            Some((count, last)) if *last == width => *count += 1,
+            _ => runs.push((1, width)),
+        }
+    }
+    runs.into_iter().max().map_or(0, |(_, width)| width)
+}
+
+fn str_of(field: &[u8]) -> &str {
+    std::str::from_utf8(field).unwrap_or("\u{fffd}")
+}
+
+/// The type of each column in the records from `from` on.
+fn types(records: &Records, from: usize, width: usize, spelling: &Spelling) -> Vec<DataType> {
+    let mut types = vec![DataType::Null; width];
+    for record in from..records.len() {
+        for (known, field) in types.iter_mut().zip(records.fields(record)) {
+            let field = str_of(field);
+            if !field.is_empty() && !holds(known, field, spelling) {
+                *known = widened(known, field, spelling);
+            }
+        }
+    }
+    types
+}
+
+/// Whether the first record is a row like the others, and not their header:
+/// it has a value that is no name, and fits into every column.
+fn is_data(records: &Records, spelling: &Spelling) -> bool {
+    if records.len() < 2 {
+        return false;
+    }
+    let first: Vec<&str> = records.fields(0).map(str_of).collect();
+    let below = types(records, 1, first.len(), spelling);
+    let fits = |(field, known): (&&str, &DataType)| {
+        field.is_empty() || matches!(known, DataType::Null | DataType::Utf8View) || holds(known, field, spelling)
+    };
+    if records.width(1) != first.len() || !first.iter().zip(&below).all(fits) {
+        return false;
+    }
+    let numbers: Vec<i64> = first.iter().filter_map(|field| field.parse().ok()).collect();
+    // `region,1,2,3` names months, and `1,2,3` nothing.
+    let counts =
+        numbers.len() > 2 && numbers.len() < first.len() && numbers.windows(2).all(|pair| pair[1] == pair[0] + 1);
+    let is_year = |field: &str| field.parse().is_ok_and(|number: i64| (1900..2100).contains(&number));
+    let has_years = |column| (1..records.len()).all(|record| is_year(str_of(records.field(record, column))));
+    first.iter().zip(&below).enumerate().any(|(column, (field, known))| {
+        !matches!(known, DataType::Null | DataType::Utf8View)
+            && match widened(&DataType::Null, field, spelling) {
+                DataType::Int64 => !counts && (!is_year(field) || has_years(column)),
+                DataType::Float64 | DataType::Date32 | DataType::Timestamp(..) => true,
+                _ => false,
+            }
+    })
+}
+
+/// Whether a blank stands behind every separator, outside quotes. Values that
+/// have a separator themselves must be in quotes, and often have none before them.
+fn is_spaced(records: &Records, delimiter: u8) -> bool {
+    let from = usize::from(records.len() > 1);
+    let fields = || (from..records.len()).flat_map(|record| records.fields(record).skip(1));
+    let is_spaced = |field: &[u8]| field.starts_with(b" ") && !field.starts_with(b" \"");
+    fields().any(is_spaced) && fields().all(|field| is_spaced(field) || field.contains(&delimiter))
+}
+
+/// Which mark the numbers of the file have before their fractions.
+fn decimal(records: &Records, delimiter: u8) -> Decimal {
+    if delimiter == b',' {
+        return Decimal::Point;
+    }
+    let has = |decimal: Decimal, mark: char| {
+        let is_such = |field: &[u8]| {
+            let field = str_of(field);
+            field.contains(mark) && !may_be_thousands(field, mark) && float(field, decimal).is_some()
+        };
+        (0..records.len()).any(|record| records.fields(record).any(is_such))
+    };
+    if has(Decimal::Comma, ',') {
+        Decimal::Comma
+    } else if delimiter != b';' || has(Decimal::Point, '.') {
+        Decimal::Point
+    } else {
+        Decimal::CommaUnlessThousands
+    }
+}
+
+/// Complains of a title above the header, which would be taken for it.
+fn title(records: &Records, width: usize, text: &[u8], begin: usize, dialect: &Dialect) -> Result<(), Complaint> {
+    let named = |record: usize| records.fields(record).filter(|name| !name.trim_ascii().is_empty()).count();
+    let is_narrow = records.width(0) < width && records.width(0) == 1;
+    let is_alone = records.width(0) == width && named(0) < width && records.len() > 2;
+    if !is_narrow && !is_alone {
+        return Ok(());
+    }
+    let Some(header) = (1..records.len()).find(|record| records.width(*record) == width && named(*record) == width)
+    else {
+        return Ok(());
+    };
+    if is_alone {
+        // The next must be a header: what it says is of no type that the rows below have.
+        let below = types(records, header + 1, width, &dialect.spelling);
+        let names = records.fields(header).map(str_of);
+        let is_header = names.zip(&below).any(|(name, known)| {
+            !matches!(known, DataType::Null | DataType::Utf8View) && !holds(known, name, &dialect.spelling)
+        });
+        if !is_header {
+            return Ok(());
+        }
+    }
+    let mut above = begin + Records::new(dialect).push(&text[begin..], header);
+    above += text[above..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
+    let newlines = memchr::memchr_iter(b'\n', &text[..above]).count();
+    let lines = if newlines == 0 { memchr::memchr_iter(b'\r', &text[..above]).count() } else { newlines };
+    let title = String::from_utf8_lossy(records.field(0, 0)).trim().to_owned();
+    Err(Complaint {
+        what: format!("it begins with '{title}', which looks like a title above the line that names the columns"),
+        hint: format!("say how many lines to skip: read_csv('…', skip => {lines})"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(text: &str) -> Result<Head, Complaint> {
+        Head::of(text.as_bytes(), separator("x.csv", text.as_bytes(), true), &Options::default())
+    }
+
+    fn check(text: &str, delimiter: char, names: &[&str], rest: &str) {
+        let head = of(text).unwrap();
+        assert_eq!(char::from(head.dialect.delimiter), delimiter, "{text:?}");
+        assert_eq!(head.names, names, "{text:?}");
+        assert_eq!(&text[head.dialect.skipped_bytes as usize..], rest, "{text:?}");
+    }
+
+    #[test]
+    fn the_separator_is_found_by_the_fields_that_it_makes() {
+        check("a,b\n1,2\n", ',', &["a", "b"], "1,2\n");
+        check("day;rate\r\n2026-01-05;4,2875\r\n", ';', &["day", "rate"], "2026-01-05;4,2875\r\n");
+        check("id|city\n1|Oslo, N\n2|Rome\n", '|', &["id", "city"], "1|Oslo, N\n2|Rome\n");
+        check("a\tb\n1\t2,5\n", '\t', &["a", "b"], "1\t2,5\n");
+        check("a,b\n1;2,3\n4,5\n", ',', &["a", "b"], "1;2,3\n4,5\n");
+        check("name,note\nx,\"a;b\"\ny,\"c;d\"\n", ',', &["name", "note"], "x,\"a;b\"\ny,\"c;d\"\n");
+        check("1,5;2,5\n3,5;4,5\n", ';', &["", ""], "1,5;2,5\n3,5;4,5\n");
+        check("only\nx\n", ',', &["only"], "x\n");
+    }
+
+    #[test]
+    fn what_stands_above_the_header_is_passed_over() {
+        check("\n\r\na,b\n1,2\n", ',', &["a", "b"], "1,2\n");
+        check("sep=;\na;b\n1;2\n", ';', &["a", "b"], "1;2\n");
+        check("# by station 7\n# in mm\nx,y\n1,2\n", ',', &["x", "y"], "1,2\n");
+        check("#x,y\n1,2\n3,4\n", ',', &["#x", "y"], "1,2\n3,4\n");
+        check("a,b,c,\n1,2,3\n4,5,6\n", ',', &["a", "b", "c"], "1,2,3\n4,5,6\n");
+        check("a,b,\n1,2,\n4,5,\n", ',', &["a", "b"], "1,2,\n4,5,\n");
+        check("a,\"b\nc\"\n1,2\n", ',', &["a", "b\nc"], "1,2\n");
+        check("id,state\r1,open\r2,shut\r", ',', &["id", "state"], "1,open\r2,shut\r");
+    }
+
+    #[test]
+    fn comments_are_refused_where_they_would_take_the_rows_behind_them() {
+        let told = Options { comment: Some(b'#'), ..Options::default() };
+        assert!(Head::of(b"a,b\r1,2\r#x\r3,4\r", b',', &told).unwrap_err().what.contains("carriage returns"));
+        assert!(Head::of(b"a,b\r\n1,2\r\n#x\r\n3,4\r\n", b',', &told).is_ok());
+    }
+
+    #[test]
+    fn a_first_row_of_values_is_no_header() {
+        for (text, has_header) in [
+            ("1,20.5,2026-01-01\n2,30.5,2026-01-02\n", false),
+            ("1,2\n3,4\n", false),
+            ("Ada,30\nIvo,25\n", false),
+            ("name,age\nIvo,25\n", true),
+            ("name,city\nIvo,Oslo\n", true),
+            ("region,2024,2025\nNord,5,6\n", true),
+            ("2024,2025\n5,6\n", true),
+            ("2024,5\n2025,6\n", false),
+            ("region,1,2,3\nNord,5,6,7\n", true),
+            ("1,2,3\n", true),
+            ("id,1.5\n7,2.5\n", true),
+        ] {
+            assert_eq!(of(text).unwrap().has_header, has_header, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_title_above_the_header_is_told_with_the_lines_to_skip() {
+        for (text, lines) in [
+            ("Sales 2024\nregion,amount\nNord,5\nOst,6\n", 1),
+            ("Sales 2024\n\nregion,amount\nNord,5\nOst,6\n", 2),
+            ("\nSales 2024,,\n,,\nregion,amount,day\nNord,5,6\nOst,6,7\n", 3),
+            ("Sales 2024,,Costs\nregion,amount,day\nNord,5,6\nOst,6,7\n", 1),
+        ] {
+            let complaint = of(text).unwrap_err();
+            assert!(complaint.what.contains("'Sales 2024'"), "{complaint:?}");
+            assert!(complaint.hint.contains(&format!("skip => {lines})")), "{text:?}: {complaint:?}");
+        }
+        check(",a\n1,2\n3,4\n", ',', &["", "a"], "1,2\n3,4\n");
+    }
+
+    #[test]
+    fn the_decimal_mark_is_that_of_numbers_that_leave_no_doubt() {
+        for (text, decimal) in [
+            ("a;b\n1,5;x\n", Decimal::Comma),
+            ("a;b\n1.5;x\n", Decimal::Point),
+            ("a;b\n1,234;x\n", Decimal::CommaUnlessThousands),
+            ("a;b\n1.234;x\n", Decimal::CommaUnlessThousands),
+            ("a,b\n1.234,x\n", Decimal::Point),
+        ] {
+            assert_eq!(of(text).unwrap().dialect.spelling.decimal, decimal, "{text:?}");
+        }
+    }
+}

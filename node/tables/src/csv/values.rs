@@ -1,0 +1,369 @@
+//! Which value a field of a CSV file is, and of which type.
+//!
+//! A type takes a text only if nothing of it is lost: what was read says the
+//! same as what was written. `01220`, `+4712345678`, `1_000`, `12E5` and a
+//! number of 20 digits are text, as is a column that has one of them.
+
+use std::borrow::Cow;
+
+use arrow::datatypes::{DataType, TimeUnit};
+use chrono::{NaiveDate, NaiveDateTime};
+use serde::{Deserialize, Serialize};
+
+use crate::table::widen;
+
+/// Whole numbers up to this are floats without loss.
+const EXACT_FLOAT_MAX: u64 = 1 << 53;
+
+/// How numbers and days are written in a file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Spelling {
+    pub decimal: Decimal,
+    /// What stands between thousands, as in `1.234,56`.
+    pub thousands: Option<char>,
+    /// As in `%d.%m.%Y`; `None` for those of ISO 8601.
+    pub date: Option<String>,
+    pub timestamp: Option<String>,
+}
+
+/// What stands before the fraction of a number.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Decimal {
+    #[default]
+    Point,
+    Comma,
+    /// A comma, unless it could be one between thousands: `1,234` is text.
+    CommaUnlessThousands,
+}
+
+impl Decimal {
+    fn byte(self) -> char {
+        match self {
+            Self::Point => '.',
+            Self::Comma | Self::CommaUnlessThousands => ',',
+        }
+    }
+}
+
+/// Whether the number could have `mark` between its thousands, as in `12,345`.
+pub(crate) fn may_be_thousands(text: &str, mark: char) -> bool {
+    let text = text.trim_ascii();
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    digits.split_once(mark).is_some_and(|(whole, rest)| {
+        (1..=3).contains(&whole.len()) && whole != "0" && rest.len() == 3 && rest.bytes().all(|b| b.is_ascii_digit())
+    })
+}
+
+/// Characters of a value that an error shows.
+const SHOWN_CHARS_MAX: usize = 60;
+
+/// A value as an error shows it.
+pub(crate) fn shown(text: &str) -> String {
+    match text.char_indices().nth(SHOWN_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// A type in the words of SQL.
+pub(crate) fn type_name(data_type: &DataType) -> String {
+    match data_type {
+        DataType::Boolean => "BOOLEAN".into(),
+        DataType::Int64 => "BIGINT".into(),
+        DataType::Float64 => "DOUBLE".into(),
+        DataType::Date32 => "DATE".into(),
+        DataType::Timestamp(_, None) => "TIMESTAMP".into(),
+        other => other.to_string().to_uppercase(),
+    }
+}
+
+/// Whether a column of that type holds what was written.
+pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &Spelling) -> bool {
+    match data_type {
+        DataType::Null => false,
+        DataType::Boolean => boolean(text).is_some(),
+        DataType::Int64 => integer(&ungrouped(text, spelling)).is_some(),
+        DataType::Float64 => float(&ungrouped(text, spelling), spelling.decimal).is_some(),
+        DataType::Date32 => date(text, spelling).is_some(),
+        DataType::Timestamp(unit, None) => timestamp(text, *unit, spelling).is_some(),
+        _ => true,
+    }
+}
+
+/// The least type that holds what was written as well as what `known` does.
+pub(crate) fn widened(known: &DataType, text: &str, spelling: &Spelling) -> DataType {
+    const GUESSES: [DataType; 6] = [
+        DataType::Int64,
+        DataType::Float64,
+        DataType::Boolean,
+        DataType::Date32,
+        DataType::Timestamp(TimeUnit::Microsecond, None),
+        DataType::Timestamp(TimeUnit::Nanosecond, None),
+    ];
+    let own = GUESSES.into_iter().find(|guess| holds(guess, text, spelling)).unwrap_or(DataType::Utf8View);
+    let both = widen(known, &own, true).unwrap_or(DataType::Utf8View);
+    if holds(&both, text, spelling) { both } else { DataType::Utf8View }
+}
+
+/// A number without what stands between its thousands; any other text as it is.
+pub(crate) fn ungrouped<'a>(text: &'a str, spelling: &Spelling) -> Cow<'a, str> {
+    let Some(mark) = spelling.thousands.filter(|mark| text.contains(*mark)) else { return Cow::Borrowed(text) };
+    let whole = text.trim_ascii().split(spelling.decimal.byte()).next().unwrap_or_default();
+    let mut groups = whole.strip_prefix('-').unwrap_or(whole).split(mark);
+    let first = groups.next().unwrap_or_default();
+    let is_grouped = (1..=3).contains(&first.len()) && groups.all(|group| group.len() == 3);
+    if is_grouped { Cow::Owned(text.replace(mark, "")) } else { Cow::Borrowed(text) }
+}
+
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    let text = text.trim_ascii();
+    if text.eq_ignore_ascii_case("true") {
+        Some(true)
+    } else if text.eq_ignore_ascii_case("false") {
+        Some(false)
+    } else {
+        None
+    }
+}
+
+/// A whole number, in blanks perhaps, without a plus or leading zeros.
+pub(crate) fn integer(text: &str) -> Option<i64> {
+    let text = text.trim_ascii();
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    let is_plain = match digits.as_bytes() {
+        [b'0'] => digits.len() == text.len(),
+        [b'1'..=b'9', rest @ ..] => rest.iter().all(u8::is_ascii_digit),
+        _ => false,
+    };
+    if is_plain { text.parse().ok() } else { None }
+}
+
+/// A number with or without a fraction or an exponent.
+///
+/// An exponent needs a sign or a fraction before it, as programs write it:
+/// `12E5` is rather a code.
+pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
+    let text = text.trim_ascii();
+    let unsigned = text.strip_prefix('-').unwrap_or(text);
+    if matches!(unsigned, "inf" | "Infinity") || matches!(text, "nan" | "NaN") {
+        return text.parse().ok();
+    }
+    let (number, exponent) = match unsigned.find(['e', 'E']) {
+        Some(at) => (&unsigned[..at], Some(&unsigned[at + 1..])),
+        None => (unsigned, None),
+    };
+    let point = decimal.byte();
+    let (whole, fraction) = match number.split_once(point) {
+        Some((whole, fraction)) => (whole, Some(fraction)),
+        None => (number, None),
+    };
+    let all_digits = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
+    let is_whole = all_digits(whole) && (whole.len() == 1 || !whole.starts_with('0'));
+    // A fraction alone is one, as in `.5`.
+    if !is_whole || fraction.is_some_and(|digits| digits.is_empty() || !all_digits(digits)) {
+        return None;
+    }
+    if whole.is_empty() && fraction.is_none() || whole.parse::<u64>().is_ok_and(|whole| whole > EXACT_FLOAT_MAX) {
+        return None;
+    }
+    // No more digits than an u64 has: the number is an id, or text.
+    if whole.len() > 16 {
+        return None;
+    }
+    if decimal == Decimal::CommaUnlessThousands && may_be_thousands(text, ',') {
+        return None;
+    }
+    if let Some(exponent) = exponent {
+        let digits = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+        let is_marked = digits.len() < exponent.len() || fraction.is_some();
+        if digits.is_empty() || digits.len() > 3 || !all_digits(digits) || !is_marked {
+            return None;
+        }
+    }
+    let value: f64 = if point == ',' { text.replacen(',', ".", 1).parse().ok()? } else { text.parse().ok()? };
+    value.is_finite().then_some(value)
+}
+
+/// Days since 1970.
+pub(crate) fn date(text: &str, spelling: &Spelling) -> Option<i32> {
+    let text = text.trim_ascii();
+    let day = match &spelling.date {
+        Some(format) => NaiveDate::parse_from_str(text, format).ok()?,
+        None if text.len() == 10 => iso_date(text.as_bytes())?,
+        None => return None,
+    };
+    i32::try_from(day.signed_duration_since(NaiveDate::default()).num_days()).ok()
+}
+
+/// Units since 1970: of a day with or without a time, and without an offset.
+pub(crate) fn timestamp(text: &str, unit: TimeUnit, spelling: &Spelling) -> Option<i64> {
+    let text = text.trim_ascii();
+    let time = match &spelling.timestamp {
+        Some(format) => NaiveDateTime::parse_from_str(text, format).ok(),
+        None => iso_timestamp(text.as_bytes()),
+    };
+    let time = time.or_else(|| {
+        let days = date(text, spelling)?;
+        NaiveDate::default().checked_add_signed(chrono::TimeDelta::days(days.into()))?.and_hms_opt(0, 0, 0)
+    })?;
+    let time = time.and_utc();
+    let nanoseconds = time.timestamp_subsec_nanos();
+    let has_only = |digits_left: u32| nanoseconds.is_multiple_of(digits_left);
+    match unit {
+        TimeUnit::Second => has_only(1_000_000_000).then(|| time.timestamp()),
+        TimeUnit::Millisecond => has_only(1_000_000).then(|| time.timestamp_millis()),
+        TimeUnit::Microsecond => has_only(1_000).then(|| time.timestamp_micros()),
+        TimeUnit::Nanosecond => time.timestamp_nanos_opt(),
+    }
+}
+
+/// `YYYY-MM-DD`.
+fn iso_date(text: &[u8]) -> Option<NaiveDate> {
+    let [y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2] = text else { return None };
+    let year = number(&[*y1, *y2, *y3, *y4])?;
+    NaiveDate::from_ymd_opt(year as i32, number(&[*m1, *m2])?, number(&[*d1, *d2])?)
+}
+
+/// `YYYY-MM-DD HH:MM`, with seconds and up to nine digits of their fraction
+/// or without, and `T` or a blank between day and time.
+fn iso_timestamp(text: &[u8]) -> Option<NaiveDateTime> {
+    let (day, time) = text.split_at_checked(10)?;
+    let [b'T' | b' ', h1, h2, b':', m1, m2, rest @ ..] = time else { return None };
+    let (second, nanosecond) = match rest {
+        [] => (0, 0),
+        [b':', s1, s2] => (number(&[*s1, *s2])?, 0),
+        [b':', s1, s2, b'.', fraction @ ..] if (1..=9).contains(&fraction.len()) => {
+            (number(&[*s1, *s2])?, number(fraction)? * 10u32.pow(9 - fraction.len() as u32))
+        }
+        _ => return None,
+    };
+    iso_date(day)?.and_hms_nano_opt(number(&[*h1, *h2])?, number(&[*m1, *m2])?, second, nanosecond)
+}
+
+fn number(digits: &[u8]) -> Option<u32> {
+    digits.iter().try_fold(0, |number, digit| digit.is_ascii_digit().then(|| number * 10 + u32::from(digit - b'0')))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn of(texts: &[&str]) -> DataType {
+        let spelling = Spelling::default();
+        let take = |known: DataType, text: &&str| {
+            if holds(&known, text, &spelling) { known } else { widened(&known, text, &spelling) }
+        };
+        texts.iter().fold(DataType::Null, take)
+    }
+
+    #[test]
+    fn a_type_is_guessed_only_where_nothing_is_lost() {
+        const MICROSECONDS: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
+        const NANOSECONDS: DataType = DataType::Timestamp(TimeUnit::Nanosecond, None);
+        for (texts, wanted) in [
+            (&["1", "-20", "0"][..], DataType::Int64),
+            (&["94107", "01220"], DataType::Utf8View),
+            (&["+4712345678"], DataType::Utf8View),
+            (&["9223372036854775807"], DataType::Int64),
+            (&["20240315115719080408"], DataType::Utf8View),
+            (&["1", "0.5"], DataType::Float64),
+            (&["1", "0.5", "9007199254740993"], DataType::Utf8View),
+            (&[".5", "-.25", "1.5e-7", "1e+20", "1.0E5"], DataType::Float64),
+            (&["12E5"], DataType::Utf8View),
+            (&["1", "nan"], DataType::Float64),
+            (&["1_000"], DataType::Utf8View),
+            (&["1,000"], DataType::Utf8View),
+            (&[" 1", "2 "], DataType::Int64),
+            (&[" "], DataType::Utf8View),
+            (&["1", "N/A"], DataType::Utf8View),
+            (&["0x10"], DataType::Utf8View),
+            (&["1."], DataType::Utf8View),
+            (&["-0"], DataType::Float64),
+            (&["true", "FALSE"], DataType::Boolean),
+            (&["true", "yes"], DataType::Utf8View),
+            (&["true", "1"], DataType::Utf8View),
+            (&["2024-02-29"], DataType::Date32),
+            (&["2023-02-29"], DataType::Utf8View),
+            (&["02/01/2014"], DataType::Utf8View),
+            (&["2024-02-29", "2024-03-01 10:30"], MICROSECONDS),
+            (&["2024-03-01T10:30:00.123456"], MICROSECONDS),
+            (&["2024-03-01T10:30:00", "2024-03-01T10:30:00.123456789"], NANOSECONDS),
+            (&["2024-03-01T10:30:00.123456789", "9999-12-31"], DataType::Utf8View),
+            (&["2024-07-01T12:00:00+02:00"], DataType::Utf8View),
+            (&["2024-01-01 24:00:00"], DataType::Utf8View),
+            (&["2024-01-01", "5"], DataType::Utf8View),
+        ] {
+            assert_eq!(of(texts), wanted, "{texts:?}");
+        }
+    }
+
+    #[test]
+    fn a_comma_that_may_stand_between_thousands_is_no_decimal_one() {
+        for (text, surely, perhaps) in [
+            ("4,2875", Some(4.2875), Some(4.2875)),
+            ("0,123", Some(0.123), Some(0.123)),
+            ("1234,567", Some(1234.567), Some(1234.567)),
+            ("1,234", Some(1.234), None),
+            ("-12,345", Some(-12.345), None),
+            ("1.5", None, None),
+            ("7", Some(7.0), Some(7.0)),
+        ] {
+            assert_eq!(float(text, Decimal::Comma), surely, "{text}");
+            assert_eq!(float(text, Decimal::CommaUnlessThousands), perhaps, "{text}");
+        }
+    }
+
+    #[test]
+    fn days_and_times_are_read_by_the_format_that_was_named() {
+        let spelling =
+            Spelling { date: Some("%d/%m/%Y".into()), timestamp: Some("%d/%m/%Y %H:%M".into()), ..Spelling::default() };
+        assert_eq!(date("02/01/1970", &spelling), Some(1));
+        assert_eq!(date("1970-01-02", &spelling), None);
+        assert_eq!(timestamp("01/01/1970 00:01", TimeUnit::Second, &spelling), Some(60));
+        assert_eq!(timestamp("02/01/1970", TimeUnit::Second, &spelling), Some(86_400));
+    }
+
+    #[test]
+    fn thousands_are_grouped_as_was_told() {
+        let spelling = Spelling { decimal: Decimal::Comma, thousands: Some('.'), ..Spelling::default() };
+        for (text, wanted) in [
+            ("1.234,56", Some(1234.56)),
+            ("-1.234.567", Some(-1_234_567.0)),
+            ("99,5", Some(99.5)),
+            ("1.23", None),
+            ("1.2345", None),
+        ] {
+            assert_eq!(float(&ungrouped(text, &spelling), spelling.decimal), wanted, "{text}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_whole_number_reads_back_as_it_was_written(text in "-?[0-9]{1,20}") {
+            if let Some(number) = integer(&text) {
+                prop_assert_eq!(number.to_string(), text);
+            }
+        }
+
+        #[test]
+        fn a_float_that_a_program_writes_is_read_back(value in any::<f64>()) {
+            let written = format!("{value:?}");
+            if value.is_finite() && value.abs() < EXACT_FLOAT_MAX as f64 {
+                prop_assert_eq!(float(&written, Decimal::Point), Some(value), "{}", written);
+            }
+        }
+
+        #[test]
+        fn a_type_that_was_found_holds_all_that_it_was_found_by(
+            texts in prop::collection::vec("-?[0-9]{1,3}([.,e-][0-9]{1,3})?|true|[0-9]{4}-0[1-9]-[0-3][0-9]( 1[0-9]:00)?", 1..6),
+        ) {
+            let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
+            let found = of(&texts);
+            for text in &texts {
+                prop_assert!(holds(&found, text, &Spelling::default()), "{:?} in {}", texts, found);
+            }
+        }
+    }
+}

@@ -1,0 +1,337 @@
+//! Functions of SQL for JSON within texts: `payload ->> '$.user.name'`.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Int64Array, StringBuilder, StringViewArray, StringViewBuilder};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Field};
+use arrow::json::writer::{EncoderOptions, make_encoder};
+use datafusion::common::{Result as DfResult, ScalarValue, exec_datafusion_err, exec_err, plan_err};
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
+use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
+
+use super::text::Peek;
+use super::{Text, Trouble};
+
+/// Characters of a value that an error shows.
+const SHOWN_CHARS_MAX: usize = 60;
+
+pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
+    const ALL: [(What, &str, &[&str]); 6] = [
+        (What::Extract, JSON_EXTRACT, &["json_extract_path"]),
+        (What::ExtractText, JSON_EXTRACT_TEXT, &["json_extract_path_text", "json_value", "json_extract_scalar"]),
+        (What::Length, "json_array_length", &[]),
+        (What::Keys, "json_keys", &["json_object_keys"]),
+        (What::IsValid, "json_valid", &[]),
+        (What::Write, "to_json", &["row_to_json"]),
+    ];
+    ALL.into_iter().map(|(what, name, aliases)| {
+        let signature = Signature::user_defined(Volatility::Immutable);
+        let aliases = aliases.iter().map(|alias| (*alias).to_owned()).collect();
+        Arc::new(ScalarUDF::from(JsonFunction { what, name, aliases, signature }))
+    })
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum What {
+    Extract,
+    ExtractText,
+    Length,
+    Keys,
+    IsValid,
+    Write,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct JsonFunction {
+    what: What,
+    name: &'static str,
+    aliases: Vec<String>,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for JsonFunction {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn aliases(&self) -> &[String] {
+        &self.aliases
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn coerce_types(&self, types: &[DataType]) -> DfResult<Vec<DataType>> {
+        let of = |of: &DataType| match of {
+            DataType::Utf8 | DataType::LargeUtf8 | DataType::Null => DataType::Utf8View,
+            other => other.clone(),
+        };
+        match (self.what, types) {
+            (What::Extract | What::ExtractText, [json, path]) if path.is_string() || path.is_integer() => {
+                Ok(vec![of(json), DataType::Utf8View])
+            }
+            (What::Extract | What::ExtractText, _) => {
+                plan_err!("{} takes JSON and a path, as '$.user.name'", self.name)
+            }
+            (_, [json]) => Ok(vec![of(json)]),
+            _ => plan_err!("{} takes one argument", self.name),
+        }
+    }
+
+    fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        Ok(match self.what {
+            What::Extract | What::ExtractText | What::Write => DataType::Utf8View,
+            What::Length => DataType::Int64,
+            What::Keys => DataType::List(Arc::new(Field::new_list_field(DataType::Utf8, true))),
+            What::IsValid => DataType::Boolean,
+        })
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let constant = args.args.iter().all(|arg| matches!(arg, ColumnarValue::Scalar(_)));
+        let rows = if constant { 1 } else { args.number_rows };
+        let arrays = args.args.iter().map(|arg| arg.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
+        let Some(json) = arrays.first() else { return exec_err!("{} takes an argument", self.name) };
+        let texts = if json.data_type().is_string() && self.what != What::Write {
+            cast(json, &DataType::Utf8View)?
+        } else {
+            written(json)?
+        };
+        let texts = texts.as_string_view();
+        let values: ArrayRef = match self.what {
+            What::Write => Arc::new(texts.clone()),
+            What::Extract | What::ExtractText => {
+                let Some(paths) = arrays.get(1) else { return exec_err!("{} takes a path", self.name) };
+                Arc::new(extracted(texts, paths.as_string_view(), self.what == What::ExtractText)?)
+            }
+            What::Length => {
+                let length = |text: Option<&str>| text.map(length).transpose();
+                Arc::new(texts.iter().map(length).collect::<DfResult<Int64Array>>()?)
+            }
+            What::Keys => {
+                let mut keys = arrow::array::ListBuilder::new(StringBuilder::new());
+                for text in texts {
+                    match text.map(names).transpose()?.flatten() {
+                        Some(names) => keys.append_value(names.into_iter().map(Some)),
+                        None => keys.append_null(),
+                    }
+                }
+                Arc::new(keys.finish())
+            }
+            What::IsValid => {
+                let is_valid = |text: &str| {
+                    let mut read = Text::new(text.as_bytes());
+                    // A number alone may go on.
+                    let whole = format!("{text} ");
+                    read.skip().is_ok() || Text::new(whole.as_bytes()).skip().is_ok()
+                };
+                Arc::new(texts.iter().map(|text| text.map(is_valid)).collect::<arrow::array::BooleanArray>())
+            }
+        };
+        Ok(match constant {
+            true => ColumnarValue::Scalar(ScalarValue::try_from_array(&values, 0)?),
+            false => ColumnarValue::Array(values),
+        })
+    }
+}
+
+/// Values of any type as JSON.
+fn written(values: &ArrayRef) -> DfResult<ArrayRef> {
+    let field = Arc::new(Field::new("value", values.data_type().clone(), true));
+    let options = EncoderOptions::default().with_explicit_nulls(true);
+    let mut encoder = make_encoder(&field, values.as_ref(), &options)?;
+    let (mut texts, mut out) = (StringViewBuilder::with_capacity(values.len()), Vec::new());
+    for at in 0..values.len() {
+        if encoder.is_null(at) {
+            texts.append_null();
+            continue;
+        }
+        out.clear();
+        encoder.encode(at, &mut out);
+        texts.append_value(std::str::from_utf8(&out).map_err(|error| exec_datafusion_err!("{error}"))?);
+    }
+    Ok(Arc::new(texts.finish()))
+}
+
+fn extracted(texts: &StringViewArray, paths: &StringViewArray, unquoted: bool) -> DfResult<StringViewArray> {
+    let mut values = StringViewBuilder::with_capacity(texts.len());
+    let mut known: Option<(&str, Vec<Step>)> = None;
+    for (text, path) in texts.iter().zip(paths) {
+        let (Some(text), Some(path)) = (text, path) else {
+            values.append_null();
+            continue;
+        };
+        let steps = match &known {
+            Some((last, steps)) if *last == path => steps,
+            _ => &known.insert((path, steps(path)?)).1,
+        };
+        let value = found(text, steps).map_err(|trouble| no_json(text, &trouble))?;
+        match value {
+            None => values.append_null(),
+            Some("null") if unquoted => values.append_null(),
+            Some(value) if unquoted && value.starts_with('"') => {
+                values.append_value(Text::new(value.as_bytes()).string().map_err(|trouble| no_json(text, &trouble))?)
+            }
+            Some(value) => values.append_value(value),
+        }
+    }
+    Ok(values.finish())
+}
+
+fn no_json(text: &str, trouble: &Trouble) -> datafusion::error::DataFusionError {
+    let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
+    let what = match trouble {
+        Trouble::Syntax { what, .. } => what.as_str(),
+        Trouble::Misfit { .. } => "it does not fit",
+    };
+    exec_datafusion_err!("'{shown}' is no JSON: {what}; json_valid(…) tells which values are")
+}
+
+/// One step of a path.
+#[derive(Debug, PartialEq)]
+enum Step {
+    Member(String),
+    /// From 0, or from the end where it is negative.
+    Item(i64),
+}
+
+/// The steps of `$.a[0]."b c"`; of `/a/0`; or of a name or number alone.
+fn steps(path: &str) -> DfResult<Vec<Step>> {
+    if let Some(rest) = path.strip_prefix('/') {
+        let step = |part: &str| part.parse().map_or_else(|_| Step::Member(part.to_owned()), Step::Item);
+        return Ok(rest.split('/').map(step).collect());
+    }
+    let Some(mut rest) = path.strip_prefix('$') else {
+        return Ok(vec![path.parse().map_or_else(|_| Step::Member(path.to_owned()), Step::Item)]);
+    };
+    let wrong = || exec_datafusion_err!("'{path}' is no path within JSON; for example '$.items[0].name'");
+    let mut steps = Vec::new();
+    while !rest.is_empty() {
+        let (step, behind) = if let Some(index) = rest.strip_prefix('[') {
+            let (index, behind) = index.split_once(']').ok_or_else(wrong)?;
+            let name = index.trim_matches(['\'', '"']);
+            let step = match index.replace('#', "").parse() {
+                Ok(at) => Step::Item(at),
+                Err(_) if name.len() < index.len() => Step::Member(name.to_owned()),
+                Err(_) => return Err(wrong()),
+            };
+            (step, behind)
+        } else if let Some(name) = rest.strip_prefix(".\"") {
+            let (name, behind) = name.split_once('"').ok_or_else(wrong)?;
+            (Step::Member(name.to_owned()), behind)
+        } else {
+            let name = rest.strip_prefix('.').ok_or_else(wrong)?;
+            let end = name.find(['.', '[']).unwrap_or(name.len());
+            if end == 0 {
+                return Err(wrong());
+            }
+            (Step::Member(name[..end].to_owned()), &name[end..])
+        };
+        steps.push(step);
+        rest = behind;
+    }
+    Ok(steps)
+}
+
+/// The value at the end of the steps, as it is written.
+fn found<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, Trouble> {
+    let mut value = json.trim();
+    for step in steps {
+        let mut text = Text::new(value.as_bytes());
+        let next = match (text.peek()?, step) {
+            (Peek::Object, Step::Member(wanted)) => member(&mut text, wanted)?,
+            // `'$.0'` and `-> '0'` name members too.
+            (Peek::Object, Step::Item(at)) => member(&mut text, &at.to_string())?,
+            (Peek::Array, Step::Item(at)) => {
+                let items = items(&mut text)?;
+                let at = if *at < 0 { at + items.len() as i64 } else { *at };
+                usize::try_from(at).ok().and_then(|at| items.get(at).copied())
+            }
+            _ => None,
+        };
+        let Some(next) = next else { return Ok(None) };
+        value = next;
+    }
+    Ok(Some(value))
+}
+
+/// The value of a member; of several of the name the last.
+fn member<'t>(text: &mut Text<'t>, wanted: &str) -> Result<Option<&'t str>, Trouble> {
+    let mut value = None;
+    let mut next = text.object()?.map(|name| name == wanted);
+    while let Some(is_wanted) = next {
+        if is_wanted {
+            value = Some(text.raw()?)
+        } else {
+            text.skip()?
+        }
+        next = text.next_name()?.map(|name| name == wanted);
+    }
+    Ok(value)
+}
+
+fn items<'t>(text: &mut Text<'t>) -> Result<Vec<&'t str>, Trouble> {
+    let (mut items, mut next) = (Vec::new(), text.array()?);
+    while next.is_some() {
+        items.push(text.raw()?);
+        next = text.next_item()?;
+    }
+    Ok(items)
+}
+
+fn length(json: &str) -> DfResult<i64> {
+    let of = || {
+        let mut text = Text::new(json.as_bytes());
+        match text.peek()? {
+            Peek::Array => Ok(items(&mut text)?.len() as i64),
+            _ => Ok(0),
+        }
+    };
+    of().map_err(|trouble| no_json(json, &trouble))
+}
+
+/// The names of an object's members; `None` of other values.
+fn names(json: &str) -> DfResult<Option<Vec<String>>> {
+    let of = || {
+        let mut text = Text::new(json.as_bytes());
+        if text.peek()? != Peek::Object {
+            return Ok(None);
+        }
+        let (mut names, mut next) = (Vec::new(), text.object()?.map(str::to_owned));
+        while let Some(name) = next {
+            names.push(name);
+            text.skip()?;
+            next = text.next_name()?.map(str::to_owned);
+        }
+        Ok(Some(names))
+    };
+    of().map_err(|trouble| no_json(json, &trouble))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_found_by_its_path() {
+        let json = r#" {"a": {"b c": [1, {"d": "x"}, null]}, "0": true, "a": {"e": -1.50}} "#;
+        for (path, expected) in [
+            ("$", Some(json.trim())),
+            ("$.a.e", Some("-1.50")),
+            ("a", Some(r#"{"e": -1.50}"#)),
+            ("0", Some("true")),
+            ("$.missing.x", None),
+            ("$.a[0]", None),
+        ] {
+            assert_eq!(found(json, &steps(path).unwrap()).unwrap(), expected, "{path}");
+        }
+        let list = r#"{"b c": [1, {"d": "x"}, null]}"#;
+        for path in [r#"$."b c"[1].d"#, "$['b c'][-2].d", "/b c/1/d"] {
+            assert_eq!(found(list, &steps(path).unwrap()).unwrap(), Some("\"x\""), "{path}");
+        }
+        assert!(steps("$a").is_err() && steps("$.a[x]").is_err() && steps("$..a").is_err());
+        assert!(found("{\"a\": 1", &steps("b").unwrap()).is_err());
+    }
+}

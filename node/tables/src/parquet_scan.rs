@@ -1,0 +1,36 @@
+//! Decoded columns of Parquet files, kept for the next query.
+//!
+//! ```text
+//! ColumnScanExec ─▶ access (row groups, and pages, that a filter cannot rule out)
+//!      │
+//!      └─ a whole row group ─▶ each column from the cache, the others by DataFusion's reader
+//!         some of its pages ─▶ all columns by DataFusion's reader
+//! ```
+//!
+//! A scan gives the same batches whatever the cache holds: which rows are read
+//! follows from file and filter, and batches begin anew with each row group.
+
+mod access;
+mod cache;
+mod key_range;
+mod scan;
+
+use std::sync::Arc;
+
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::physical_plan::ExecutionPlan;
+
+pub use cache::ColumnCache;
+pub use key_range::{KeyRange, has_range, narrowed};
+
+use scan::ColumnScanExec;
+
+/// The plan, whose Parquet scans look for columns in the cache first.
+pub fn with_cached_columns(plan: Arc<dyn ExecutionPlan>, cache: &Arc<ColumnCache>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| match ColumnScanExec::of(&node, cache)? {
+        Some(scan) => Ok(Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>)),
+        None => Ok(Transformed::no(node)),
+    })
+    .data()
+}

@@ -1,0 +1,168 @@
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::array::{ArrayData, ArrayRef};
+use arrow::datatypes::DataType;
+use quick_cache::sync::Cache;
+use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+
+/// A column of a row group takes at most this share of the cache.
+const COLUMN_SHARE: u64 = 8;
+
+/// The cache shrinks and grows in steps of this size.
+const ROOM_STEP_BYTES: u64 = 1 << 20;
+
+/// Which column: of a file by its content, as the table has it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct ColumnKey {
+    pub file: Arc<str>,
+    pub row_group: usize,
+    pub name: String,
+    pub data_type: DataType,
+}
+
+/// A column of a row group, batch by batch.
+#[derive(Debug, Clone)]
+pub(super) struct DecodedColumn {
+    pub batches: Arc<Vec<ArrayRef>>,
+    bytes: u64,
+}
+
+/// Decoded columns, up to a number of bytes. What is read often stays when
+/// much is read once.
+pub struct ColumnCache {
+    columns: Option<Cache<ColumnKey, DecodedColumn, Bytes>>,
+    bytes_max: u64,
+}
+
+#[derive(Clone)]
+struct Bytes;
+
+impl Weighter<ColumnKey, DecodedColumn> for Bytes {
+    fn weight(&self, _: &ColumnKey, column: &DecodedColumn) -> u64 {
+        column.bytes.max(1)
+    }
+}
+
+impl ColumnCache {
+    /// Keeps nothing if `bytes_max` is 0.
+    pub fn new(bytes_max: u64) -> Self {
+        // One part: look-ups are few, and a column may be large.
+        let options = OptionsBuilder::new().shards(1).weight_capacity(bytes_max).build().ok();
+        let options = options.filter(|_| bytes_max > 0);
+        let columns = options
+            .map(|options| Cache::with_options(options, Bytes, DefaultHashBuilder::default(), Default::default()));
+        Self { columns, bytes_max }
+    }
+
+    pub(super) fn get(&self, key: &ColumnKey) -> Option<DecodedColumn> {
+        self.columns.as_ref()?.get(key)
+    }
+
+    pub(super) fn insert(&self, key: ColumnKey, batches: Vec<ArrayRef>, bytes: u64) {
+        if let Some(columns) = self.columns.as_ref().filter(|_| bytes <= self.column_bytes_max()) {
+            columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
+        }
+    }
+
+    /// Keeps no more than `room` bytes, until it is told of more.
+    pub fn fit_into(&self, room: u64) {
+        let bytes = (room - room % ROOM_STEP_BYTES).max(ROOM_STEP_BYTES).min(self.bytes_max);
+        if let Some(columns) = self.columns.as_ref().filter(|columns| columns.capacity() != bytes) {
+            columns.set_capacity(bytes);
+        }
+    }
+
+    /// The bytes up to which a column is worth collecting.
+    pub(super) fn column_bytes_max(&self) -> u64 {
+        self.bytes_max / COLUMN_SHARE
+    }
+}
+
+impl fmt::Debug for ColumnCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ColumnCache({} bytes)", self.bytes_max)
+    }
+}
+
+/// The memory that arrays hold on to. Batches of text share their buffers.
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    seen: HashSet<usize>,
+    pub bytes: u64,
+}
+
+impl Held {
+    pub(super) fn add(&mut self, data: &ArrayData) {
+        for buffer in data.buffers().iter().chain(data.nulls().map(|nulls| nulls.buffer())) {
+            if self.seen.insert(buffer.data_ptr().as_ptr() as usize) {
+                self.bytes += buffer.capacity() as u64;
+            }
+        }
+        data.child_data().iter().for_each(|child| self.add(child));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use arrow::array::{Array, Int64Array, StringViewArray};
+
+    fn key(row_group: usize) -> ColumnKey {
+        ColumnKey { file: "f".into(), row_group, name: "a".into(), data_type: DataType::Int64 }
+    }
+
+    fn insert(cache: &ColumnCache, row_group: usize, count: i64) {
+        let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values(0..count));
+        let bytes = bytes_of(std::slice::from_ref(&numbers));
+        cache.insert(key(row_group), vec![numbers], bytes);
+    }
+
+    fn bytes_of(arrays: &[ArrayRef]) -> u64 {
+        let mut held = Held::default();
+        arrays.iter().for_each(|array| held.add(&array.to_data()));
+        held.bytes
+    }
+
+    #[test]
+    fn the_cache_holds_no_more_than_it_may() {
+        let cache = ColumnCache::new(64 << 10);
+        for row_group in 0..100 {
+            insert(&cache, row_group, 512);
+        }
+        let held: u64 = (0..100).filter_map(|at| cache.get(&key(at))).map(|column| column.bytes).sum();
+        assert!((1..=64 << 10).contains(&held), "{held}");
+        insert(&cache, 200, 4_096);
+        assert!(cache.get(&key(200)).is_none(), "a column of half the cache was kept");
+    }
+
+    #[test]
+    fn the_cache_gives_way_and_grows_again() {
+        let cache = ColumnCache::new(8 << 20);
+        let fill = || (0..64).for_each(|row_group| insert(&cache, row_group, 8_192));
+        let held = || (0..64).filter_map(|at| cache.get(&key(at))).map(|column| column.bytes).sum::<u64>();
+        fill();
+        cache.fit_into(0);
+        assert!(held() <= ROOM_STEP_BYTES);
+        cache.fit_into(u64::MAX);
+        fill();
+        assert_eq!(held(), 4 << 20);
+    }
+
+    #[test]
+    fn a_cache_of_no_bytes_keeps_nothing() {
+        let cache = ColumnCache::new(0);
+        insert(&cache, 0, 1);
+        assert!(cache.get(&key(0)).is_none());
+    }
+
+    #[test]
+    fn shared_text_is_counted_once() {
+        let text = "a text that is too long for a view of it ".repeat(100);
+        let all: ArrayRef = Arc::new(StringViewArray::from_iter_values([&text, &text]));
+        let one = bytes_of(std::slice::from_ref(&all));
+        let halves = [all.slice(0, 1), all.slice(1, 1)];
+        assert!(bytes_of(&halves) < one + one / 2);
+    }
+}

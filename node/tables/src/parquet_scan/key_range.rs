@@ -1,0 +1,102 @@
+//! Row groups in which a join finds no partner are not read.
+//!
+//! A join reads its build side first. A scan of its probe side, as of a table
+//! that was written day by day, then leaves out the row groups whose keys are
+//! all below the least or above the greatest key of the build side. Of the
+//! others, it drops the rows that a Bloom filter of the keys rules out.
+
+use std::sync::{Arc, OnceLock};
+
+use arrow::datatypes::{DataType, Schema};
+use datafusion::common::{JoinSide, Result as DfResult, ScalarValue};
+use datafusion::logical_expr::Operator::{And, GtEq, LtEq};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::{Column, binary, lit};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::joins::utils::build_join_schema;
+use datafusion::physical_plan::projection::ProjectionExec;
+use shoal_arrow::bloom::Bloom;
+
+use super::scan::ColumnScanExec;
+
+/// Nodes through which rows go as they are.
+const PASSING: [&str; 2] = ["CoalesceBatchesExec", "CooperativeExec"];
+
+/// The least and the greatest key of a build side, once all of it was read.
+#[derive(Debug, Default)]
+pub struct KeyRange {
+    bounds: OnceLock<Option<(ScalarValue, ScalarValue)>>,
+    /// The keys between them, if they are few.
+    pub bloom: OnceLock<Arc<Bloom>>,
+}
+
+impl KeyRange {
+    /// Keys of which only a filter is known.
+    pub fn of(bloom: &Arc<Bloom>) -> Self {
+        Self { bounds: OnceLock::new(), bloom: Arc::clone(bloom).into() }
+    }
+
+    /// Tells them; with no key, they are NULL.
+    pub fn tell(&self, least: ScalarValue, greatest: ScalarValue) {
+        // A second reader of the same rows would tell the same.
+        let _ = self.bounds.set((!least.is_null()).then_some((least, greatest)));
+    }
+
+    /// What a column that must have one of the keys fulfils. `None` while that
+    /// is not known.
+    pub fn filter(&self, column: &Column, table: &Schema) -> Option<Arc<dyn PhysicalExpr>> {
+        let column: Arc<dyn PhysicalExpr> = Arc::new(column.clone());
+        let Some((least, greatest)) = self.bounds.get()? else { return Some(lit(false)) };
+        let above = binary(Arc::clone(&column), GtEq, lit(least.clone()), table).ok()?;
+        let below = binary(column, LtEq, lit(greatest.clone()), table).ok()?;
+        binary(above, And, below, table).ok()
+    }
+}
+
+/// Whether all values of the type lie between the least and the greatest; with NaN, floats do not.
+pub fn has_range(data_type: &DataType) -> bool {
+    data_type.is_integer() || data_type.is_temporal() || data_type.is_decimal() || data_type.is_string()
+}
+
+/// The plan with that range for the scan that a column comes from; `None` if
+/// it comes from no scan, or on its way rows are counted.
+pub fn narrowed(
+    plan: &Arc<dyn ExecutionPlan>,
+    column: usize,
+    range: &Arc<KeyRange>,
+) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
+    if let Some(scan) = plan.downcast_ref::<ColumnScanExec>() {
+        return Ok(scan.with_range(column, range).map(|scan| Arc::new(scan) as _));
+    }
+    if plan.fetch().is_some() {
+        return Ok(None);
+    }
+    let (child, column) = if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+        let expr = projection.expr().get(column);
+        (0, expr.and_then(|expr| expr.expr.downcast_ref::<Column>()).map(Column::index))
+    } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
+        (0, input_of(filter.projection().as_deref(), column))
+    } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
+        let (_, columns) = build_join_schema(&join.left().schema(), &join.right().schema(), join.join_type());
+        let from = input_of(join.projection.as_deref(), column).and_then(|column| columns.get(column));
+        match from {
+            Some(from) if from.side == JoinSide::Left => (0, Some(from.index)),
+            Some(from) if from.side == JoinSide::Right => (1, Some(from.index)),
+            _ => return Ok(None),
+        }
+    } else {
+        (0, PASSING.contains(&plan.name()).then_some(column))
+    };
+    let mut children: Vec<_> = plan.children().into_iter().cloned().collect();
+    let (Some(column), Some(input)) = (column, children.get_mut(child)) else { return Ok(None) };
+    let Some(changed) = narrowed(input, column, range)? else { return Ok(None) };
+    *input = changed;
+    Ok(Some(replace_children_if_necessary(Arc::clone(plan), children)?))
+}
+
+fn input_of(projection: Option<&[usize]>, column: usize) -> Option<usize> {
+    projection.map_or(Some(column), |projection| projection.get(column).copied())
+}

@@ -1,0 +1,289 @@
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_null_array};
+use arrow::datatypes::{DataType, Schema, SchemaRef};
+use arrow::error::ArrowError;
+use shoal_arrow::batches::BATCH_ROWS;
+
+use super::fault::Fault;
+use super::{Decode, RecordScan, ScanFile, encoding_hint};
+use crate::chunker::Quotes;
+use crate::csv::values::{holds, widened};
+use crate::csv::{Column, Dialect, Records, column, shown, type_name};
+
+/// A batch ends early once its fields have this many bytes.
+const BATCH_BYTES_MAX: usize = 8 << 20;
+
+/// Decodes CSV records of one file into columns of the table.
+///
+/// Columns go by name: a file may have them in another order than the table,
+/// and lack some, which are then null. Where a column's type was guessed and
+/// does not hold a value, the rest is looked through for what types it needs,
+/// and the end is a [`Fault`] that tells.
+pub(crate) struct CsvDecode {
+    dialect: Dialect,
+    records: Records,
+    /// Fields of a record; none for a file without columns, which has blank lines alone.
+    width: usize,
+    columns: Vec<Wanted>,
+    schema: SchemaRef,
+    begins_file: bool,
+    /// Bytes above the first row that are still to come.
+    skip: u64,
+    /// Records decoded before those in `records`.
+    before: u64,
+    /// `None` where the dialect has other ones than a cutter knows.
+    quotes: Option<Quotes>,
+    unfinished_bytes: usize,
+    misfit: Option<Fault>,
+}
+
+/// A column that the scan gives.
+struct Wanted {
+    name: String,
+    /// Where the file has it.
+    at: Option<usize>,
+    data_type: DataType,
+    /// The query has named its type.
+    is_told: bool,
+    /// It has no value, as far as is known.
+    is_unseen: bool,
+}
+
+impl CsvDecode {
+    pub(crate) fn new(
+        table: &Schema,
+        scan: &RecordScan,
+        file: &ScanFile,
+        begins_file: bool,
+    ) -> Result<Self, ArrowError> {
+        let schema = Arc::new(table.project(&scan.projection)?);
+        let wanted = |field: &Arc<arrow::datatypes::Field>| Wanted {
+            name: field.name().clone(),
+            at: file.columns.iter().position(|column| column == field.name()),
+            data_type: field.data_type().clone(),
+            is_told: scan.told.contains(field.name()),
+            is_unseen: scan.unseen.contains(field.name()),
+        };
+        let dialect = file.dialect.clone();
+        Ok(Self {
+            records: Records::new(&dialect),
+            width: file.columns.len(),
+            columns: schema.fields().iter().map(wanted).collect(),
+            schema,
+            begins_file,
+            skip: if begins_file { dialect.skipped_bytes } else { 0 },
+            before: 0,
+            quotes: (dialect.quote == Some(b'"') && dialect.escape.is_none() && dialect.comment.is_none())
+                .then(|| Quotes::new(dialect.delimiter)),
+            unfinished_bytes: 0,
+            misfit: None,
+            dialect,
+        })
+    }
+
+    /// Makes a batch of the records that are complete.
+    fn flush(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        let count = self.records.len();
+        if count == 0 {
+            return Ok(());
+        }
+        let mut rows = self.rows()?;
+        if !self.columns.is_empty() {
+            let texts = self.records.texts().map_err(|record| self.no_text(record))?;
+            let mut columns: Vec<ArrayRef> = Vec::with_capacity(self.columns.len());
+            let mut misfits = Vec::new();
+            let mut wanted = self.columns.iter();
+            while let Some(one) = wanted.as_slice().first() {
+                let Some(at) = one.at else {
+                    columns.push(new_null_array(&one.data_type, rows.len()));
+                    wanted.next();
+                    continue;
+                };
+                let found = if one.is_unseen {
+                    let value =
+                        rows.iter().find(|row| !self.dialect.is_null(self.dialect.value(at, texts.field(**row, at))));
+                    match value {
+                        Some(row) => Column::Misfit { row: *row },
+                        None => column(&texts, &rows, at, &one.data_type, &self.dialect)?,
+                    }
+                } else {
+                    column(&texts, &rows, at, &one.data_type, &self.dialect)?
+                };
+                match found {
+                    Column::Whole(values) => columns.push(values),
+                    Column::Misfit { row } if one.is_told && self.dialect.drops => {
+                        rows.retain(|kept| *kept != row);
+                        // What there is of columns has that row.
+                        columns.clear();
+                        wanted = self.columns.iter();
+                        continue;
+                    }
+                    Column::Misfit { row } => {
+                        let fault = self.misfit(one, row, texts.field(row, at));
+                        if one.is_told {
+                            return Err(fault.into());
+                        }
+                        let known = if one.is_unseen { DataType::Null } else { one.data_type.clone() };
+                        let (mut wider, mut doubt) = (known, None);
+                        for row in &rows {
+                            let text = self.dialect.value(at, texts.field(*row, at));
+                            if wider == DataType::Utf8View {
+                                break;
+                            }
+                            if self.dialect.is_null(text) || holds(&wider, text, &self.dialect.spelling) {
+                                continue;
+                            }
+                            let was = type_name(&wider);
+                            wider = widened(&wider, text, &self.dialect.spelling);
+                            if wider == DataType::Utf8View {
+                                doubt = Some((self.before + *row as u64, one.name.clone(), shown(text), was));
+                            }
+                        }
+                        misfits.push((fault, one.name.clone(), wider, doubt));
+                    }
+                }
+                wanted.next();
+            }
+            if misfits.is_empty() && self.misfit.is_none() {
+                let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
+                out.push(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?);
+            }
+            for (fault, name, wider, doubt) in misfits {
+                let misfit = self.misfit.get_or_insert(fault);
+                misfit.needs(name, wider);
+                misfit
+                    .doubts
+                    .extend(doubt.filter(|(_, name, ..)| misfit.doubts.iter().all(|(_, known, ..)| known != name)));
+            }
+        } else {
+            let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
+            out.push(RecordBatch::try_new_with_options(Arc::clone(&self.schema), Vec::new(), &options)?);
+        }
+        self.before += count as u64;
+        self.records.clear();
+        Ok(())
+    }
+
+    /// The records that are rows.
+    fn rows(&self) -> Result<Vec<usize>, ArrowError> {
+        let mut rows = Vec::with_capacity(self.records.len());
+        for record in 0..self.records.len() {
+            let width = self.records.width(record);
+            let is_row = width == self.width || {
+                let is_blank = |field: &[u8]| field.trim_ascii().is_empty();
+                let fits = if width < self.width {
+                    self.dialect.pads
+                } else {
+                    // Separators at the end of a line alone give no values.
+                    self.records.fields(record).skip(self.width).all(is_blank)
+                };
+                // A line of blanks is as good as an empty one.
+                let is_nothing = width == 1 && is_blank(self.records.field(record, 0));
+                if !fits && !is_nothing && !self.dialect.drops {
+                    return Err(self.ragged(record).into());
+                }
+                fits && !is_nothing
+            };
+            if is_row {
+                rows.push(record);
+            }
+        }
+        Ok(rows)
+    }
+
+    fn ragged(&self, record: usize) -> Fault {
+        let fields = |count: usize| if count == 1 { "1 field".into() } else { format!("{count} fields") };
+        let (width, wanted) = (self.records.width(record), self.width);
+        let hint = if width < wanted {
+            "mend that line, or have NULLs for what it lacks: read_csv('…', null_padding => true)"
+        } else {
+            "a value with a separator in it must be in quotes; mend that line, or leave such lines out: \
+             read_csv('…', ignore_errors => true)"
+        };
+        let what = format!("it has {}, and the file has {wanted} columns", fields(width));
+        Fault::new(self.before + record as u64, what, hint)
+    }
+
+    fn no_text(&self, record: usize) -> ArrowError {
+        let value = self.records.fields(record).find(|field| std::str::from_utf8(field).is_err()).unwrap_or_default();
+        let what = format!("'{}' is not UTF-8", shown(&String::from_utf8_lossy(value)));
+        let written = self.records.fields(record).collect::<Vec<_>>().join(&b' ');
+        Fault::new(self.before + record as u64, what, encoding_hint("read_csv", &written)).into()
+    }
+
+    fn misfit(&self, wanted: &Wanted, row: usize, text: &str) -> Fault {
+        let Wanted { name, data_type, .. } = wanted;
+        let what = format!("'{}' in column '{name}' is no {}", shown(text), type_name(data_type));
+        let hint = format!("read the column as text: read_csv('…', types => {{'{name}': 'VARCHAR'}})");
+        Fault::new(self.before + row as u64, what, hint)
+    }
+}
+
+impl Decode for CsvDecode {
+    fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        let skipped = usize::try_from(self.skip).unwrap_or(usize::MAX).min(bytes.len());
+        self.skip -= skipped as u64;
+        let bytes = &bytes[skipped..];
+        if self.width == 0 {
+            return blank(bytes);
+        }
+        let end = self.quotes.as_mut().map(|quotes| quotes.advance(bytes));
+        let (mut rest, mut has_ended) = (bytes, false);
+        while !rest.is_empty() {
+            let before = self.records.len();
+            let taken = self.records.push(rest, BATCH_ROWS);
+            has_ended |= self.records.len() > before;
+            rest = &rest[taken..];
+            if self.records.len() >= BATCH_ROWS || self.records.bytes() > BATCH_BYTES_MAX {
+                self.flush(out)?;
+            }
+        }
+        self.unfinished_bytes = match end {
+            None => 0,
+            Some(Some(end)) => bytes.len() - end,
+            // By a carriage return alone.
+            Some(None) if has_ended => 0,
+            Some(None) => self.unfinished_bytes.saturating_add(bytes.len()),
+        };
+        Ok(())
+    }
+
+    fn unfinished_bytes(&self) -> usize {
+        self.unfinished_bytes
+    }
+
+    fn is_open(&self) -> bool {
+        self.quotes.as_ref().is_some_and(Quotes::is_open)
+    }
+
+    fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        self.records.finish();
+        if self.is_open() && self.records.len() > 0 {
+            // All that follows would be one value.
+            let hint = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
+                        read_csv('…', quote => '')";
+            let last = self.before + self.records.len() as u64 - 1;
+            let what = if self.begins_file {
+                "a value begins with a quote that is never closed"
+            } else {
+                // What comes before may have been cut within quotes.
+                "a quote is never closed, or a record is longer than a chunk"
+            };
+            return Err(Fault::new(last, what, hint).into());
+        }
+        self.flush(out)?;
+        match self.misfit.take() {
+            Some(misfit) => Err(misfit.into()),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Rows of a file that has no columns would be missing without a word.
+fn blank(bytes: &[u8]) -> Result<(), ArrowError> {
+    if bytes.iter().all(|byte| matches!(byte, b'\r' | b'\n')) {
+        return Ok(());
+    }
+    Err(ArrowError::CsvError("it begins with too many blank lines to tell its columns".into()))
+}

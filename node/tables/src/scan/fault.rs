@@ -1,0 +1,55 @@
+//! What is wrong with a record, on its way through arrow's errors.
+
+use std::fmt;
+
+use arrow::datatypes::{DataType, Field, Schema};
+use arrow::error::ArrowError;
+
+use crate::table::widen;
+
+/// A record that cannot be read as the plan has it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Fault {
+    /// Counted from the beginning of the slice, from 0.
+    pub record: u64,
+    pub what: String,
+    pub hint: String,
+    /// Types that columns must at least have for the slice to be read, where
+    /// those that the plan guessed are too narrow.
+    pub wider: Vec<(String, DataType)>,
+    /// Of columns that have to be text: the first such record, the column, its
+    /// value there, and what the column was until then.
+    pub doubts: Vec<(u64, String, String, String)>,
+}
+
+impl Fault {
+    pub(crate) fn new(record: u64, what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { record, what: what.into(), hint: hint.into(), wider: Vec::new(), doubts: Vec::new() }
+    }
+
+    pub(crate) fn needs(&mut self, column: String, data_type: DataType) {
+        match self.wider.iter_mut().find(|(name, _)| *name == column) {
+            Some((_, known)) => *known = widen(known, &data_type, true).unwrap_or(DataType::Utf8View),
+            None => self.wider.push((column, data_type)),
+        }
+    }
+
+    /// The columns that have to be wider.
+    pub(crate) fn schema(&self) -> Schema {
+        Schema::new(self.wider.iter().map(|(name, wider)| Field::new(name, wider.clone(), true)).collect::<Vec<_>>())
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.what)
+    }
+}
+
+impl std::error::Error for Fault {}
+
+impl From<Fault> for ArrowError {
+    fn from(fault: Fault) -> Self {
+        Self::ExternalError(Box::new(fault))
+    }
+}

@@ -1,0 +1,257 @@
+use std::sync::Arc;
+
+use arrow::array::{RecordBatch, RecordBatchOptions};
+use arrow::datatypes::{Field, Schema, SchemaRef};
+use arrow::error::ArrowError;
+use shoal_arrow::batches::{BATCH_ROWS, RECORD_BYTES_MAX};
+
+use super::fault::Fault;
+use super::{Decode, RecordScan};
+use crate::csv::type_name;
+use crate::json::{Kind, Members, NewMembers, Objects, Text, Trouble, line_end, may_be_cut};
+
+/// A batch ends early once its objects have this many bytes.
+const BATCH_BYTES_MAX: usize = 8 << 20;
+
+/// Characters of a value that an error shows.
+const VALUE_CHARS_MAX: usize = 60;
+
+/// Decodes objects, whose members are the columns. What is absent is null;
+/// members that are not wanted are passed over.
+///
+/// Where a column's type was guessed and does not hold a value, or a wanted
+/// member has no column, the rest is looked through for what columns and types
+/// it needs, and the end is a [`Fault`] that tells.
+pub(crate) struct JsonDecode {
+    objects: Objects,
+    members: Members,
+    schema: SchemaRef,
+    /// Columns whose types the query named, and those of which no value is known.
+    told: Vec<String>,
+    unseen: Vec<String>,
+    new_members: NewMembers,
+    /// Lines that are no JSON are left out, and objects that do not fit.
+    drops: bool,
+    /// Rows that are not in a batch yet, and their bytes.
+    rows: usize,
+    bytes: usize,
+    /// What has come of an object that has not ended, and how much of it there
+    /// must be before it is looked at again: so it is, a few times at most.
+    rest: Vec<u8>,
+    wanted: usize,
+    /// Lines that have been read.
+    lines: u64,
+    misfit: Option<Fault>,
+}
+
+impl JsonDecode {
+    pub(crate) fn new(table: &Schema, scan: &RecordScan, drops: bool) -> Result<Self, ArrowError> {
+        let schema = Arc::new(table.project(&scan.projection)?);
+        let unseen = scan.unseen.clone();
+        Ok(Self {
+            objects: Objects::default(),
+            members: Members::of_rows(schema.fields(), &scan.new_members, |name| {
+                unseen.iter().any(|column| column == name)
+            }),
+            schema,
+            told: scan.told.clone(),
+            unseen,
+            new_members: scan.new_members.clone(),
+            drops,
+            rows: 0,
+            bytes: 0,
+            rest: Vec::new(),
+            wanted: 0,
+            lines: 0,
+            misfit: None,
+        })
+    }
+
+    /// Reads the objects that the text has, and gives how many of its bytes
+    /// are done with.
+    fn read(&mut self, text: &[u8], is_last: bool, out: &mut Vec<RecordBatch>) -> Result<usize, ArrowError> {
+        let mut at = 0;
+        loop {
+            let start = match self.objects.next(text, at) {
+                Ok(Some(start)) => start,
+                Ok(None) => break,
+                Err(trouble) => match self.left_out(text, at, is_last, trouble)? {
+                    Some(behind) => {
+                        at = behind;
+                        continue;
+                    }
+                    None => return Ok(self.keep(text, at)),
+                },
+            };
+            let mut row = Text::new(&text[start..]);
+            let Err(trouble) = self.members.push(&mut row, self.rows) else {
+                at = start + row.at();
+                (self.rows, self.bytes) = (self.rows + 1, self.bytes + row.at());
+                if self.rows == BATCH_ROWS || self.bytes > BATCH_BYTES_MAX {
+                    self.flush(out)?;
+                }
+                continue;
+            };
+            self.members.truncate(self.rows);
+            let trouble = match trouble.behind(start) {
+                Trouble::Misfit { value, column, at: place } => match self.widen(text, &value, column, place)? {
+                    Ok(()) => {
+                        self.objects.again();
+                        at = start;
+                        continue;
+                    }
+                    Err(trouble) => trouble,
+                },
+                syntax @ Trouble::Syntax { .. } => syntax,
+            };
+            self.objects.again();
+            if is_last || !may_be_cut(&trouble, text.len()) {
+                match self.left_out(text, start, is_last, trouble)? {
+                    Some(behind) => {
+                        at = behind;
+                        continue;
+                    }
+                    None => return Ok(self.keep(text, start)),
+                }
+            }
+            return Ok(self.keep(text, start));
+        }
+        self.lines += newlines(text);
+        Ok(text.len())
+    }
+
+    /// Leaves the rest for when more of it has come.
+    fn keep(&mut self, text: &[u8], from: usize) -> usize {
+        self.lines += newlines(&text[..from]);
+        from
+    }
+
+    /// Where to go on behind a line that is no JSON, if such lines are left
+    /// out; `None` where its end has not come.
+    fn left_out(
+        &mut self,
+        text: &[u8],
+        at: usize,
+        is_last: bool,
+        trouble: Trouble,
+    ) -> Result<Option<usize>, ArrowError> {
+        if !self.drops || !self.objects.pass_line() {
+            return Err(self.fault(text, trouble));
+        }
+        let begin = at + text[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+        Ok(line_end(text, begin).or(is_last.then_some(text.len())))
+    }
+
+    /// Goes on with a column that holds the value at `at` too: no batch comes
+    /// of this any more, and the end tells what was found. The inner error is
+    /// of the text.
+    fn widen(&mut self, text: &[u8], value: &str, column: usize, at: usize) -> Result<Result<(), Trouble>, ArrowError> {
+        let field = self.schema.field(column);
+        let (name, is) = (field.name().clone(), field.data_type().clone());
+        let is_unseen = self.unseen.contains(&name);
+        let mut kind = if is_unseen { Kind::Null } else { Kind::of_type(&is) };
+        if let Err(trouble) = kind.see(&mut Text::new(&text[at..])) {
+            return Ok(Err(trouble.behind(at)));
+        }
+        let value: String = value.chars().take(VALUE_CHARS_MAX).collect();
+        let fault = Fault::new(
+            self.lines + newlines(&text[..at]),
+            format!("{value} in column '{name}' is no {}", type_name(&is)),
+            format!("read the column as text: read_json('…', types => {{'{name}': 'VARCHAR'}})"),
+        );
+        let wider = kind.data_type();
+        if self.told.contains(&name) && self.drops {
+            return Ok(Err(Trouble::Syntax { what: fault.what, at }));
+        }
+        if self.told.contains(&name) || wider == is && !is_unseen {
+            return Err(fault.into());
+        }
+        self.misfit.get_or_insert(fault).needs(name.clone(), wider.clone());
+        self.unseen.retain(|column| *column != name);
+        let mut fields: Vec<_> = self.schema.fields().iter().cloned().collect();
+        fields[column] = Arc::new(Field::new(name, wider, true));
+        self.schema = Arc::new(Schema::new(fields));
+        self.note_new_members();
+        let is_unseen = |name: &str| self.unseen.iter().any(|column| column == name);
+        self.members = Members::of_rows(self.schema.fields(), &self.new_members, is_unseen);
+        (self.rows, self.bytes) = (0, 0);
+        Ok(Ok(()))
+    }
+
+    fn flush(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        if self.rows == 0 {
+            return Ok(());
+        }
+        let columns = self.members.finish()?;
+        if self.misfit.is_none() && self.members.found().next().is_none() {
+            let options = RecordBatchOptions::new().with_row_count(Some(self.rows));
+            out.push(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?);
+        }
+        (self.rows, self.bytes) = (0, 0);
+        Ok(())
+    }
+
+    /// Adds members that have no column to what the table needs.
+    fn note_new_members(&mut self) {
+        for (name, kind) in self.members.found() {
+            let misfit = self.misfit.get_or_insert_with(|| {
+                let hint =
+                    "say which columns there are: read_json('…', columns => {'id': 'BIGINT', 'name': 'VARCHAR'})";
+                Fault::new(
+                    self.lines,
+                    format!("'{name}' is in none of the objects that the columns were taken from"),
+                    hint,
+                )
+            });
+            misfit.needs(name.to_owned(), kind.data_type());
+        }
+    }
+
+    fn fault(&self, text: &[u8], trouble: Trouble) -> ArrowError {
+        let (what, at) = match trouble {
+            Trouble::Syntax { what, at } => (what, at),
+            Trouble::Misfit { value, at, .. } => (format!("{value} does not fit"), at),
+        };
+        let hint = "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
+        Fault::new(self.lines + newlines(&text[..at.min(text.len())]), what, hint).into()
+    }
+}
+
+fn newlines(text: &[u8]) -> u64 {
+    memchr::memchr_iter(b'\n', text).count() as u64
+}
+
+impl Decode for JsonDecode {
+    fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        if self.rest.is_empty() {
+            let taken = self.read(bytes, false, out)?;
+            self.rest.extend_from_slice(&bytes[taken..]);
+        } else {
+            self.rest.extend_from_slice(bytes);
+            if self.rest.len() < self.wanted {
+                return Ok(());
+            }
+            let mut rest = std::mem::take(&mut self.rest);
+            let taken = self.read(&rest, false, out)?;
+            rest.drain(..taken);
+            self.rest = rest;
+        }
+        self.wanted = (self.rest.len() * 2).min(RECORD_BYTES_MAX);
+        Ok(())
+    }
+
+    fn unfinished_bytes(&self) -> usize {
+        self.rest.len()
+    }
+
+    fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        let rest = std::mem::take(&mut self.rest);
+        self.read(&rest, true, out)?;
+        if !self.objects.may_end() {
+            return Err(self.fault(&[], Trouble::Syntax { what: "its array does not end".into(), at: 0 }));
+        }
+        self.flush(out)?;
+        self.note_new_members();
+        self.misfit.take().map_or(Ok(()), |misfit| Err(misfit.into()))
+    }
+}

@@ -1,0 +1,133 @@
+//! Where in a file a record is that cannot be read.
+
+use std::sync::Arc;
+
+use arrow::error::ArrowError;
+use shoal_types::Error;
+
+use super::fault::Fault;
+use super::{Compression, Reader, RecordScan, Slice, read_prefix};
+use crate::csv::line_of;
+use crate::snapshot::{Pin, PinStore};
+use crate::table::{Doubt, Lesson};
+
+/// Lines before the faulty part are counted in up to this many bytes; past
+/// it the error says at which byte the part begins instead.
+const COUNT_BYTES_MAX: u64 = 256 << 20;
+
+/// The error for a record that cannot be read, with its line in the file.
+///
+/// Reads the file again up to the faulty record: errors are rare, and a line
+/// number is what their reader needs.
+pub(crate) async fn located(
+    store: &Arc<PinStore>,
+    pin: &Arc<Pin>,
+    scan: &RecordScan,
+    slice: Slice,
+    error: ArrowError,
+) -> Error {
+    let fault = match &error {
+        ArrowError::ExternalError(inner) => inner.downcast_ref::<Fault>(),
+        _ => None,
+    };
+    let text = text_of(store, pin, scan, slice).await;
+    let line = |record: u64| {
+        if scan.reader == Reader::Json {
+            // Lines are counted there, as an object may have many.
+            return usize::try_from(record + 1).ok();
+        }
+        let file = scan.files.get(slice.file as usize)?;
+        line_of(&file.dialect, text.as_ref()?, slice.start == 0, record)
+    };
+    let object = pin.name.clone();
+    let Some(fault) = fault else {
+        let what = match &error {
+            ArrowError::CsvError(what) | ArrowError::JsonError(what) | ArrowError::ParseError(what) => what.clone(),
+            other => other.to_string(),
+        };
+        let what = format!("{}: {}", place(store, pin, slice, None).await, without_line(&what));
+        return Error::BadData { object, what, hint: hint(scan.reader).into() };
+    };
+    let (here, hint) = (line(fault.record), fault.hint.clone());
+    if fault.wider.is_empty() {
+        let what = format!("{}: {}", place(store, pin, slice, here).await, fault.what);
+        return Error::BadData { object, what, hint };
+    }
+    // The query is planned again. Lines before this part are counted only for an error that names one.
+    let doubt = |(record, column, value, was): &(u64, String, String, String)| {
+        let (file, column, value, was) = (pin.key.clone(), column.clone(), value.clone(), was.clone());
+        Some(Doubt { file, column, value, was, from: slice.start, line: line(*record)? })
+    };
+    let doubts = fault.doubts.iter().filter_map(doubt).collect();
+    match Lesson::notes(&pin.key, &fault.schema(), doubts) {
+        Ok(notes) => {
+            let what = format!(
+                "{}: {}",
+                here.map_or_else(String::new, |line| format!("line {line} from byte {}", slice.start)),
+                fault.what
+            );
+            Error::WrongGuess { object, what, hint, notes }
+        }
+        Err(error) => error,
+    }
+}
+
+/// The text of a slice, as far as lines are counted in it.
+async fn text_of(store: &Arc<PinStore>, pin: &Arc<Pin>, scan: &RecordScan, slice: Slice) -> Option<Vec<u8>> {
+    let file = scan.files.get(slice.file as usize)?;
+    let range = slice.start..slice.end;
+    let bytes = read_prefix(store, pin, range, file.compression, COUNT_BYTES_MAX as usize).await.ok()?;
+    Some(file.encoding.decoded_head(bytes))
+}
+
+/// Where in the file a line of the slice is, in words.
+async fn place(store: &Arc<PinStore>, pin: &Arc<Pin>, slice: Slice, here: Option<usize>) -> String {
+    let Some(here) = here else { return format!("after byte {}", slice.start) };
+    match lines_before(store, pin, slice.start).await {
+        Some(before) => format!("line {}", before + here),
+        None => format!("line {here} from byte {}", slice.start),
+    }
+}
+
+/// Lines that end before a byte; `None` where that takes too much reading.
+pub(crate) async fn lines_before(store: &Arc<PinStore>, pin: &Arc<Pin>, byte: u64) -> Option<usize> {
+    match byte {
+        0 => Some(0),
+        1..=COUNT_BYTES_MAX => {
+            let before = read_prefix(store, pin, 0..byte, Compression::None, COUNT_BYTES_MAX as usize).await.ok()?;
+            Some(memchr::memchr_iter(b'\n', &before).count())
+        }
+        _ => None,
+    }
+}
+
+fn hint(reader: Reader) -> &'static str {
+    match reader {
+        Reader::Csv => {
+            "mend that line, or say how the file is written, as in read_csv('…', delim => ';'); read_text gives the lines as they are"
+        }
+        Reader::Json => "there must be one JSON object per line; read_text gives the lines as they are",
+        Reader::Avro | Reader::Arrow => "the file may have been cut off: put it again, whole",
+        Reader::Lines { .. } | Reader::Words | Reader::Pieces { .. } => "",
+    }
+}
+
+/// Arrow's words without its own idea of the line.
+fn without_line(what: &str) -> String {
+    let Some(at) = what.find(" for line ").or_else(|| what.find(" at line ")) else { return what.to_owned() };
+    let rest = &what[at + 1..];
+    let end = rest.find([',', '.']).map_or(what.len(), |end| at + 1 + end);
+    // The row's data may be long; the line says where to look.
+    let tail = what[end..].split(". Row data").next().unwrap_or_default();
+    format!("{}{}", &what[..at], tail)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arrows_own_idea_of_the_line_is_left_out() {
+        assert_eq!(without_line("unexpected token for line 3, expected a value"), "unexpected token, expected a value");
+    }
+}

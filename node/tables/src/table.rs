@@ -1,0 +1,215 @@
+//! Tables: from a name in a query to something that can be scanned.
+//!
+//! ```text
+//! statement ─▶ references ─▶ pinned files ─▶ columns, statistics, units ─▶ MeshTable
+//! ```
+
+mod align;
+mod blocks;
+mod csv;
+mod group;
+mod hive_partitions;
+mod json;
+mod options;
+mod parquet;
+mod provider;
+mod records;
+mod reference;
+mod schema_corrections;
+mod supertype;
+mod text_fallback;
+mod types;
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
+use datafusion::common::{ColumnStatistics, Statistics};
+use datafusion::execution::cache::cache_manager::FileMetadataCache;
+use serde::{Deserialize, Serialize};
+use shoal_arrow::table_kind::TableKind;
+use shoal_types::{Error, Format, Result};
+
+use crate::scan::{Compression, Reader, ScanFile};
+use crate::snapshot::{Pin, PinStore};
+
+pub use align::aligned;
+pub(crate) use hive_partitions::PathColumns;
+pub use options::ReadOptions;
+pub use parquet::with_believed_statistics;
+pub use provider::MeshTable;
+pub use reference::Reference;
+pub use schema_corrections::{Lesson, Lessons};
+pub use text_fallback::{Doubt, explained};
+pub(crate) use types::widen;
+
+/// Files of which a table may be made.
+pub const TABLE_FILES_MAX: usize = 100_000;
+
+/// A reference of a query, and the files that it stands for.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct PinnedTable {
+    pub reference: Reference,
+    pub pins: Vec<Pin>,
+    /// Of its files, from runs of the query before.
+    pub lessons: Vec<Lesson>,
+}
+
+/// A table whose columns are known.
+#[derive(Debug)]
+pub struct OpenTable {
+    pub schema: SchemaRef,
+    pub statistics: Statistics,
+    pub(crate) layout: Layout,
+    pub pins: Vec<Pin>,
+    /// What can be scanned alone, in the order of files and bytes.
+    pub units: Vec<Unit>,
+    pub guesses: Guesses,
+    /// The last columns, of which each file has one value.
+    pub(crate) paths: PathColumns,
+}
+
+impl OpenTable {
+    /// Gives columns without any value a type that the query can use.
+    pub fn take_unseen_as(&mut self, data_type: &DataType) {
+        let field = |field: &FieldRef| match self.guesses.unseen.contains(field.name()) {
+            true => Arc::new(Field::new(field.name(), data_type.clone(), true)),
+            false => Arc::clone(field),
+        };
+        self.schema = Arc::new(Schema::new(self.schema.fields().iter().map(field).collect::<Vec<_>>()));
+    }
+
+    /// The table with the columns that stand in the names of its directories,
+    /// but those that all files have themselves, and with the files' names if
+    /// the query wants them.
+    fn with_paths(mut self, told: &ReadOptions, all_files_have: impl Fn(&str) -> bool) -> Self {
+        let names = || self.pins.iter().map(|pin| pin.name.as_str());
+        let mut paths = PathColumns::of(names()).without(|name| told.no_paths || all_files_have(name));
+        if told.with_names {
+            paths = paths.with_names(names());
+        }
+        if paths.fields.is_empty() {
+            return self;
+        }
+        let schema = paths.behind(&self.schema);
+        let in_files = schema.fields().len() - paths.fields.len();
+        let column = |(at, field): (usize, &FieldRef)| match self.schema.column_with_name(field.name()) {
+            Some((its, _)) if at < in_files => self.statistics.column_statistics[its].clone(),
+            _ => ColumnStatistics::new_unknown(),
+        };
+        self.statistics.column_statistics = schema.fields().iter().enumerate().map(column).collect();
+        if let Layout::Records { files, .. } = &mut self.layout {
+            files.iter_mut().enumerate().for_each(|(at, file)| file.path_values = paths.text(at).to_vec());
+        }
+        self.schema = schema;
+        self.paths = paths;
+        self
+    }
+}
+
+/// How sure the types of a table's columns are, which are named here.
+#[derive(Debug, Default)]
+pub struct Guesses {
+    /// Those whose types the query named.
+    pub told: Vec<String>,
+    /// Those of a CSV of which no value was seen: text, until one comes.
+    pub unseen: Vec<String>,
+    /// Whether JSON may have members that no sample had.
+    pub may_have_more: bool,
+    /// Why columns are text that others could take for numbers.
+    pub doubts: Vec<Doubt>,
+}
+
+/// How a table's files are read.
+#[derive(Debug)]
+pub(crate) enum Layout {
+    Parquet,
+    Records { reader: Reader, files: Vec<ScanFile> },
+}
+
+/// A part of a file that can be scanned alone: a row group, or a range of records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Unit {
+    pub file: usize,
+    pub start: u64,
+    pub end: u64,
+}
+
+impl Unit {
+    pub fn bytes(&self) -> u64 {
+        self.end - self.start
+    }
+}
+
+/// Finds out a table's columns, statistics and units.
+pub async fn open_table(
+    table: &PinnedTable,
+    store: &Arc<PinStore>,
+    footers: &Arc<FileMetadataCache>,
+    unit_bytes: u64,
+) -> Result<OpenTable> {
+    let reader = match table.reference.kind {
+        TableKind::Parquet => return parquet::open(table, store, footers).await,
+        TableKind::Avro => Reader::Avro,
+        TableKind::Csv => Reader::Csv,
+        TableKind::Json => Reader::Json,
+        TableKind::Text => Reader::Lines { with_file: false },
+        TableKind::Lines => Reader::Lines { with_file: true },
+        TableKind::Words => Reader::Words,
+        TableKind::ByName => match common_format(table)? {
+            (_, Format::Parquet) => return parquet::open(table, store, footers).await,
+            (_, Format::Csv) => Reader::Csv,
+            (_, Format::Json) => Reader::Json,
+            (_, Format::Text) => Reader::Lines { with_file: false },
+            (_, Format::Avro) => Reader::Avro,
+            (_, Format::Arrow) => Reader::Arrow,
+            (pin, Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2) => {
+                return Err(Error::invalid(
+                    format!("{} has no format that can be queried", pin.name),
+                    "say how to read it: read_parquet('…'), read_csv('…'), read_json('…') or read_text('…')",
+                ));
+            }
+        },
+    };
+    let open = match reader {
+        Reader::Avro | Reader::Arrow => blocks::open(table, reader, store).await?,
+        _ => records::open(table, reader, store, unit_bytes).await?,
+    };
+    let in_files: Vec<Vec<String>> = match &open.layout {
+        Layout::Records { reader: Reader::Csv, files } => files.iter().map(|file| file.columns.clone()).collect(),
+        Layout::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow, .. } => {
+            vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
+        }
+        // Lines and words are the columns of those functions.
+        _ => return Ok(open),
+    };
+    Ok(open.with_paths(&table.reference.options, |name| in_files.iter().all(|file| file.iter().any(|its| its == name))))
+}
+
+/// The format of a table, and the first file that has it: files of no known
+/// format, as `a.log.1` or parts without an ending, are read like the others.
+fn common_format(table: &PinnedTable) -> Result<(&Pin, Format)> {
+    let first = table.pins.first().ok_or_else(|| Error::bug("a table of no files"))?;
+    let mut known = table.pins.iter().map(|pin| (pin, format_of(pin))).filter(|(_, format)| *format != Format::Bytes);
+    let Some((pin, format)) = known.next() else { return Ok((first, Format::Bytes)) };
+    match known.find(|(_, other)| *other != format) {
+        None => Ok((pin, format)),
+        Some((other, its)) => Err(Error::invalid(
+            format!("{} is {}, and {} is {}: no table of both", pin.name, format.as_str(), other.name, its.as_str()),
+            "name those of one format, as in 'b/*.csv', or say how to read them all: read_csv('…'), lines('…')",
+        )),
+    }
+}
+
+/// The format by which a file is read when the query does not say.
+fn format_of(pin: &Pin) -> Format {
+    let (compression, inner) = Compression::of_name(&pin.name);
+    let by_name = Format::of_name(inner);
+    match &pin.source {
+        // A put may have named the format; a compressed object has that of the name within.
+        crate::snapshot::PinSource::Object(manifest) if compression == Compression::None => match manifest.format {
+            Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2 => by_name,
+            format => format,
+        },
+        _ => by_name,
+    }
+}

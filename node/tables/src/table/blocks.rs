@@ -1,0 +1,114 @@
+//! Avro and Arrow tables: columns from the heads of files.
+
+use std::sync::Arc;
+
+use arrow::buffer::Buffer;
+use arrow::datatypes::Schema;
+use arrow::error::ArrowError;
+use arrow::ipc::reader::StreamDecoder;
+use datafusion::common::Statistics;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use shoal_arrow::batches::RECORD_BYTES_MAX;
+use shoal_types::Result;
+
+use super::records::bad;
+use super::supertype::united;
+use super::types::table_schema;
+use super::{Guesses, Layout, OpenTable, PathColumns, PinnedTable, Unit};
+use crate::chunker::avro_bytes;
+use crate::csv::Dialect;
+use crate::scan::{Compression, Encoding, Reader, ScanFile, avro_schema, read_prefix};
+use crate::snapshot::{Pin, PinStore};
+
+/// Heads read at the same time.
+const HEADS_AT_ONCE: usize = 16;
+
+/// Most heads are shorter; for one that is not, four times as much is read.
+const HEAD_BYTES: usize = 64 << 10;
+
+/// What an Arrow file begins with, before some zeros, and ends with behind a
+/// footer. A stream has neither.
+const ARROW: &[u8] = b"ARROW1";
+
+pub(super) async fn open(table: &PinnedTable, reader: Reader, store: &Arc<PinStore>) -> Result<OpenTable> {
+    let open = |pin: Pin| async move { file(&Arc::new(pin), reader, store).await };
+    let files: Vec<(Schema, u64, u64)> =
+        stream::iter(table.pins.clone()).map(open).buffered(HEADS_AT_ONCE).try_collect().await?;
+    let names = table.pins.iter().map(|pin| pin.name.as_str());
+    let schema = Arc::new(united(names.zip(files.iter().map(|(schema, ..)| schema)))?);
+    let units =
+        files.iter().enumerate().map(|(file, (_, start, end))| Unit { file, start: *start, end: *end }).collect();
+    let scanned = |pin: &Pin| ScanFile {
+        key: pin.key.clone(),
+        columns: Vec::new(),
+        dialect: Dialect::new(b','),
+        compression: Compression::of_name(&pin.name).0,
+        encoding: Encoding::Utf8,
+        path_values: Vec::new(),
+    };
+    let layout = Layout::Records { reader, files: table.pins.iter().map(scanned).collect() };
+    let statistics = Statistics::new_unknown(&schema);
+    let (pins, guesses, paths) = (table.pins.clone(), Guesses::default(), PathColumns::default());
+    Ok(OpenTable { schema, statistics, layout, pins, units, guesses, paths })
+}
+
+/// The columns of a file, and where its blocks begin and end.
+async fn file(pin: &Arc<Pin>, reader: Reader, store: &Arc<PinStore>) -> Result<(Schema, u64, u64)> {
+    let compression = Compression::of_name(&pin.name).0;
+    let mut wanted = HEAD_BYTES;
+    loop {
+        let head = read_prefix(store, pin, 0..pin.bytes, compression, wanted).await?;
+        let found = match reader {
+            Reader::Arrow => arrow(&head),
+            _ => avro(&head),
+        };
+        match found.map_err(|error| bad(pin, error.to_string(), "it does not look like what its name says"))? {
+            Some(schema) => {
+                let (start, end) = match head.starts_with(ARROW) && compression == Compression::None {
+                    true => (arrow_start(&head) as u64, footer(pin, store).await?),
+                    false => (0, pin.bytes),
+                };
+                return Ok((table_schema(&schema), start, end));
+            }
+            None if head.len() < wanted || wanted >= RECORD_BYTES_MAX => {
+                return Err(bad(pin, "it ends before it says which columns it has".into(), "put it again, whole"));
+            }
+            None => wanted = (wanted * 4).min(RECORD_BYTES_MAX),
+        }
+    }
+}
+
+fn avro(head: &[u8]) -> Result<Option<Schema>, ArrowError> {
+    match avro_bytes(head, true).map_err(|what| ArrowError::AvroError(what.into()))? {
+        Some(end) => Ok(Some(avro_schema(&head[..end])?.as_ref().clone())),
+        None => Ok(None),
+    }
+}
+
+fn arrow(head: &[u8]) -> Result<Option<Schema>, ArrowError> {
+    let mut rest = Buffer::from(&head[arrow_start(head)..]);
+    let mut decoder = StreamDecoder::new();
+    while !rest.is_empty() && decoder.schema().is_none() {
+        // It reads on until there are rows: of a file without any, into the footer.
+        let decoded = decoder.decode(&mut rest);
+        if decoder.schema().is_none() {
+            decoded?;
+        }
+    }
+    Ok(decoder.schema().map(|schema| schema.as_ref().clone()))
+}
+
+/// Where the first message is.
+fn arrow_start(head: &[u8]) -> usize {
+    let Some(rest) = head.strip_prefix(ARROW) else { return 0 };
+    ARROW.len() + rest.iter().take_while(|byte| **byte == 0).count()
+}
+
+/// Where an Arrow file's footer begins.
+async fn footer(pin: &Arc<Pin>, store: &Arc<PinStore>) -> Result<u64> {
+    let tail_bytes = 4 + ARROW.len() as u64;
+    let tail = store.read(pin, pin.bytes.saturating_sub(tail_bytes)..pin.bytes).await?;
+    let length = tail.strip_suffix(ARROW).and_then(|length| <[u8; 4]>::try_from(length).ok());
+    let footer = length.and_then(|length| pin.bytes.checked_sub(tail_bytes + u64::from(u32::from_le_bytes(length))));
+    footer.ok_or_else(|| bad(pin, "it has no end".into(), "the file was cut off: put it again, whole"))
+}

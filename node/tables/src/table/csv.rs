@@ -1,0 +1,210 @@
+//! The columns of CSV files: named by their headers, typed by samples.
+
+use std::collections::HashSet;
+
+use arrow::datatypes::{DataType, Field, Schema};
+use shoal_arrow::batches::BATCH_ROWS;
+use shoal_types::{Error, Result};
+
+use super::Doubt;
+use super::records::{Opened, bad};
+use super::text_fallback::DOUBTS_MAX;
+use super::types::merge;
+use crate::csv::values::{float, holds, integer, widened};
+use crate::csv::{ColumnRef, Head, Options, Records, Spelling, line_of, shown, type_name};
+use crate::scan::encoding_hint;
+use crate::snapshot::Pin;
+
+/// Finds out by the first records how a file is written and what its columns are called.
+pub(super) fn begin(opened: &mut Opened, pin: &Pin, text: &[u8], separator: u8, told: &Options) -> Result<()> {
+    let head = Head::of(text, separator, told).map_err(|complaint| bad(pin, complaint.what, &complaint.hint))?;
+    if let Some(name) = head.names.iter().find(|name| name.contains('\u{fffd}'))
+        && std::str::from_utf8(text).is_err()
+    {
+        return Err(bad(pin, format!("the name '{name}' is not UTF-8"), &encoding_hint("read_csv", text)));
+    }
+    let mut names = head.names;
+    if !names.is_empty() {
+        if told.names.len() > names.len() {
+            return Err(bad(
+                pin,
+                format!("{} names were given for its {} columns", told.names.len(), names.len()),
+                "leave some out; the separator may also be another: read_csv('…', delim => ';')",
+            ));
+        }
+        names.iter_mut().zip(&told.names).for_each(|(name, told)| name.clone_from(told));
+    }
+    opened.has_header = head.has_header || !told.names.is_empty();
+    opened.columns = unique_names(&names);
+    opened.dialect = head.dialect;
+    Ok(())
+}
+
+/// Adds to the types of a file's columns what a sample says: records without a
+/// header, from a byte of the file on, behind so many lines.
+pub(super) fn sample(
+    opened: &mut Opened,
+    pin: &Pin,
+    text: &[u8],
+    (from, lines): (u64, usize),
+    told: &Options,
+) -> Result<()> {
+    let guessed = if told.is_all_text { DataType::Utf8View } else { DataType::Null };
+    let mut columns: Vec<Guess> =
+        opened.columns.iter().map(|_| Guess { data_type: guessed.clone(), text_at: None }).collect();
+    let dialect = &opened.dialect;
+    let (mut records, mut rest, mut before) = (Records::new(dialect), text, 0);
+    while !rest.is_empty() {
+        let taken = records.push(rest, BATCH_ROWS);
+        rest = &rest[taken..];
+        if rest.is_empty() {
+            records.finish();
+        }
+        opened.sampled_rows += records.len();
+        for record in 0..records.len() {
+            for (at, ((column, field), name)) in
+                columns.iter_mut().zip(records.fields(record)).zip(&opened.columns).enumerate()
+            {
+                // What is no text, the scan complains of, with its line.
+                let Ok(field) = std::str::from_utf8(field) else { continue };
+                let field = dialect.value(at, field);
+                if dialect.is_null(field) {
+                    continue;
+                }
+                let Some((first, value, was)) = column.take(before + record as u64, field, &dialect.spelling) else {
+                    continue;
+                };
+                if opened.doubts.len() < DOUBTS_MAX {
+                    let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
+                    let (file, column) = (pin.key.clone(), name.clone());
+                    opened.doubts.push(Doubt { file, column, value, was, from, line });
+                }
+            }
+        }
+        before += records.len() as u64;
+        records.clear();
+    }
+    // A column of text alone: its first value tells why nothing can be added up.
+    for (name, column) in opened.columns.iter().zip(&mut columns) {
+        if let Some((first, value)) = column.text_at.take()
+            && opened.doubts.len() < DOUBTS_MAX
+        {
+            let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
+            let (file, column) = (pin.key.clone(), name.clone());
+            opened.doubts.push(Doubt { file, column, value, was: "DOUBLE".into(), from, line });
+        }
+    }
+    let field = |(name, column): (&String, Guess)| Field::new(name, column.data_type, true);
+    let schema = Schema::new(opened.columns.iter().zip(columns).map(field).collect::<Vec<_>>());
+    opened.schema = merge([(pin.name.as_str(), &opened.schema), (pin.name.as_str(), &schema)], true)?;
+    Ok(())
+}
+
+/// What a column is taken for.
+struct Guess {
+    data_type: DataType,
+    /// The first value, and its record, where that was text: numbers may follow.
+    text_at: Option<(u64, String)>,
+}
+
+impl Guess {
+    /// Takes a value in. Gives the first text among numbers or times, with its
+    /// record, and what the others are, once that is known.
+    fn take(&mut self, record: u64, text: &str, spelling: &Spelling) -> Option<(u64, String, String)> {
+        if self.data_type == DataType::Utf8View {
+            let is_number = integer(text).is_some() || float(text, spelling.decimal).is_some();
+            let (at, value) = if is_number { self.text_at.take()? } else { return None };
+            return Some((at, value, type_name(&widened(&DataType::Null, text, spelling))));
+        }
+        if holds(&self.data_type, text, spelling) {
+            return None;
+        }
+        let wider = widened(&self.data_type, text, spelling);
+        let was = std::mem::replace(&mut self.data_type, wider);
+        match (&self.data_type, was) {
+            (DataType::Utf8View, DataType::Null) => {
+                self.text_at = Some((record, shown(text)));
+                None
+            }
+            (DataType::Utf8View, was) => Some((record, shown(text), type_name(&was))),
+            _ => None,
+        }
+    }
+}
+
+/// Gives files without a header the columns of one that has one, as the parts
+/// of a file have that was split.
+pub(super) fn share_header(opened: &mut [Opened]) {
+    let Some(named) = opened.iter().find(|file| file.has_header && !file.columns.is_empty()) else { return };
+    let names = named.columns.clone();
+    for file in opened.iter_mut().filter(|file| !file.has_header && file.columns.len() == names.len()) {
+        let fields = file.schema.fields().iter().zip(&names);
+        file.schema = Schema::new(
+            fields.map(|(field, name)| Field::new(name, field.data_type().clone(), true)).collect::<Vec<_>>(),
+        );
+        file.columns.clone_from(&names);
+    }
+}
+
+/// The table's columns with the types that the query names, and which these are.
+pub(super) fn told_types(schema: Schema, told: &Options) -> Result<(Schema, Vec<String>)> {
+    let mut fields: Vec<_> = schema.fields().iter().cloned().collect();
+    let mut columns = Vec::with_capacity(told.types.len());
+    for (column, name) in &told.types {
+        let (at, called) = match column {
+            ColumnRef::At(at) => ((*at < fields.len()).then_some(*at), (at + 1).to_string()),
+            ColumnRef::Named(name) => {
+                let exact = fields.iter().position(|field| field.name() == name);
+                let alike = || fields.iter().position(|field| field.name().eq_ignore_ascii_case(name));
+                (exact.or_else(alike), format!("'{name}'"))
+            }
+        };
+        let Some(at) = at else {
+            let names: Vec<&str> = fields.iter().map(|field| field.name().as_str()).collect();
+            return Err(Error::invalid(
+                format!("a type is given for column {called}, which is not there"),
+                format!("the columns are {}", names.join(", ")),
+            ));
+        };
+        fields[at] = Field::new(fields[at].name(), super::types::sql_type(name)?, true).into();
+        columns.push(fields[at].name().clone());
+    }
+    Ok((Schema::new(fields), columns))
+}
+
+/// Names of columns, made unique: an empty one by its place, one that was
+/// there before by a number that makes no other.
+pub(super) fn unique_names(names: &[String]) -> Vec<String> {
+    let written: HashSet<&str> = names.iter().map(String::as_str).collect();
+    let mut seen: HashSet<String> = HashSet::new();
+    let mut unique = Vec::with_capacity(names.len());
+    for (at, name) in names.iter().enumerate() {
+        let base = if name.is_empty() { format!("column_{}", at + 1) } else { name.clone() };
+        let is_free = |name: &str, seen: &HashSet<String>| !seen.contains(name) && !written.contains(name);
+        let mut unlike = base.clone();
+        let mut copy = 2;
+        while seen.contains(&unlike) || unlike != *name && !is_free(&unlike, &seen) {
+            unlike = format!("{base}_{copy}");
+            copy += 1;
+        }
+        seen.insert(unlike.clone());
+        unique.push(unlike);
+    }
+    unique
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_of_columns_are_made_unique() {
+        for (names, wanted) in [
+            (["a", "", "a", "b", "a"], ["a", "column_2", "a_2", "b", "a_3"]),
+            (["a", "a", "a_2", "column_4", ""], ["a", "a_3", "a_2", "column_4", "column_5"]),
+            (["column_2", "", "x", "x", "x_2"], ["column_2", "column_2_2", "x", "x_3", "x_2"]),
+        ] {
+            assert_eq!(unique_names(&names.map(String::from)), wanted);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The columns of JSON files, guessed from samples.
+
+use arrow::datatypes::{DataType, Field, Schema};
+use shoal_types::Result;
+
+use super::records::{Opened, bad};
+use crate::csv::{ColumnRef, Options};
+use crate::json::{Kind, Trouble, has_lines, sampled};
+use crate::scan::encoding_hint;
+use crate::snapshot::Pin;
+
+/// Adds what a sample, the file's `first` or a later one, says of its columns.
+/// It may end within an object.
+pub(super) fn sample(opened: &mut Opened, pin: &Pin, sample: &[u8], first: bool) -> Result<()> {
+    let drops = opened.dialect.drops;
+    let found = match sampled(sample, true, drops) {
+        // Nothing but what may have been cut off: it is looked at as the whole that it is.
+        Ok((_, 0)) if first => sampled(sample, false, drops),
+        found => found,
+    };
+    let (kind, rows) = match found {
+        Ok(found) => found,
+        Err(Trouble::Syntax { what, at }) if first => {
+            let line = memchr::memchr_iter(b'\n', &sample[..at.min(sample.len())]).count() + 1;
+            // A character may have been cut off at the end.
+            let is_utf_8 = std::str::from_utf8(sample).map_or_else(|error| error.error_len().is_none(), |_| true);
+            if !is_utf_8 {
+                return Err(bad(pin, format!("line {line}: it is not UTF-8"), &encoding_hint("read_json", sample)));
+            }
+            let hint =
+                "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
+            return Err(bad(pin, format!("line {line}: {what}"), hint));
+        }
+        // The scan will say it with the right line.
+        Err(_) => return Ok(()),
+    };
+    if first {
+        opened.is_one = !has_lines(sample);
+    }
+    opened.sampled_rows += rows;
+    opened.schema = Kind::of_columns(&opened.schema).and(kind).schema();
+    Ok(())
+}
+
+/// The columns that the query names with `columns`, else those that were found;
+/// with those to which it gives a type, where there may be more than were found.
+pub(super) fn told_columns(found: Schema, told: &Options, may_have_more: bool) -> Schema {
+    let called = |name: &str| {
+        let exact = found.fields().iter().find(|field| field.name() == name);
+        exact.or_else(|| found.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name))).cloned()
+    };
+    let column = |name: &String| called(name).unwrap_or_else(|| Field::new(name, DataType::Null, true).into());
+    if !told.names.is_empty() {
+        return Schema::new(told.names.iter().map(column).collect::<Vec<_>>());
+    }
+    let mut fields: Vec<_> = found.fields().iter().cloned().collect();
+    for (typed, _) in told.types.iter().filter(|_| may_have_more) {
+        if let ColumnRef::Named(name) = typed
+            && called(name).is_none()
+        {
+            fields.push(Field::new(name, DataType::Null, true).into());
+        }
+    }
+    Schema::new(fields)
+}

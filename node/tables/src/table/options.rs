@@ -1,0 +1,298 @@
+//! What a query says of how files are to be read, in the words of DuckDB's functions.
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, FunctionArg, FunctionArgExpr, UnaryOperator, Value};
+use serde::{Deserialize, Serialize};
+use shoal_arrow::table_kind::TableKind;
+use shoal_types::{Error, Result};
+
+use super::types::sql_type;
+use crate::csv::values::Decimal;
+use crate::csv::{ColumnRef, Options};
+use crate::scan::{Compression, Encoding};
+
+/// How the files of a table are written, as far as the query says it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadOptions {
+    pub encoding: Option<Encoding>,
+    pub compression: Option<Compression>,
+    pub(crate) csv: Options,
+    /// Without columns of the names of directories.
+    pub no_paths: bool,
+    /// With a column of the files' names.
+    pub with_names: bool,
+}
+
+/// Options of `read_csv`, each with its other names.
+const CSV: &[&str] = &[
+    "delim (sep)",
+    "header",
+    "quote",
+    "escape",
+    "comment",
+    "skip",
+    "nullstr",
+    "decimal_separator",
+    "thousands",
+    "dateformat",
+    "timestampformat",
+    "names",
+    "types (dtypes)",
+    "columns",
+    "all_varchar",
+    "null_padding",
+    "ignore_errors",
+    "encoding",
+    "compression",
+    "filename",
+    "hive_partitioning",
+];
+
+const JSON: &[&str] = &[
+    "format",
+    "columns",
+    "types (dtypes)",
+    "ignore_errors",
+    "encoding",
+    "compression",
+    "filename",
+    "hive_partitioning",
+];
+
+const PARQUET: &[&str] = &["filename", "hive_partitioning", "union_by_name"];
+
+const TEXT: &[&str] = &["encoding", "compression"];
+
+impl ReadOptions {
+    /// Reads the arguments that follow the files in a call of `function`.
+    pub fn from_arguments(kind: TableKind, function: &str, arguments: &[FunctionArg]) -> Result<Self> {
+        let mut options = Self::default();
+        arguments.iter().try_for_each(|argument| options.take(kind, function, argument))?;
+        Ok(options)
+    }
+
+    /// Whether a CSV has a header, if the options say so, and how many lines are above it.
+    pub fn header_and_skipped_lines(&self) -> (Option<bool>, usize) {
+        (self.csv.header, self.csv.skipped_lines)
+    }
+
+    /// Takes one argument in, as `delim => ';'`.
+    fn take(&mut self, kind: TableKind, function: &str, argument: &FunctionArg) -> Result<()> {
+        let (name, value) = match argument {
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (name.value.clone(), value),
+            FunctionArg::ExprNamed { name: Expr::Identifier(name), arg: FunctionArgExpr::Expr(value), .. } => {
+                (name.value.clone(), value)
+            }
+            // DuckDB takes `delim = ';'` as well.
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::BinaryOp { left, op: BinaryOperator::Eq, right }))
+                if matches!(left.as_ref(), Expr::Identifier(_)) =>
+            {
+                (left.to_string(), right.as_ref())
+            }
+            other => {
+                return Err(Error::invalid(
+                    format!("{function} does not take '{other}' behind the name of the files"),
+                    format!("options have names: {function}('…', encoding => 'latin-1')"),
+                ));
+            }
+        };
+        let option = Told { function, name: &name, value };
+        let has_columns = matches!(kind, TableKind::Csv | TableKind::Json | TableKind::Parquet | TableKind::Avro);
+        match name.to_ascii_lowercase().as_str() {
+            "hive_partitioning" if has_columns => self.no_paths = !option.truth()?,
+            "filename" if has_columns => self.with_names = option.truth()?,
+            // As it is anyway.
+            "union_by_name" if matches!(kind, TableKind::Parquet | TableKind::Avro) && option.truth()? => {}
+            _ if matches!(kind, TableKind::Parquet | TableKind::Avro) => return Err(option.unknown(PARQUET)),
+            "encoding" => self.encoding = Some(Encoding::named(&option.text()?)?),
+            "compression" => self.compression = option.compression()?,
+            lower if kind == TableKind::Csv => self.csv(lower, &option)?,
+            lower if kind == TableKind::Json => self.json(lower, &option)?,
+            _ => return Err(option.unknown(TEXT)),
+        }
+        Ok(())
+    }
+
+    fn json(&mut self, name: &str, option: &Told<'_>) -> Result<()> {
+        match name {
+            "types" | "dtypes" | "column_types" => self.csv.types = option.types()?,
+            "columns" => self.csv.columns(option)?,
+            "ignore_errors" => self.csv.drops = option.truth()?,
+            // Which of them it is, the text shows.
+            "format" => match option.text()?.as_str() {
+                "auto" | "newline_delimited" | "nd" | "array" | "unstructured" => {}
+                _ => return Err(option.wrong("'auto', 'newline_delimited', 'array' or 'unstructured'")),
+            },
+            // Nothing depends on them here.
+            "sample_size" | "maximum_object_size" | "maximum_sample_files" => {}
+            "auto_detect" | "union_by_name" if option.truth()? => {}
+            _ => return Err(option.unknown(JSON)),
+        }
+        Ok(())
+    }
+
+    fn csv(&mut self, name: &str, option: &Told<'_>) -> Result<()> {
+        let csv = &mut self.csv;
+        match name {
+            "delim" | "sep" | "delimiter" | "separator" => {
+                csv.delimiter = Some(option.byte()?.ok_or_else(|| option.wrong("one character"))?)
+            }
+            "header" => csv.header = Some(option.truth()?),
+            "quote" => csv.quote = Some(option.byte()?),
+            "escape" => csv.escape = option.byte()?,
+            "comment" => csv.comment = option.byte()?,
+            "skip" => csv.skipped_lines = option.count()?,
+            "nullstr" | "null" | "nulls" => csv.nulls = option.texts()?,
+            "decimal_separator" => {
+                csv.decimal = Some(match option.text()?.as_str() {
+                    "." => Decimal::Point,
+                    "," => Decimal::Comma,
+                    _ => return Err(option.wrong("'.' or ','")),
+                });
+            }
+            "thousands" => csv.thousands = option.byte()?.map(char::from),
+            "dateformat" | "date_format" => csv.date = Some(option.format()?),
+            "timestampformat" | "timestamp_format" => csv.timestamp = Some(option.format()?),
+            "names" | "column_names" => csv.names = option.texts()?,
+            "types" | "dtypes" | "column_types" => csv.types = option.types()?,
+            "columns" => csv.columns(option)?,
+            "all_varchar" => csv.is_all_text = option.truth()?,
+            "null_padding" => csv.pads = option.truth()?,
+            "ignore_errors" => csv.drops = option.truth()?,
+            // Nothing depends on them here: whatever the sample, columns widen.
+            "sample_size" | "parallel" | "buffer_size" | "max_line_size" | "maximum_line_size" => {}
+            // As it is anyway.
+            "auto_detect" | "union_by_name" if option.truth()? => {}
+            _ => return Err(option.unknown(CSV)),
+        }
+        Ok(())
+    }
+}
+
+impl Options {
+    /// Takes names and types of all columns.
+    fn columns(&mut self, option: &Told<'_>) -> Result<()> {
+        self.types = option.types()?;
+        let name = |(column, _): &(ColumnRef, String)| match column {
+            ColumnRef::Named(name) => name.clone(),
+            ColumnRef::At(at) => format!("column_{}", at + 1),
+        };
+        self.names = self.types.iter().map(name).collect();
+        Ok(())
+    }
+}
+
+/// An option and the value that it was given.
+struct Told<'a> {
+    function: &'a str,
+    name: &'a str,
+    value: &'a Expr,
+}
+
+impl Told<'_> {
+    fn wrong(&self, wanted: &str) -> Error {
+        let Self { function, name, value } = self;
+        Error::invalid(format!("{name} => {value} is not understood"), format!("{function} wants {wanted} for {name}"))
+    }
+
+    fn unknown(&self, known: &[&str]) -> Error {
+        let Self { function, name, .. } = self;
+        Error::invalid(format!("{function} has no option '{name}'"), format!("its options are {}", known.join(", ")))
+    }
+
+    fn text(&self) -> Result<String> {
+        text(self.value).ok_or_else(|| self.wrong("a text in quotes"))
+    }
+
+    fn texts(&self) -> Result<Vec<String>> {
+        let all = match self.value {
+            Expr::Array(array) => array.elem.iter().map(text).collect(),
+            other => text(other).map(|one| vec![one]),
+        };
+        all.ok_or_else(|| self.wrong("a text in quotes, or several: ['…', '…']"))
+    }
+
+    /// One character, or none.
+    fn byte(&self) -> Result<Option<u8>> {
+        match self.text()?.as_str() {
+            "" => Ok(None),
+            "\\t" => Ok(Some(b'\t')),
+            one => match one.as_bytes() {
+                [byte] if byte.is_ascii() && !matches!(byte, b'\n' | b'\r') => Ok(Some(*byte)),
+                _ => Err(self.wrong("one character")),
+            },
+        }
+    }
+
+    fn truth(&self) -> Result<bool> {
+        match self.value {
+            Expr::Value(value) => match &value.value {
+                Value::Boolean(truth) => Ok(*truth),
+                Value::Number(number, _) if number == "1" => Ok(true),
+                Value::Number(number, _) if number == "0" => Ok(false),
+                _ => Err(self.wrong("true or false")),
+            },
+            _ => Err(self.wrong("true or false")),
+        }
+    }
+
+    fn count(&self) -> Result<usize> {
+        let number = match self.value {
+            Expr::Value(value) => match &value.value {
+                Value::Number(number, _) => number.parse().ok(),
+                _ => None,
+            },
+            _ => None,
+        };
+        number.ok_or_else(|| self.wrong("a number"))
+    }
+
+    /// A format as `%d.%m.%Y`.
+    fn format(&self) -> Result<String> {
+        let format = self.text()?;
+        let is_known = !chrono::format::StrftimeItems::new(&format).any(|item| item == chrono::format::Item::Error);
+        if is_known && format.contains('%') { Ok(format) } else { Err(self.wrong("a format as '%d.%m.%Y %H:%M:%S'")) }
+    }
+
+    fn types(&self) -> Result<Vec<(ColumnRef, String)>> {
+        let wanted = "types by name, {'zip': 'VARCHAR'}, or by place, ['VARCHAR', 'BIGINT']";
+        let checked = |column: ColumnRef, value: &Expr| {
+            let name = text(value).ok_or_else(|| self.wrong(wanted))?;
+            sql_type(&name)?;
+            Ok((column, name))
+        };
+        match self.value {
+            Expr::Dictionary(fields) => {
+                fields.iter().map(|field| checked(ColumnRef::Named(field.key.value.clone()), &field.value)).collect()
+            }
+            Expr::Array(array) => {
+                array.elem.iter().enumerate().map(|(at, value)| checked(ColumnRef::At(at), value)).collect()
+            }
+            _ => Err(self.wrong(wanted)),
+        }
+    }
+
+    fn compression(&self) -> Result<Option<Compression>> {
+        Ok(match self.text()?.to_ascii_lowercase().as_str() {
+            "auto" | "auto_detect" => None,
+            "none" | "uncompressed" => Some(Compression::None),
+            "gzip" | "gz" => Some(Compression::Gzip),
+            "zstd" | "zst" => Some(Compression::Zstd),
+            "bzip2" | "bz2" => Some(Compression::Bzip2),
+            "xz" => Some(Compression::Xz),
+            _ => return Err(self.wrong("'none', 'gzip', 'zstd', 'bzip2' or 'xz'")),
+        })
+    }
+}
+
+fn text(value: &Expr) -> Option<String> {
+    match value {
+        Expr::Value(value) => match &value.value {
+            Value::SingleQuotedString(text) | Value::DoubleQuotedString(text) => Some(text.clone()),
+            Value::EscapedStringLiteral(text) | Value::Number(text, _) => Some(text.clone()),
+            _ => None,
+        },
+        // `-` before a number, as in `nullstr => -999`.
+        Expr::UnaryOp { op: UnaryOperator::Minus, expr } => text(expr).map(|text| format!("-{text}")),
+        _ => None,
+    }
+}

@@ -1,0 +1,178 @@
+//! Statistics of Parquet files, without those that may be wrong.
+//!
+//! Writers leave NaN out of the least and greatest value of a column, though
+//! it is greater than all others to a query. Old ones compared text and
+//! unsigned numbers as if they were signed. Row groups would be passed over,
+//! and greatest values given, that are not.
+
+use std::any::Any;
+use std::collections::HashSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::CachedParquetFileReaderFactory;
+use datafusion::datasource::physical_plan::{
+    FileScanConfig, FileScanConfigBuilder, ParquetFileReaderFactory, ParquetSource,
+};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::execution::TaskContext;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use parquet::arrow::arrow_reader::ArrowReaderOptions;
+use parquet::arrow::async_reader::AsyncFileReader;
+use parquet::basic::{LogicalType, SortOrder, Type};
+use parquet::errors::Result as ParquetResult;
+use parquet::file::metadata::page_index::PageIndexProvider;
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
+use parquet::file::page_index::column_index::ColumnIndexMetaData;
+use parquet::file::page_index::offset_index::OffsetIndexMetaData;
+use parquet::file::statistics::Statistics;
+
+/// Reads Parquet files by DataFusion's reader, which believes all statistics
+/// that it is shown.
+#[derive(Debug)]
+pub(crate) struct BelievedReaders(CachedParquetFileReaderFactory);
+
+impl BelievedReaders {
+    /// Readers of the plan's pinned files, with the footers that others have read.
+    pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
+        let footers = env.cache_manager.get_file_metadata_cache();
+        Ok(Self(CachedParquetFileReaderFactory::new(env.object_store(url)?, footers)))
+    }
+}
+
+impl ParquetFileReaderFactory for BelievedReaders {
+    fn create_reader(
+        &self,
+        partition: usize,
+        file: PartitionedFile,
+        footer_bytes_guess: Option<usize>,
+        metrics: &ExecutionPlanMetricsSet,
+    ) -> DfResult<Box<dyn AsyncFileReader + Send>> {
+        Ok(Box::new(BelievedReader(self.0.create_reader(partition, file, footer_bytes_guess, metrics)?)))
+    }
+}
+
+struct BelievedReader(Box<dyn AsyncFileReader + Send>);
+
+impl AsyncFileReader for BelievedReader {
+    fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, ParquetResult<Bytes>> {
+        self.0.get_bytes(range)
+    }
+
+    fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, ParquetResult<Vec<Bytes>>> {
+        self.0.get_byte_ranges(ranges)
+    }
+
+    fn get_metadata<'a>(
+        &'a mut self,
+        options: Option<&'a ArrowReaderOptions>,
+    ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
+        async move { believed(self.0.get_metadata(options).await?) }.boxed()
+    }
+}
+
+/// A plan that was decoded, whose Parquet scans believe no more than those of
+/// the planner did: how files are read is no part of a plan's encoding.
+pub fn with_believed_statistics(
+    plan: Arc<dyn ExecutionPlan>,
+    context: &TaskContext,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| {
+        let config = node
+            .downcast_ref::<DataSourceExec>()
+            .and_then(|source| source.data_source().downcast_ref::<FileScanConfig>());
+        let Some(config) = config else { return Ok(Transformed::no(node)) };
+        let Some(source) = config.file_source().downcast_ref::<ParquetSource>() else {
+            return Ok(Transformed::no(node));
+        };
+        let readers = BelievedReaders::new(&context.runtime_env(), &config.object_store_url)?;
+        let source = source.clone().with_parquet_file_reader_factory(Arc::new(readers));
+        let config = FileScanConfigBuilder::from(config.clone()).with_source(Arc::new(source)).build();
+        Ok(Transformed::yes(DataSourceExec::from_data_source(config) as Arc<dyn ExecutionPlan>))
+    })
+    .data()
+}
+
+/// The metadata, in which columns whose least and greatest values may be wrong have none.
+pub(super) fn believed(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<ParquetMetaData>> {
+    if !metadata.row_groups().iter().any(|group| group.columns().iter().any(is_doubted)) {
+        return Ok(metadata);
+    }
+    let mut builder = ParquetMetaData::clone(&metadata).into_builder();
+    let mut groups = builder.take_row_groups();
+    let mut doubted = HashSet::new();
+    for (at, group) in groups.iter_mut().enumerate() {
+        for (column_at, column) in group.columns_mut().iter_mut().enumerate().filter(|(_, column)| is_doubted(column)) {
+            if let Some(statistics) = column.statistics().map(without_bounds) {
+                *column = column.clone().into_builder().set_statistics(statistics).build()?;
+            }
+            doubted.insert((at, column_at));
+        }
+    }
+    let pages = builder.take_page_index().map(|all| Arc::new(BelievedPages { all, doubted }) as _);
+    Ok(Arc::new(builder.set_row_groups(groups).set_page_index(pages).build()))
+}
+
+/// Where the pages of a file lie, and the least and greatest values of those
+/// whose column is not doubted.
+#[derive(Debug)]
+struct BelievedPages {
+    all: Arc<dyn PageIndexProvider>,
+    /// Row groups and columns.
+    doubted: HashSet<(usize, usize)>,
+}
+
+impl PageIndexProvider for BelievedPages {
+    fn has_offset_indexes(&self) -> bool {
+        self.all.has_offset_indexes()
+    }
+
+    fn has_column_indexes(&self) -> bool {
+        self.all.has_column_indexes()
+    }
+
+    fn column_index(&self, group: usize, column: usize) -> Option<&ColumnIndexMetaData> {
+        if self.doubted.contains(&(group, column)) { None } else { self.all.column_index(group, column) }
+    }
+
+    fn offset_index(&self, group: usize, column: usize) -> Option<&OffsetIndexMetaData> {
+        self.all.offset_index(group, column)
+    }
+
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+}
+
+fn is_doubted(column: &ColumnChunkMetaData) -> bool {
+    let descr = column.column_descr();
+    let is_float = matches!(descr.physical_type(), Type::FLOAT | Type::DOUBLE)
+        || matches!(descr.logical_type_ref(), Some(LogicalType::Float16));
+    let is_bytes = matches!(descr.physical_type(), Type::BYTE_ARRAY | Type::FIXED_LEN_BYTE_ARRAY);
+    let order = descr.sort_order();
+    let is_old = column.statistics().is_some_and(Statistics::is_min_max_deprecated);
+    is_float || order == SortOrder::UNDEFINED || is_old && (is_bytes || order != SortOrder::SIGNED)
+}
+
+fn without_bounds(of: &Statistics) -> Statistics {
+    let (distinct, nulls) = (of.distinct_count_opt(), of.null_count_opt());
+    match of {
+        Statistics::Boolean(_) => Statistics::boolean(None, None, distinct, nulls, false),
+        Statistics::Int32(_) => Statistics::int32(None, None, distinct, nulls, false),
+        Statistics::Int64(_) => Statistics::int64(None, None, distinct, nulls, false),
+        Statistics::Int96(_) => Statistics::int96(None, None, distinct, nulls, false),
+        Statistics::Float(_) => Statistics::float(None, None, distinct, nulls, false),
+        Statistics::Double(_) => Statistics::double(None, None, distinct, nulls, false),
+        Statistics::ByteArray(_) => Statistics::byte_array(None, None, distinct, nulls, false),
+        Statistics::FixedLenByteArray(_) => Statistics::fixed_len_byte_array(None, None, distinct, nulls, false),
+    }
+}

@@ -1,0 +1,170 @@
+use std::sync::Arc;
+
+use arrow::datatypes::{Schema, SchemaRef};
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::{Result as DfResult, Statistics};
+use datafusion::datasource::TableType;
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, ParquetSource};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::datasource::table_schema::TableSchema;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::empty::EmptyExec;
+
+use super::group::{partitions, scan_bytes};
+use super::parquet::{BelievedReaders, INT96_READ_AS};
+use super::{Layout, OpenTable, Unit};
+use crate::json::NewMembers;
+use crate::scan::{RecordScan, RecordScanExec, Slice};
+use crate::snapshot::{PinStore, STORE_URL};
+
+/// A table of pinned files. Its partitions follow from the bytes alone.
+#[derive(Debug)]
+pub struct MeshTable {
+    table: OpenTable,
+    /// The bytes that a partition has, about.
+    target: u64,
+    store: Arc<PinStore>,
+    /// Names of columns that it does not have, and may be found to have.
+    missing: Vec<String>,
+}
+
+impl MeshTable {
+    /// The table in partitions of about `target` bytes, or in one (`whole`).
+    pub fn new(table: OpenTable, store: Arc<PinStore>, target: u64, whole: bool) -> Self {
+        let total = table.units.iter().map(Unit::bytes).sum();
+        let target = if whole { u64::MAX } else { scan_bytes(total, target) };
+        Self { table, target, store, missing: Vec::new() }
+    }
+
+    /// The table to be read for whether it has one of these columns, which no
+    /// sample had: a scan that meets one ends with what it is.
+    pub fn looked_through_for(self, missing: Vec<String>) -> Self {
+        Self { missing, ..self }
+    }
+
+    /// Members of JSON objects of which a scan is to tell: where all columns
+    /// are wanted, also those that no sample had.
+    fn new_members(&self, projection: &[usize]) -> NewMembers {
+        let in_files = self.table.schema.fields().len() - self.table.paths.fields.len();
+        if !self.table.guesses.may_have_more {
+            NewMembers::None
+        } else if !self.missing.is_empty() {
+            NewMembers::Named(self.missing.clone())
+        } else if (0..in_files).all(|column| projection.contains(&column)) {
+            NewMembers::All
+        } else {
+            NewMembers::None
+        }
+    }
+
+    /// The partitions of what is left to scan once the names of directories
+    /// have been looked at.
+    fn partitions(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<Vec<Unit>>> {
+        if self.table.paths.fields.is_empty() || filters.is_empty() {
+            return Ok(partitions(&self.table.units, self.target));
+        }
+        let wanted = self.table.paths.wanted(session, filters)?;
+        let is_wanted = |unit: &&Unit| wanted.get(unit.file).copied().unwrap_or(true);
+        Ok(partitions(&self.table.units.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
+    }
+
+    fn parquet(
+        &self,
+        partitions: &[Vec<Unit>],
+        session: &dyn Session,
+        projection: Option<&[usize]>,
+        limit: Option<usize>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let mut options = session.default_table_options().parquet;
+        // The footer is cached, or else a chunk of its own.
+        options.global.metadata_size_hint = None;
+        options.global.coerce_int96 = Some(INT96_READ_AS);
+        let url = ObjectStoreUrl::parse(STORE_URL)?;
+        let readers = BelievedReaders::new(session.runtime_env(), &url)?;
+        let (schema, paths) = (&self.table.schema, &self.table.paths);
+        let in_files = schema.fields().iter().take(schema.fields().len() - paths.fields.len());
+        let schema = TableSchema::builder(Arc::new(Schema::new(in_files.cloned().collect::<Vec<_>>())))
+            .with_table_partition_cols(paths.fields.clone())
+            .build();
+        let source = ParquetSource::new(schema)
+            .with_table_parquet_options(options)
+            .with_parquet_file_reader_factory(Arc::new(readers));
+        let file = |unit: &Unit| {
+            let meta = PinStore::meta(&self.table.pins[unit.file]);
+            let file = PartitionedFile::new_from_meta(meta).with_range(unit.start as i64, unit.end as i64);
+            Ok(file.with_partition_values(paths.values(unit.file)?))
+        };
+        let group = |units: &Vec<Unit>| Ok(FileGroup::new(units.iter().map(file).collect::<DfResult<_>>()?));
+        let config = FileScanConfigBuilder::new(url, Arc::new(source))
+            .with_file_groups(partitions.iter().map(group).collect::<DfResult<_>>()?)
+            .with_statistics(self.table.statistics.clone())
+            .with_projection_indices(projection.map(<[usize]>::to_vec))?
+            .with_limit(limit)
+            .build();
+        Ok(DataSourceExec::from_data_source(config))
+    }
+}
+
+#[async_trait]
+impl TableProvider for MeshTable {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.table.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn statistics(&self) -> Option<Statistics> {
+        Some(self.table.statistics.clone())
+    }
+
+    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DfResult<Vec<TableProviderFilterPushDown>> {
+        let told = if self.table.paths.fields.is_empty() {
+            TableProviderFilterPushDown::Unsupported
+        } else {
+            // They may leave out whole files.
+            TableProviderFilterPushDown::Inexact
+        };
+        Ok(vec![told; filters.len()])
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&[usize]>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let all: Vec<usize> = (0..self.table.schema.fields().len()).collect();
+        let wanted = projection.unwrap_or(&all);
+        let partitions = self.partitions(session, filters)?;
+        if partitions.is_empty() {
+            return Ok(Arc::new(EmptyExec::new(Arc::new(self.table.schema.project(wanted)?))));
+        }
+        match &self.table.layout {
+            Layout::Parquet => self.parquet(&partitions, session, projection, limit),
+            Layout::Records { reader, files } => {
+                // The number of files is bounded far below u32.
+                let slice = |unit: &Unit| Slice { file: unit.file as u32, start: unit.start, end: unit.end };
+                let scan = RecordScan {
+                    reader: *reader,
+                    files: files.clone(),
+                    partitions: partitions.iter().map(|units| units.iter().map(slice).collect()).collect(),
+                    projection: wanted.to_vec(),
+                    limit,
+                    told: self.table.guesses.told.clone(),
+                    unseen: self.table.guesses.unseen.clone(),
+                    new_members: self.new_members(wanted),
+                };
+                let statistics = self.table.statistics.clone().project(Some(&wanted));
+                let table = Arc::clone(&self.table.schema);
+                Ok(Arc::new(RecordScanExec::new(scan, table, statistics, Arc::clone(&self.store))?))
+            }
+        }
+    }
+}

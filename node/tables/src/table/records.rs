@@ -1,0 +1,410 @@
+//! CSV, JSON and text tables: columns guessed from samples, and units.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Schema};
+use datafusion::common::Statistics;
+use datafusion::common::stats::Precision;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use shoal_arrow::batches::RECORD_BYTES_MAX;
+use shoal_types::{Error, Format, Result};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::align::aligned;
+use super::types::{merge, table_schema};
+use super::{
+    Doubt, Guesses, Layout, Lesson, OpenTable, PathColumns, PinnedTable, ReadOptions, Unit, csv, format_of, json,
+};
+use crate::chunker::Quotes;
+use crate::csv::{Dialect, separator};
+use crate::json::complete;
+use crate::scan::{Compression, Encoding, Reader, ScanFile, read_prefix};
+use crate::snapshot::{Pin, PinSource, PinStore};
+
+/// Types are guessed from this many bytes at the beginning of a part.
+const SAMPLE_BYTES: usize = 512 << 10;
+
+/// Where no record ends in so many, four times as many are looked at, up to
+/// this: as much as a record may have.
+const SAMPLE_BYTES_MAX: usize = RECORD_BYTES_MAX;
+
+/// Files of one table of which a sample of more than [`SAMPLE_BYTES`] is in
+/// memory at the same time.
+const LONG_SAMPLES_AT_ONCE: usize = 1;
+
+/// Parts of one file that are sampled: the first, one in the middle, the last.
+const SAMPLED_PARTS_MAX: usize = 3;
+
+/// Files of one table of which types are guessed; of the others only the
+/// names of their columns are read.
+const SAMPLED_FILES_MAX: usize = 16;
+
+/// Files opened at the same time.
+const FILES_AT_ONCE: usize = 16;
+
+/// What was found out about one file.
+pub(super) struct Opened {
+    units: Vec<Unit>,
+    pub(super) columns: Vec<String>,
+    pub(super) has_header: bool,
+    pub(super) dialect: Dialect,
+    pub(super) schema: Schema,
+    /// No part of it can be read alone.
+    pub(super) is_one: bool,
+    pub(super) doubts: Vec<Doubt>,
+    compression: Compression,
+    encoding: Encoding,
+    /// The first sample was all of it.
+    is_known: bool,
+    /// No letter of the samples tells how others are written.
+    is_ascii: bool,
+    pub(super) sampled_rows: usize,
+    sampled_bytes: usize,
+}
+
+/// A table whose files are being opened.
+struct Opening<'a> {
+    reader: Reader,
+    told: &'a ReadOptions,
+    store: &'a Arc<PinStore>,
+    unit_bytes: u64,
+    growing: Semaphore,
+}
+
+/// The beginning of a part of a file, as UTF-8.
+struct Sample {
+    text: Vec<u8>,
+    /// It is the whole file.
+    is_whole: bool,
+    encoding: Encoding,
+    /// Of a CSV, what separates its fields by the look of it.
+    separator: u8,
+}
+
+pub(super) async fn open(
+    table: &PinnedTable,
+    reader: Reader,
+    store: &Arc<PinStore>,
+    unit_bytes: u64,
+) -> Result<OpenTable> {
+    let told = &table.reference.options;
+    let opening = &Opening { reader, told, store, unit_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
+    let csv = table.pins.iter().find(|pin| format_of(pin) == Format::Csv);
+    let open = |(file, pin): (usize, Pin)| async move {
+        // What has no known format has the separator of what has.
+        let like = csv.filter(|_| format_of(&pin) == Format::Bytes).unwrap_or(&pin).name.clone();
+        opening.file(file, pin, &like).await
+    };
+    let mut opened: Vec<Opened> = stream::iter(table.pins.clone().into_iter().enumerate())
+        .map(open)
+        .buffered(FILES_AT_ONCE)
+        .try_collect()
+        .await?;
+    if reader == Reader::Csv {
+        csv::share_header(&mut opened);
+    }
+    let mut guesses = Guesses::default();
+    let schema = match reader {
+        Reader::Csv | Reader::Json => {
+            let names = table.pins.iter().map(|pin| pin.name.as_str());
+            let guessed = merge(names.zip(opened.iter().map(|file| &file.schema)), true)?;
+            let lessons = table.lessons.iter().map(Lesson::columns).collect::<Result<Vec<_>>>()?;
+            let mut learned = merge([&guessed].into_iter().chain(&lessons).map(|schema| ("", schema)), true)?;
+            if reader == Reader::Json {
+                guesses.may_have_more = told.csv.names.is_empty() && !opened.iter().all(|file| file.is_known);
+                learned = json::told_columns(learned, &told.csv, guesses.may_have_more);
+            }
+            let unseen = learned.fields().iter().filter(|field| *field.data_type() == DataType::Null);
+            guesses.unseen = unseen.map(|field| field.name().clone()).collect();
+            let (schema, told) = csv::told_types(unknown_as_text(&learned), &told.csv)?;
+            guesses.unseen.retain(|name| !told.contains(name));
+            guesses.told = told;
+            schema
+        }
+        Reader::Lines { with_file: true } => text_columns(&["file", "line"]),
+        Reader::Lines { with_file: false } => text_columns(&["line"]),
+        // Avro and Arrow say themselves which columns they have.
+        Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => text_columns(&["word"]),
+    };
+    if schema.fields().is_empty() {
+        let is_empty = table.pins.iter().all(|pin| pin.bytes == 0);
+        return Err(Error::BadData {
+            object: table.reference.patterns.join(", "),
+            what: if is_empty { "it is empty, and so has no columns" } else { "it has no columns" }.into(),
+            hint: "a CSV file begins with a line that names its columns; JSON has an object per line".into(),
+        });
+    }
+    let statistics = estimate(&schema, &opened);
+    let file = |(pin, file): (&Pin, &Opened)| ScanFile {
+        key: pin.key.clone(),
+        columns: file.columns.clone(),
+        dialect: file.dialect.clone(),
+        compression: file.compression,
+        encoding: file.encoding.clone(),
+        path_values: Vec::new(),
+    };
+    let files = table.pins.iter().zip(&opened).map(file).collect();
+    let units = opened.iter().flat_map(|file| file.units.iter().copied()).collect();
+    let layout = Layout::Records { reader, files };
+    guesses.doubts = opened.into_iter().flat_map(|file| file.doubts).collect();
+    guesses.doubts.extend(table.lessons.iter().flat_map(|lesson| lesson.doubts.clone()));
+    let (pins, paths) = (table.pins.clone(), PathColumns::default());
+    Ok(OpenTable { schema: Arc::new(schema), statistics, layout, pins, units, guesses, paths })
+}
+
+impl Opening<'_> {
+    async fn file(&self, file: usize, pin: Pin, like: &str) -> Result<Opened> {
+        let compression = self.told.compression.unwrap_or_else(|| Compression::of_name(&pin.name).0);
+        let (_, like) = Compression::of_name(like);
+        let pin = Arc::new(pin);
+        let first = self.first_sample(&pin, like, compression).await?;
+        let mut opened = Opened {
+            units: Vec::new(),
+            columns: Vec::new(),
+            has_header: false,
+            dialect: Dialect { drops: self.told.csv.drops, ..Dialect::new(first.separator) },
+            schema: Schema::empty(),
+            is_one: false,
+            doubts: Vec::new(),
+            compression,
+            encoding: first.encoding,
+            is_known: first.is_whole,
+            is_ascii: first.text.is_ascii(),
+            sampled_rows: 0,
+            sampled_bytes: first.text.len(),
+        };
+        let mut rows = &first.text[..];
+        if self.reader == Reader::Csv {
+            csv::begin(&mut opened, &pin, rows, first.separator, &self.told.csv)?;
+            rows = rows.get(usize::try_from(opened.dialect.skipped_bytes).unwrap_or(usize::MAX)..).unwrap_or_default();
+        }
+        let lines = memchr::memchr_iter(b'\n', &first.text[..first.text.len() - rows.len()]).count();
+        self.look(&mut opened, &pin, rows, 0, lines)?;
+        drop(first.text);
+
+        opened.units = self.units(file, &pin, like, first.separator, &opened).await?;
+        let parts = if file < SAMPLED_FILES_MAX { SAMPLED_PARTS_MAX } else { 1 };
+        for part in sampled(&opened.units, parts) {
+            let from = part.start;
+            let sample = self.later_sample(&pin, part, &mut opened).await?;
+            opened.sampled_bytes += sample.len();
+            self.look(&mut opened, &pin, &sample, from, 0)?;
+        }
+        if file >= SAMPLED_FILES_MAX {
+            // Of a hundred thousand files these would be many, and say the same.
+            opened.doubts = Vec::new();
+        }
+        Ok(opened)
+    }
+
+    /// Takes in what a sample says of columns and rows: from a byte on, behind
+    /// so many lines.
+    fn look(&self, opened: &mut Opened, pin: &Pin, rows: &[u8], from: u64, lines: usize) -> Result<()> {
+        match self.reader {
+            Reader::Csv => csv::sample(opened, pin, rows, (from, lines), &self.told.csv)?,
+            Reader::Json => json::sample(opened, pin, rows, from == 0)?,
+            Reader::Lines { .. } => opened.sampled_rows += memchr::memchr_iter(b'\n', rows).count(),
+            // About six bytes to a word and its blank.
+            Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => {
+                opened.sampled_rows += rows.len() / 6
+            }
+        }
+        Ok(())
+    }
+
+    /// The first records of a file, which may be all; at least one, unless that
+    /// is longer than any sample, which is an error.
+    async fn first_sample(&self, pin: &Arc<Pin>, like: &str, compression: Compression) -> Result<Sample> {
+        let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
+        loop {
+            let bytes = read_prefix(self.store, pin, 0..pin.bytes, compression, wanted).await?;
+            let is_whole = bytes.len() < wanted;
+            let encoding = match (&self.told.encoding, Encoding::of_bytes(&bytes)) {
+                // A mark says in which order the bytes of UTF-16 are.
+                (Some(told), found) if told.is_utf_16() && found.is_utf_16() => found,
+                (Some(told), _) => told.clone(),
+                (None, found) => found,
+            };
+            let mut text = encoding.decoded_head(bytes);
+            let separator = match self.reader {
+                Reader::Csv => self.told.csv.delimiter.unwrap_or_else(|| separator(like, &text, is_whole)),
+                _ => 0,
+            };
+            if !is_whole {
+                text.truncate(self.complete(&text, separator));
+            }
+            // Of lines and words nothing but their number depends on it.
+            if is_whole || !text.is_empty() || matches!(self.reader, Reader::Lines { .. } | Reader::Words) {
+                return Ok(Sample { text, is_whole, encoding, separator });
+            }
+            if wanted >= SAMPLE_BYTES_MAX {
+                return Err(long_first_record(pin));
+            }
+            if permit.is_none() {
+                permit = Some(self.grow().await?);
+            }
+            wanted = (wanted * 4).min(SAMPLE_BYTES_MAX);
+        }
+    }
+
+    /// The first records of a later part; none where the first is longer than
+    /// any sample, of which the scan says so, should it come there.
+    async fn later_sample(&self, pin: &Arc<Pin>, part: Range<u64>, opened: &mut Opened) -> Result<Vec<u8>> {
+        let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
+        loop {
+            let bytes = read_prefix(self.store, pin, part.clone(), opened.compression, wanted).await?;
+            let is_whole = bytes.len() < wanted;
+            if opened.is_ascii && opened.encoding == Encoding::Utf8 && self.told.encoding.is_none() {
+                (opened.encoding, opened.is_ascii) = (Encoding::of_bytes(&bytes), bytes.is_ascii());
+            }
+            let mut text = opened.encoding.decoded_head(bytes);
+            if !is_whole {
+                text.truncate(self.complete(&text, opened.dialect.delimiter));
+            }
+            let is_enough = !text.is_empty() || matches!(self.reader, Reader::Lines { .. } | Reader::Words);
+            if is_whole || is_enough || wanted >= SAMPLE_BYTES_MAX {
+                return Ok(text);
+            }
+            if permit.is_none() {
+                permit = Some(self.grow().await?);
+            }
+            wanted = (wanted * 4).min(SAMPLE_BYTES_MAX);
+        }
+    }
+
+    /// Up to where the records of a sample are there to their end.
+    fn complete(&self, text: &[u8], separator: u8) -> usize {
+        match self.reader {
+            Reader::Json => complete(text),
+            reader => complete_records(text, (reader == Reader::Csv).then_some(separator)),
+        }
+    }
+
+    async fn grow(&self) -> Result<SemaphorePermit<'_>> {
+        self.growing.acquire().await.map_err(|_| Error::bug("a semaphore was closed"))
+    }
+
+    /// The parts of a file that can be scanned apart. `separator` is what a
+    /// cutter takes for that of its fields.
+    async fn units(&self, file: usize, pin: &Pin, like: &str, separator: u8, opened: &Opened) -> Result<Vec<Unit>> {
+        let whole = || vec![Unit { file, start: 0, end: pin.bytes }];
+        let is_cut_right = self.reader != Reader::Csv || opened.dialect.ends_as_cut(separator);
+        let can_be_split = opened.compression == Compression::None && opened.encoding.can_be_split() && is_cut_right;
+        if pin.bytes == 0 || opened.is_one || !can_be_split {
+            return Ok(whole());
+        }
+        let ranges = match &pin.source {
+            PinSource::Object(manifest) => {
+                // Chunks end where records do only if the object was cut as what it is read as.
+                let cut_for = match self.reader {
+                    Reader::Csv => manifest.format == Format::Csv,
+                    _ => matches!(manifest.format, Format::Csv | Format::Json | Format::Text),
+                };
+                if !cut_for || manifest.inline.is_some() {
+                    return Ok(whole());
+                }
+                manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
+            }
+            PinSource::Local { path, .. } => {
+                let csv = (self.reader == Reader::Csv).then(|| like.to_owned());
+                let (path, bytes, unit_bytes) = (path.clone(), pin.bytes, self.unit_bytes);
+                tokio::task::spawn_blocking(move || aligned(&path, bytes, unit_bytes, csv.as_deref()))
+                    .await
+                    .map_err(|error| Error::bug(format!("cutting a file was interrupted: {error}")))?
+                    .map_err(|error| bad(pin, format!("cannot be read: {error}"), ""))?
+            }
+        };
+        Ok(ranges.into_iter().map(|(start, end)| Unit { file, start, end }).collect())
+    }
+}
+
+/// Parts of which a sample is taken, besides that of the beginning.
+fn sampled(units: &[Unit], parts: usize) -> Vec<Range<u64>> {
+    let picks: &[usize] = match units.len() {
+        0 | 1 => &[],
+        _ if parts == 1 => &[],
+        2 => &[1],
+        count => &[count / 2, count - 1],
+    };
+    picks.iter().filter_map(|at| units.get(*at)).map(|unit| unit.start..unit.end).collect()
+}
+
+/// The bytes of the complete records that a sample begins with. Those of a CSV
+/// end where its cutter and its reader end them.
+fn complete_records(sample: &[u8], delimiter: Option<u8>) -> usize {
+    let end = match delimiter {
+        Some(delimiter) => Quotes::new(delimiter).advance(sample).or_else(|| last_return(sample, delimiter)),
+        None => memchr::memrchr(b'\n', sample).map(|newline| newline + 1),
+    };
+    end.unwrap_or(0)
+}
+
+/// Behind the last carriage return outside quotes, which ends a record of a CSV
+/// that has no newlines.
+fn last_return(sample: &[u8], delimiter: u8) -> Option<usize> {
+    let (mut quotes, mut from, mut end) = (Quotes::new(delimiter), 0, None);
+    for at in memchr::memchr_iter(b'\r', sample) {
+        quotes.advance(&sample[from..=at]);
+        from = at + 1;
+        end = if quotes.is_open() { end } else { Some(from) };
+    }
+    end
+}
+
+/// Columns of which no value was seen hold text.
+fn unknown_as_text(schema: &Schema) -> Schema {
+    let fields: Vec<_> = schema
+        .fields()
+        .iter()
+        .map(|field| match field.data_type() {
+            DataType::Null => Field::new(field.name(), DataType::Utf8, true),
+            known => Field::new(field.name(), known.clone(), true),
+        })
+        .collect();
+    table_schema(&Schema::new(fields))
+}
+
+fn text_columns(names: &[&str]) -> Schema {
+    Schema::new(names.iter().map(|name| Field::new(*name, DataType::Utf8View, false)).collect::<Vec<_>>())
+}
+
+/// How many rows there are, going by the samples.
+fn estimate(schema: &Schema, opened: &[Opened]) -> Statistics {
+    let rows: usize = opened.iter().map(|file| file.sampled_rows).sum();
+    let sampled: usize = opened.iter().map(|file| file.sampled_bytes).sum();
+    let total: u64 = opened.iter().flat_map(|file| &file.units).map(Unit::bytes).sum();
+    let mut statistics = Statistics::new_unknown(schema);
+    if sampled > 0 {
+        let rows = rows as u128 * u128::from(total) / sampled as u128;
+        statistics.num_rows = Precision::Inexact(usize::try_from(rows).unwrap_or(usize::MAX));
+    }
+    statistics.total_byte_size = Precision::Inexact(usize::try_from(total).unwrap_or(usize::MAX));
+    statistics
+}
+
+fn long_first_record(pin: &Pin) -> Error {
+    let what = format!("its first record is longer than {} MiB", SAMPLE_BYTES_MAX >> 20);
+    bad(pin, what, "records end at newlines; a quote may never close, or it is of another format")
+}
+
+pub(super) fn bad(pin: &Pin, what: String, hint: &str) -> Error {
+    Error::BadData { object: pin.name.clone(), what, hint: hint.into() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sample_ends_with_a_whole_record() {
+        assert_eq!(complete_records(b"a,b\n1,\"x\ny", Some(b',')), 4);
+        assert_eq!(complete_records(b"a\"\nb\tc", Some(b'\t')), 3);
+        assert_eq!(complete_records(b"\"a\nb", None), 3);
+        assert_eq!(complete_records(b"a", None), 0);
+        assert_eq!(complete_records(b"a\r1\r2", Some(b',')), 4);
+        assert_eq!(complete_records(b"a\r\"1\r\n2", Some(b',')), 2);
+        assert_eq!(complete_records(b"\"a\r\nb\"\r\"1\"\r2", Some(b',')), 11);
+        assert_eq!(complete_records(b"a\n1\r2", Some(b',')), 2);
+    }
+}
