@@ -12,7 +12,7 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 
 /// No filter is made of more keys. It has 16 MiB then.
-pub const KEYS_MAX: usize = 4 << 20;
+pub const BLOOM_KEYS_MAX: usize = 4 << 20;
 
 /// With one hash function, at most one in so many other keys passes.
 const BITS_PER_KEY: usize = 32;
@@ -25,12 +25,12 @@ const PAUSE_BATCHES_MAX: usize = 64;
 
 /// A set that has all keys that it was made of, and a few others.
 #[derive(Debug)]
-pub struct Bloom {
+pub struct BloomFilter {
     /// A power of two of them.
     words: Vec<u64>,
 }
 
-impl Bloom {
+impl BloomFilter {
     pub fn of(hashes: &[u32]) -> Self {
         let count = (hashes.len() * BITS_PER_KEY).max(BITS_MIN).next_power_of_two() / 64;
         let mut words = vec![0; count];
@@ -80,21 +80,21 @@ fn mixed(number: u64) -> u32 {
 
 /// Drops the rows of a stream that a filter rules out, as long as that pays.
 #[derive(Debug)]
-pub struct Sieve {
-    bloom: Arc<Bloom>,
+pub struct RuntimeFilter {
+    bloom: Arc<BloomFilter>,
     keys: Vec<Arc<dyn PhysicalExpr>>,
     /// Batches of the last pause, and those that are left of it.
     pause: usize,
     paused: usize,
 }
 
-impl Sieve {
-    pub fn new(bloom: Arc<Bloom>, keys: Vec<Arc<dyn PhysicalExpr>>) -> Self {
+impl RuntimeFilter {
+    pub fn new(bloom: Arc<BloomFilter>, keys: Vec<Arc<dyn PhysicalExpr>>) -> Self {
         Self { bloom, keys, pause: 0, paused: 0 }
     }
 
     /// The rows that may have a partner; all, if that is more than half of them.
-    pub fn sift(&mut self, batch: RecordBatch) -> DfResult<RecordBatch> {
+    pub fn filter(&mut self, batch: RecordBatch) -> DfResult<RecordBatch> {
         if self.paused > 0 {
             self.paused -= 1;
             return Ok(batch);
@@ -125,7 +125,7 @@ mod tests {
                     let keys = (0..100_001).step_by(every).map(|at| (at > 0).then_some(at * step));
                     key_hashes(&[cast(&keys.collect::<Int64Array>(), &data_type).unwrap()]).unwrap()
                 };
-                let passed = Bloom::of(&hashes(10)).may_have(&hashes(1));
+                let passed = BloomFilter::of(&hashes(10)).may_have(&hashes(1));
                 assert!(passed.iter().step_by(10).all(|passed| passed), "{data_type} {step}");
                 assert!(passed.count_set_bits() < 25_000, "{data_type} {step}: {}", passed.count_set_bits());
             }

@@ -9,7 +9,7 @@ use datafusion::common::DataFusionError;
 use parquet::errors::ParquetError;
 use shoal_types::Error;
 
-pub use diagnostics::{only_here, place, stopped, syntax};
+pub use diagnostics::{parser_stop, refuse_remote_tables, source_position, syntax_error};
 
 /// A mesh error on its way through DataFusion.
 pub fn external(error: Error) -> DataFusionError {
@@ -18,8 +18,8 @@ pub fn external(error: Error) -> DataFusionError {
 
 /// The mesh's error for one of DataFusion's met while a query was planned:
 /// what is wrong with the query is the user's.
-pub fn planning(error: DataFusionError) -> Error {
-    if let Some(error) = shoal_error(&error) {
+pub fn planning_error(error: DataFusionError) -> Error {
+    if let Some(error) = find_mesh_error(&error) {
         return error;
     }
     if let Some(what) = exhausted(&error) {
@@ -33,8 +33,8 @@ pub fn planning(error: DataFusionError) -> Error {
 
 /// The mesh's error for one of DataFusion's met while a task ran.
 /// `object` names what the task reads, for errors in data.
-pub fn running(error: DataFusionError, object: &str) -> Error {
-    if let Some(error) = shoal_error(&error) {
+pub fn execution_error(error: DataFusionError, object: &str) -> Error {
+    if let Some(error) = find_mesh_error(&error) {
         return error;
     }
     if let Some(what) = exhausted(&error) {
@@ -62,7 +62,7 @@ pub fn running(error: DataFusionError, object: &str) -> Error {
 }
 
 /// The mesh error that DataFusion carried, however deep it is wrapped.
-pub fn shoal_error(error: &DataFusionError) -> Option<Error> {
+pub fn find_mesh_error(error: &DataFusionError) -> Option<Error> {
     let mut next: Option<&(dyn StdError + 'static)> = Some(error);
     // A cause of a cause of a cause: nothing real is deeper than this.
     const DEPTH_MAX: usize = 64;
@@ -192,19 +192,19 @@ mod tests {
             "joining".into(),
             Box::new(DataFusionError::ArrowError(Box::new(arrow), None)),
         )));
-        assert_eq!(running(wrapped, "x"), lost());
+        assert_eq!(execution_error(wrapped, "x"), lost());
         let parquet = ParquetError::External(Box::new(external(lost())));
-        assert_eq!(running(DataFusionError::ParquetError(Box::new(parquet)), "x"), lost());
+        assert_eq!(execution_error(DataFusionError::ParquetError(Box::new(parquet)), "x"), lost());
         let store = object_store::Error::Generic { store: "shoal", source: Box::new(lost()) };
-        assert_eq!(running(DataFusionError::ObjectStore(Box::new(store)), "x"), lost());
+        assert_eq!(execution_error(DataFusionError::ObjectStore(Box::new(store)), "x"), lost());
         let io = std::io::Error::other(external(lost()));
-        assert_eq!(running(DataFusionError::IoError(io), "x"), lost());
+        assert_eq!(execution_error(DataFusionError::IoError(io), "x"), lost());
     }
 
     #[test]
     fn a_division_by_zero_is_the_users_and_a_broken_invariant_ours() {
         let zero = DataFusionError::ArrowError(Box::new(ArrowError::DivideByZero), None);
-        assert!(matches!(running(zero, "x"), Error::Invalid { .. }));
-        assert!(matches!(running(DataFusionError::Internal("odd".into()), "x"), Error::Bug { .. }));
+        assert!(matches!(execution_error(zero, "x"), Error::Invalid { .. }));
+        assert!(matches!(execution_error(DataFusionError::Internal("odd".into()), "x"), Error::Bug { .. }));
     }
 }

@@ -7,17 +7,17 @@ use datafusion::common::{DataFusionError, Result as DfResult, internal_datafusio
 use datafusion_proto::protobuf;
 use prost::Message;
 
-pub fn schema_bytes(schema: &Schema) -> DfResult<Vec<u8>> {
+pub fn encode_schema(schema: &Schema) -> DfResult<Vec<u8>> {
     let proto: protobuf::Schema = schema.try_into()?;
     Ok(proto.encode_to_vec())
 }
 
-pub fn schema_of(bytes: &[u8]) -> DfResult<SchemaRef> {
-    let proto = protobuf::Schema::decode(bytes).map_err(undecodable)?;
+pub fn decode_schema(bytes: &[u8]) -> DfResult<SchemaRef> {
+    let proto = protobuf::Schema::decode(bytes).map_err(decode_error)?;
     Ok(Arc::new((&proto).try_into()?))
 }
 
 /// The error for bytes of a plan that do not decode.
-pub fn undecodable(error: prost::DecodeError) -> DataFusionError {
+pub fn decode_error(error: prost::DecodeError) -> DataFusionError {
     internal_datafusion_err!("a plan's bytes do not decode: {error}")
 }

@@ -3,7 +3,7 @@
 use arrow::datatypes::{DataType, IntervalUnit};
 
 /// The name of a type, as a query would write it.
-pub fn name_of(data_type: &DataType) -> String {
+pub fn sql_type_name(data_type: &DataType) -> String {
     match data_type {
         DataType::Null => "NULL".into(),
         DataType::Boolean => "BOOLEAN".into(),
@@ -37,21 +37,21 @@ pub fn name_of(data_type: &DataType) -> String {
         | DataType::LargeList(item)
         | DataType::ListView(item)
         | DataType::LargeListView(item)
-        | DataType::FixedSizeList(item, _) => format!("{}[]", name_of(item.data_type())),
+        | DataType::FixedSizeList(item, _) => format!("{}[]", sql_type_name(item.data_type())),
         DataType::Struct(fields) => {
             let fields: Vec<String> =
-                fields.iter().map(|field| format!("{} {}", field.name(), name_of(field.data_type()))).collect();
+                fields.iter().map(|field| format!("{} {}", field.name(), sql_type_name(field.data_type()))).collect();
             format!("STRUCT({})", fields.join(", "))
         }
         DataType::Map(entries, _) => match entries.data_type() {
             DataType::Struct(fields) => {
-                let parts: Vec<String> = fields.iter().map(|field| name_of(field.data_type())).collect();
+                let parts: Vec<String> = fields.iter().map(|field| sql_type_name(field.data_type())).collect();
                 format!("MAP({})", parts.join(", "))
             }
-            other => format!("MAP({})", name_of(other)),
+            other => format!("MAP({})", sql_type_name(other)),
         },
-        DataType::Dictionary(_, values) => name_of(values),
-        DataType::RunEndEncoded(_, values) => name_of(values.data_type()),
+        DataType::Dictionary(_, values) => sql_type_name(values),
+        DataType::RunEndEncoded(_, values) => sql_type_name(values.data_type()),
         DataType::Union(_, _) => "UNION".into(),
     }
 }
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn types_have_the_names_of_sql() {
-        let of = |data_type: DataType| name_of(&data_type);
+        let of = |data_type: DataType| sql_type_name(&data_type);
         assert_eq!(of(DataType::Utf8View), "VARCHAR");
         assert_eq!(of(DataType::Timestamp(TimeUnit::Nanosecond, Some("UTC".into()))), "TIMESTAMP WITH TIME ZONE");
         assert_eq!(of(DataType::new_list(DataType::Decimal128(10, 2), true)), "DECIMAL(10,2)[]");

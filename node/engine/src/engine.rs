@@ -9,12 +9,12 @@ use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
-use shoal_exec::operators::Stop;
+use shoal_exec::operators::Cancellation;
 use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
 use shoal_sql::tables_of;
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
-use shoal_tables::table::Lessons;
+use shoal_tables::table::SchemaCorrections;
 use shoal_types::{
     Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, ProgramOptions, Query,
     QuerySource, Result, TaskReport, TaskSpec, wire,
@@ -26,9 +26,9 @@ use tokio::task::JoinHandle;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds};
 use crate::planner::{Fragment, PlanCache, Planner, Sessions, check_reading};
-use crate::session::{Surroundings, running_state, runtime_env};
+use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::plan_statement;
-use crate::task::{Budget, BuildSides, PerStage, TaskRunner, Workshop};
+use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
 
 /// Frames of an output that wait for the transport.
 const FRAMES_AHEAD: usize = 4;
@@ -40,7 +40,7 @@ const FRAMES_AHEAD: usize = 4;
 /// that their readers do not wait behind tasks either.
 pub struct Engine {
     peer: PeerId,
-    workshop: Arc<Workshop>,
+    worker: Arc<WorkerContext>,
     fragments: Mutex<VecDeque<(FragmentId, Arc<Fragment>)>>,
     /// There until the engine is dropped.
     threads: Option<Threads>,
@@ -79,8 +79,9 @@ impl Engine {
             Arc::new(DefaultCache::new(config.footer_cache_bytes).with_name("footers"));
         let config = EngineConfig { spill_dir: operators, ..config };
         let nothing: Arc<dyn object_store::ObjectStore> = Arc::new(object_store::memory::InMemory::new());
-        let around = Surroundings { store: nothing, footers: Arc::clone(&footers), config: &config, memory: None };
-        let env = runtime_env(&around).map_err(|error| Error::bug(error.strip_backtrace()))?;
+        let resources =
+            SessionResources { store: nothing, footers: Arc::clone(&footers), config: &config, memory: None };
+        let env = runtime_env(&resources).map_err(|error| Error::bug(error.strip_backtrace()))?;
         let outputs = Arc::new(Outputs::new(config.exchange_memory_bytes));
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
         let budget = Arc::new(Budget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
@@ -89,11 +90,11 @@ impl Engine {
             footers,
             version: version(),
             front_ends: FrontEnds::new(front_ends),
-            lessons: Lessons::default(),
+            corrections: SchemaCorrections::default(),
             plans: PlanCache::default(),
             sessions: Sessions::default(),
         };
-        let workshop = Workshop {
+        let worker = WorkerContext {
             planner,
             functions: running_state(env),
             columns,
@@ -103,7 +104,7 @@ impl Engine {
             outputs,
             spill_dir,
         };
-        Ok(Arc::new(Self { peer, workshop: Arc::new(workshop), fragments: Mutex::default(), threads: Some(threads) }))
+        Ok(Arc::new(Self { peer, worker: Arc::new(worker), fragments: Mutex::default(), threads: Some(threads) }))
     }
 
     /// The fragment in `bytes`, decoded once for all tasks of its stage.
@@ -125,7 +126,7 @@ impl Engine {
         }
         let mut fragments = self.fragments.lock().unwrap_or_else(PoisonError::into_inner);
         fragments.push_back((id, Arc::clone(&fragment)));
-        while fragments.len() > self.workshop.planner.config.fragment_cache_entries {
+        while fragments.len() > self.worker.planner.config.fragment_cache_entries {
             fragments.pop_front();
         }
         Ok(fragment)
@@ -134,7 +135,7 @@ impl Engine {
     /// One bucket of an output that is kept here.
     fn frames(&self, output: OutputId, bucket: u32, compression: Option<CompressionType>) -> Result<FrameStream> {
         let (kept, bucket) =
-            self.workshop.outputs.get(output, bucket).ok_or(Error::OutputLost { output, holder: self.peer })?;
+            self.worker.outputs.get(output, bucket).ok_or(Error::OutputLost { output, holder: self.peer })?;
         let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
@@ -209,8 +210,8 @@ impl Compute for Engine {
     }
 
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        let workshop = Arc::clone(&self.workshop);
-        self.spawn(async move { plan_statement(&workshop.planner, query, &planning).await })
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { plan_statement(&worker.planner, query, &planning).await })
     }
 
     fn plan_source(
@@ -219,8 +220,8 @@ impl Compute for Engine {
         task_memory_bytes: u64,
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
-        let workshop = Arc::clone(&self.workshop);
-        self.spawn(async move { workshop.planner.plan_source(source, task_memory_bytes, &planning).await })
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { worker.planner.plan_source(source, task_memory_bytes, &planning).await })
     }
 
     fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
@@ -233,16 +234,16 @@ impl Compute for Engine {
         options: ProgramOptions,
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
-        let workshop = Arc::clone(&self.workshop);
-        self.spawn(async move { workshop.planner.plan_program(&job, &options, planning).await })
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { worker.planner.plan_program(&job, &options, planning).await })
     }
 
     fn runs_programs(&self) -> bool {
-        self.workshop.planner.config.programs.is_some()
+        self.worker.planner.config.programs.is_some()
     }
 
     fn program_logs(&self, job: JobId) -> Vec<ProgramLog> {
-        self.workshop.planner.config.programs.as_ref().map_or_else(Vec::new, |programs| programs.logs(job))
+        self.worker.planner.config.programs.as_ref().map_or_else(Vec::new, |programs| programs.logs(job))
     }
 
     fn tables(&self, sql: String) -> BoxFuture<'static, Result<Vec<String>>> {
@@ -255,7 +256,7 @@ impl Compute for Engine {
 
     fn learn_source(&self, source: &QuerySource, failure: &Error) -> bool {
         let Error::WrongGuess { notes, .. } = failure else { return false };
-        match self.workshop.planner.lessons.learn(source, notes) {
+        match self.worker.planner.corrections.learn(source, notes) {
             Ok(()) => true,
             Err(error) => {
                 tracing::warn!(%error, "what a task found out is not understood");
@@ -269,9 +270,9 @@ impl Compute for Engine {
             Ok(fragment) => fragment,
             Err(error) => return futures::future::ready(Err(error)).boxed(),
         };
-        let stop = Stop::default();
-        let dropped = stop.on_drop();
-        let runner = TaskRunner { workshop: Arc::clone(&self.workshop), task, io, stop };
+        let cancellation = Cancellation::default();
+        let dropped = cancellation.cancel_on_drop();
+        let runner = TaskRunner { worker: Arc::clone(&self.worker), task, io, cancellation };
         let running = self.spawn(async move { runner.run(&fragment.part).await });
         async move {
             let _dropped = dropped;
@@ -289,15 +290,15 @@ impl Compute for Engine {
     }
 
     fn forget(&self, job: JobId) {
-        self.workshop.outputs.forget(job);
-        self.workshop.build_sides.release(job);
-        self.workshop.blooms.release(job);
+        self.worker.outputs.forget(job);
+        self.worker.build_sides.release(job);
+        self.worker.blooms.release(job);
     }
 
     fn release(&self, job: JobId) {
-        self.workshop.outputs.release(job);
-        self.workshop.build_sides.release(job);
-        self.workshop.blooms.release(job);
+        self.worker.outputs.release(job);
+        self.worker.build_sides.release(job);
+        self.worker.blooms.release(job);
     }
 
     fn check_reading(&self, name: &str, format: Format, options: &str) -> Result<()> {

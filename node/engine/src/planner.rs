@@ -37,15 +37,15 @@ use std::sync::Arc;
 use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::error::planning as planning_error;
-use shoal_exec::operators::rolled_up;
+use shoal_arrow::error::planning_error;
+use shoal_exec::operators::with_rollups;
 use shoal_ports::Planning;
-use shoal_tables::snapshot::{ByteSource, Pin, PinStore};
-use shoal_tables::table::Lessons;
+use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
+use shoal_tables::table::SchemaCorrections;
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 pub(crate) use codec::{ShoalCodec, decode_plan};
-pub(crate) use fragment::{Fragment, JoinKeys, Part, StageFragment, WholeFragment};
+pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
 pub(crate) use plan_cache::PlanCache;
 pub(crate) use prepared_query::PreparedQuery;
 pub(crate) use program::Works;
@@ -53,7 +53,7 @@ pub(crate) use session_pool::Sessions;
 pub(crate) use stored_options::check_reading;
 pub use stored_options::lines_above_rows;
 
-use self::reuse_stages::Distinct;
+use self::reuse_stages::ReusedStages;
 use self::session_pool::Session;
 use crate::config::EngineConfig;
 use crate::front_end::FrontEnds;
@@ -71,13 +71,13 @@ const SMALL_BYTES: u64 = 4 << 20;
 const TITLE_CHARS_MAX: usize = 200;
 
 /// Why a plan is not distributed.
-pub(crate) enum Obstacle {
+pub(crate) enum Fallback {
     /// It has to run whole; why, for people.
-    Whole(String),
+    SingleTask(String),
     Failed(Error),
 }
 
-impl From<Error> for Obstacle {
+impl From<Error> for Fallback {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
@@ -90,7 +90,7 @@ pub(crate) struct Planner {
     pub version: String,
     pub front_ends: FrontEnds,
     /// What scans of queries have told of their tables.
-    pub lessons: Lessons,
+    pub corrections: SchemaCorrections,
     pub plans: PlanCache,
     pub sessions: Sessions,
 }
@@ -100,15 +100,15 @@ pub(crate) struct Planned {
     pub job: JobPlan,
     pub displays: Vec<String>,
     /// Whether the same query has the same plan while its tables do not change.
-    is_timeless: bool,
+    is_time_independent: bool,
 }
 
 /// What planning one query needs all along.
-struct Scope<'a> {
+struct PlanningContext<'a> {
     planner: &'a Planner,
     state: Session,
-    store: Arc<PinStore>,
-    pins: Vec<Pin>,
+    store: Arc<SnapshotStore>,
+    snapshots: Vec<FileSnapshot>,
     planning: Arc<dyn Planning>,
     title: String,
 }
@@ -137,7 +137,7 @@ impl Planner {
             return Ok(job);
         }
         let planned = self.plan_job(query, task_memory_bytes, planning, Works::default()).await?;
-        if planned.is_timeless {
+        if planned.is_time_independent {
             self.plans.insert(key, planned.job.clone());
         }
         Ok(planned.job)
@@ -153,8 +153,8 @@ impl Planner {
     ) -> Result<Planned> {
         match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &works)).await {
             Ok(planned) => Ok(planned),
-            Err(Obstacle::Failed(error)) => Err(error),
-            Err(Obstacle::Whole(why)) => self.single_task_job(query, &why, works),
+            Err(Fallback::Failed(error)) => Err(error),
+            Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, works),
         }
     }
 
@@ -164,50 +164,50 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         works: &Works,
-    ) -> Result<Planned, Obstacle> {
+    ) -> Result<Planned, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (state, store, logical) = self.logical_plan(query, source, None).await?;
-        let pins = query.pins().cloned().collect();
+        let snapshots = query.snapshots().cloned().collect();
         let (planning, title) = (Arc::clone(planning), title_of(query.parsed.text()));
-        let scope = Scope { planner: self, state, store, pins, planning, title };
-        let is_timeless = plan_cache::is_timeless(&logical).map_err(planning_error)?;
-        let plan = scope.physical(logical).await?;
+        let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
+        let is_time_independent = plan_cache::is_time_independent(&logical).map_err(planning_error)?;
+        let plan = context.physical_plan(logical).await?;
         let by_ranges = match works.0.is_empty() {
-            true => Box::pin(range_sort::sorted_by_ranges(&scope, &plan, task_memory_bytes)).await?,
+            true => Box::pin(range_sort::plan_range_sort(&context, &plan, task_memory_bytes)).await?,
             false => None,
         };
         let planned = match by_ranges {
-            Some(plan) => scope.staged(plan, true)?,
-            None => scope.staged(works.over(plan), false)?,
+            Some(plan) => context.cut_into_job(plan, true)?,
+            None => context.cut_into_job(works.over(plan), false)?,
         };
-        Ok(Planned { is_timeless, ..planned })
+        Ok(Planned { is_time_independent, ..planned })
     }
 }
 
-impl Scope<'_> {
+impl PlanningContext<'_> {
     /// A job for a logical plan, which may be a subquery's.
-    async fn job(&self, logical: LogicalPlan) -> Result<Planned, Obstacle> {
-        self.staged(self.physical(logical).await?, false)
+    async fn job(&self, logical: LogicalPlan) -> Result<Planned, Fallback> {
+        self.cut_into_job(self.physical_plan(logical).await?, false)
     }
 
-    async fn physical(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Obstacle> {
-        if distributable::narrows_windows(&logical).map_err(planning_error)? {
+    async fn physical_plan(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
+        if distributable::has_filtered_windows(&logical).map_err(planning_error)? {
             let why = "a window function leaves out some rows, which the encoding of a plan does not say";
-            return Err(Obstacle::Whole(why.into()));
+            return Err(Fallback::SingleTask(why.into()));
         }
-        let logical = Box::pin(scalar_subqueries::evaluated(self, logical)).await?;
+        let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
-        Ok(physical_rules::one_probe(plan)
-            .and_then(physical_rules::many_top_rows)
-            .and_then(rolled_up)
+        Ok(physical_rules::coalesce_probe_side(plan)
+            .and_then(physical_rules::spill_large_top_k)
+            .and_then(with_rollups)
             .map_err(planning_error)?)
     }
 
     /// A job for a physical plan.
-    fn staged(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Obstacle> {
-        let drafts = cut_into_stages::stages(plan, is_in_order).map_err(Obstacle::Whole)?;
+    fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Fallback> {
+        let drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
         let last = drafts.len() - 1;
-        let (mut distinct, mut displays) = (Distinct::default(), Vec::with_capacity(drafts.len()));
+        let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
             let draft = distinct.redirected(draft)?;
             if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
@@ -215,7 +215,7 @@ impl Scope<'_> {
             }
         }
         let (engine, stages) = (self.planner.version.clone(), distinct.stages);
-        Ok(Planned { job: JobPlan { title: self.title.clone(), stages, engine }, displays, is_timeless: false })
+        Ok(Planned { job: JobPlan { title: self.title.clone(), stages, engine }, displays, is_time_independent: false })
     }
 }
 
@@ -225,7 +225,7 @@ pub(crate) fn title_of(sql: &str) -> String {
 }
 
 /// The partitions into which so many bytes are shuffled.
-fn shuffled_into(total: u64, target: u64) -> usize {
+fn shuffle_partitions(total: u64, target: u64) -> usize {
     if total < SMALL_BYTES.min(target) {
         return 1;
     }

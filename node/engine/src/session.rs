@@ -70,7 +70,7 @@ pub(crate) fn settings() -> SessionConfig {
 }
 
 /// What a session shares with the engine or gets from its task.
-pub(crate) struct Surroundings<'a> {
+pub(crate) struct SessionResources<'a> {
     pub store: Arc<dyn ObjectStore>,
     pub footers: Arc<FileMetadataCache>,
     pub config: &'a EngineConfig,
@@ -79,22 +79,22 @@ pub(crate) struct Surroundings<'a> {
 }
 
 /// The runtime environment of one task or one planning.
-pub(crate) fn runtime_env(around: &Surroundings<'_>) -> Result<Arc<RuntimeEnv>, DataFusionError> {
-    let pool: Arc<dyn MemoryPool> = match &around.memory {
+pub(crate) fn runtime_env(resources: &SessionResources<'_>) -> Result<Arc<RuntimeEnv>, DataFusionError> {
+    let pool: Arc<dyn MemoryPool> = match &resources.memory {
         Some(memory) => Arc::clone(memory) as _,
         None => Arc::new(UnboundedMemoryPool::default()),
     };
     let cache = CacheManagerConfig::default()
         .with_file_statistics_cache_limit(0)
         .with_list_files_cache_limit(0)
-        .with_metadata_cache_limit(around.config.footer_cache_bytes)
-        .with_file_metadata_cache(Some(Arc::clone(&around.footers)));
+        .with_metadata_cache_limit(resources.config.footer_cache_bytes)
+        .with_file_metadata_cache(Some(Arc::clone(&resources.footers)));
     let env = RuntimeEnvBuilder::new()
         .with_memory_pool(pool)
         .with_cache_manager(cache)
-        .with_disk_manager_builder(disk(&around.config.spill_dir, around.config.task_spill_bytes_max))
+        .with_disk_manager_builder(disk(&resources.config.spill_dir, resources.config.task_spill_bytes_max))
         .build_arc()?;
-    read_from(&env, Arc::clone(&around.store))?;
+    read_from(&env, Arc::clone(&resources.store))?;
     Ok(env)
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut rules = PhysicalOptimizer::new().rules;
     let after_join_selection = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
     rules.insert(after_join_selection, Arc::new(DemoteBroadcast));
-    rules.insert(0, Arc::new(shoal_exec::operators::KeepApart));
+    rules.insert(0, Arc::new(shoal_exec::operators::ClearEquivalences));
     shoal_optimizer::PushFilters::replace(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
     JoinOrder::insert(&mut logical_rules);
@@ -123,7 +123,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
         .with_config(settings())
         .with_runtime_env(env)
         .with_default_features()
-        .with_analyzer_rule(Arc::new(shoal_optimizer::ConstantsFit))
+        .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))
         .with_optimizer_rules(logical_rules)
         .with_physical_optimizer_rules(rules)
         .build();
@@ -162,6 +162,6 @@ pub type PlainSession = SessionContext;
 pub fn plain_session(threads: NonZeroUsize) -> SessionContext {
     let config = SessionConfig::new().with_target_partitions(threads.get()).with_information_schema(true);
     let mut state = SessionStateBuilder::new().with_config(config).with_default_features().build();
-    shoal_optimizer::register_quotients(&mut state);
+    shoal_optimizer::register_exact_division(&mut state);
     SessionContext::new_with_state(state).enable_url_table()
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
 use shoal_ports::Planning;
-use shoal_sql::Wanted;
+use shoal_sql::StatementKind;
 use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
 
 use crate::front_end::SqlQuery;
@@ -25,11 +25,13 @@ pub(crate) async fn plan_statement(
     let (parsed, kind) = SqlQuery::parse(&sql)?;
     let query = planner.prepare(QuerySource::sql(&sql), parsed, planning).await?;
     match kind {
-        Wanted::Rows => planner.plan_cached(&query, task_memory_bytes, planning).await,
-        Wanted::Plan => explain::plan(planner, &query, task_memory_bytes, planning).await,
-        Wanted::Columns => describe::plan(planner, &query, planning).await,
-        Wanted::Summary(subquery) => summarize::plan(planner, &query, &subquery, task_memory_bytes, planning).await,
-        Wanted::Tables { below, like } => {
+        StatementKind::Query => planner.plan_cached(&query, task_memory_bytes, planning).await,
+        StatementKind::Explain => explain::plan(planner, &query, task_memory_bytes, planning).await,
+        StatementKind::Describe => describe::plan(planner, &query, planning).await,
+        StatementKind::Summarize(subquery) => {
+            summarize::plan(planner, &query, &subquery, task_memory_bytes, planning).await
+        }
+        StatementKind::ShowTables { below, like } => {
             planner.constant_job(&sql, &show_tables::rows(below.as_deref(), like.as_deref(), planning).await?, planning)
         }
     }

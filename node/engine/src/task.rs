@@ -23,40 +23,40 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use futures::StreamExt;
-use shoal_arrow::bloom::{Bloom, Sieve};
-use shoal_arrow::error::running;
+use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
+use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
 use shoal_exec::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
 use shoal_exec::operators::{
-    Dealer, Stop, plain_batches, plain_schema, stoppable, with_grace_joins, with_stable_sorts,
+    Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_stable_sorts,
 };
 use shoal_exec::programs::{ProgramExec, Runner, Work};
 use shoal_optimizer::volatile;
 use shoal_ports::TaskIo;
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
-use shoal_tables::snapshot::{ByteSource, Pin, PinStore};
+use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_types::{Error, Result, TaskReport, TaskSpec};
 
-use crate::planner::{JoinKeys, Part, Planner, ShoalCodec, StageFragment, WholeFragment, decode_plan};
-use crate::session::{Surroundings, runtime_env};
+use crate::planner::{FragmentBody, JoinKeys, Planner, ShoalCodec, SingleTaskFragment, StageFragment, decode_plan};
+use crate::session::{SessionResources, runtime_env};
 use budget::Account;
 use build_sides::{Built, is_shared, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
 
 /// What all tasks of an engine share.
-pub(crate) struct Workshop {
+pub(crate) struct WorkerContext {
     pub planner: Planner,
     pub functions: SessionState,
     pub columns: Arc<ColumnCache>,
     pub budget: Arc<Budget>,
     pub build_sides: BuildSides,
     /// Filters of the keys that stages have published.
-    pub blooms: PerStage<Option<Arc<Bloom>>>,
+    pub blooms: PerStage<Option<Arc<BloomFilter>>>,
     pub outputs: Arc<Outputs>,
     pub spill_dir: Arc<SpillDir>,
 }
 
-impl Workshop {
+impl WorkerContext {
     /// The context of a task: its environment, and the functions of all.
     fn context(&self, env: Arc<RuntimeEnv>) -> Result<TaskContext> {
         let context =
@@ -67,10 +67,10 @@ impl Workshop {
 
 /// One task, about to run.
 pub(crate) struct TaskRunner {
-    pub workshop: Arc<Workshop>,
+    pub worker: Arc<WorkerContext>,
     pub task: TaskSpec,
     pub io: Arc<dyn TaskIo>,
-    pub stop: Stop,
+    pub cancellation: Cancellation,
 }
 
 /// A task's plan, bound to its inputs.
@@ -79,10 +79,10 @@ struct Bound {
     partition: usize,
     context: Arc<TaskContext>,
     account: Arc<Account>,
-    store: Arc<PinStore>,
+    store: Arc<SnapshotStore>,
     inputs: Arc<TaskInputs>,
     /// How rows are dealt, and to which bucket the first deal goes.
-    dealer: Option<Dealer>,
+    partitioner: Option<Partitioner>,
     bucket_offset: usize,
     buckets: usize,
     answer: bool,
@@ -105,9 +105,9 @@ enum Joins {
 
 impl TaskRunner {
     /// Runs the task and keeps its output.
-    pub(crate) async fn run(self, part: &Part) -> Result<TaskReport> {
+    pub(crate) async fn run(self, part: &FragmentBody) -> Result<TaskReport> {
         let start = Instant::now();
-        let budget = &self.workshop.budget;
+        let budget = &self.worker.budget;
         let bound = self.bind(part).await?;
         // Programs may run for hours, and nobody waits for that.
         let has_program = bound.plan.exists(|node| Ok(node.downcast_ref::<ProgramExec>().is_some())).unwrap_or(false);
@@ -119,7 +119,7 @@ impl TaskRunner {
             None => {
                 tracing::debug!(output = %self.task.output, "memory is short: a task runs again, alone");
                 let _alone = budget.turn.write().await;
-                self.workshop.build_sides.clear();
+                self.worker.build_sides.clear();
                 self.within_budget(self.bind(part).await?).await?.ok_or_else(|| budget.exceeded())?
             }
         };
@@ -134,34 +134,35 @@ impl TaskRunner {
         if account.is_refused() { Ok(None) } else { report.map(Some) }
     }
 
-    async fn bind(&self, part: &Part) -> Result<Bound> {
+    async fn bind(&self, part: &FragmentBody) -> Result<Bound> {
         match part {
-            Part::Stage(stage) => self.bind_stage(stage),
-            Part::Whole(whole) => self.bind_whole(whole, &[]).await,
-            Part::WholeProgram(whole, works) => self.bind_whole(whole, works).await,
+            FragmentBody::Stage(stage) => self.bind_stage(stage),
+            FragmentBody::SingleTask(whole) => self.bind_whole(whole, &[]).await,
+            FragmentBody::SingleTaskProgram(whole, works) => self.bind_whole(whole, works).await,
         }
     }
 
     fn bind_stage(&self, stage: &StageFragment) -> Result<Bound> {
-        let workshop = &self.workshop;
+        let worker = &self.worker;
         let partition = self.task.output.task.partition as usize;
-        let store = Arc::new(PinStore::new(stage.pins.iter().cloned(), ByteSource::Task(Arc::clone(&self.io))));
+        let store =
+            Arc::new(SnapshotStore::new(stage.snapshots.iter().cloned(), ByteSource::Task(Arc::clone(&self.io))));
         let inputs = self.inputs();
         let (memory, account) = self.memory();
-        let around = Surroundings {
+        let resources = SessionResources {
             store: Arc::clone(&store) as _,
-            footers: Arc::clone(&workshop.planner.footers),
-            config: &workshop.planner.config,
+            footers: Arc::clone(&worker.planner.footers),
+            config: &worker.planner.config,
             memory: Some(memory),
         };
-        let unplannable = |error| running(error, "a stage's plan");
-        let env = runtime_env(&around).map_err(unplannable)?;
-        let context = workshop.context(env)?;
+        let unplannable = |error| execution_error(error, "a stage's plan");
+        let env = runtime_env(&resources).map_err(unplannable)?;
+        let context = worker.context(env)?;
         let seed = volatile::seed(self.task.output.task);
         let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), seed);
         let root = decode_plan(&stage.plan, &context, &codec).map_err(unplannable)?;
-        let root = with_cached_columns(root, &workshop.columns).map_err(unplannable)?;
-        let (plan, dealer) = if stage.dealt { dealt(&root)? } else { (root, None) };
+        let root = with_cached_columns(root, &worker.columns).map_err(unplannable)?;
+        let (plan, partitioner) = if stage.is_partitioned { split_off_partitioner(&root)? } else { (root, None) };
         if stage.buckets != self.task.buckets {
             let (asked, planned) = (self.task.buckets, stage.buckets);
             return Err(Error::bug(format!("a task was asked for {asked} buckets, its stage has {planned}")));
@@ -173,27 +174,27 @@ impl TaskRunner {
             account,
             store,
             inputs,
-            dealer,
+            partitioner,
             bucket_offset: stage.bucket_offset as usize,
             buckets: stage.buckets as usize,
             answer: stage.answer,
             join_keys: stage.join_keys,
             joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared },
-            reads: names(&stage.pins),
+            reads: names(&stage.snapshots),
         })
     }
 
-    async fn bind_whole(&self, whole: &WholeFragment, works: &[Work]) -> Result<Bound> {
+    async fn bind_whole(&self, whole: &SingleTaskFragment, works: &[Work]) -> Result<Bound> {
         let source = ByteSource::Task(Arc::clone(&self.io));
         let seed = volatile::seed(self.task.output.task);
-        let planner = &self.workshop.planner;
+        let planner = &self.worker.planner;
         let (memory, account) = self.memory();
         let (state, store, plan) = planner.plan_in_task(whole, source, &memory, seed).await?;
-        let plan = with_cached_columns(plan, &self.workshop.columns).map_err(|error| running(error, "a plan"))?;
+        let plan = with_cached_columns(plan, &self.worker.columns).map_err(|error| execution_error(error, "a plan"))?;
         let plan = works
             .iter()
             .fold(plan, |plan, work| Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, Some(self.runner()))));
-        let pins: Vec<_> = whole.tables.iter().flat_map(|table| table.pins.iter().cloned()).collect();
+        let snapshots: Vec<_> = whole.tables.iter().flat_map(|table| table.snapshots.iter().cloned()).collect();
         Ok(Bound {
             plan,
             partition: 0,
@@ -201,28 +202,28 @@ impl TaskRunner {
             account,
             store,
             inputs: self.inputs(),
-            dealer: None,
+            partitioner: None,
             bucket_offset: 0,
             buckets: 1,
             answer: true,
             join_keys: JoinKeys::Unused,
             joins: Joins::AsPlanned,
-            reads: names(&pins),
+            reads: names(&snapshots),
         })
     }
 
     fn memory(&self) -> (Arc<TaskMemory>, Arc<Account>) {
-        let account = Account::new(&self.workshop.budget);
+        let account = Account::new(&self.worker.budget);
         (Arc::new(TaskMemory::new(self.task.memory_bytes, Arc::clone(&account))), account)
     }
 
     fn runner(&self) -> Arc<Runner> {
-        let programs = self.workshop.planner.config.programs.clone();
+        let programs = self.worker.planner.config.programs.clone();
         Arc::new(Runner { programs, io: Arc::clone(&self.io), output: self.task.output })
     }
 
     fn inputs(&self) -> Arc<TaskInputs> {
-        let outputs = Arc::clone(&self.workshop.outputs);
+        let outputs = Arc::clone(&self.worker.outputs);
         Arc::new(TaskInputs::new(self.task.inputs.clone(), Arc::clone(&self.io), outputs))
     }
 
@@ -233,35 +234,40 @@ impl TaskRunner {
         joins: Joins,
         context: &Arc<TaskContext>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let Workshop { build_sides, outputs, spill_dir, .. } = &*self.workshop;
+        let WorkerContext { build_sides, outputs, spill_dir, .. } = &*self.worker;
         let plan = match joins {
             Joins::Shared => with_build_sides(Arc::clone(&plan), &build_sides.of(&self.task, &plan, context).await?)?,
             Joins::Own => with_build_sides(plan, &Built::new())?,
             Joins::AsPlanned => plan,
         };
-        let plan =
-            with_grace_joins(stoppable(plan, &self.stop)?, is_shared, self.task.memory_bytes, outputs, spill_dir)?;
+        let plan = with_grace_joins(
+            with_cancellation(plan, &self.cancellation)?,
+            is_shared,
+            self.task.memory_bytes,
+            outputs,
+            spill_dir,
+        )?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 
     async fn execute(&self, mut bound: Bound) -> Result<TaskReport> {
-        let failed = |error| running(error, &bound.reads);
+        let failed = |error| execution_error(error, &bound.reads);
         let schema = plain_schema(&bound.plan.schema(), bound.answer);
-        let (outputs, spill_dir) = (Arc::clone(&self.workshop.outputs), Arc::clone(&self.workshop.spill_dir));
+        let (outputs, spill_dir) = (Arc::clone(&self.worker.outputs), Arc::clone(&self.worker.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
         let mut fingerprinter = Fingerprinter::default();
-        let keys = bound.dealer.as_ref().map(Dealer::keys).unwrap_or_default();
-        let (mut key_writer, mut sieve) = (None, None);
+        let keys = bound.partitioner.as_ref().map(Partitioner::keys).unwrap_or_default();
+        let (mut key_writer, mut runtime_filter) = (None, None);
         match bound.join_keys {
             JoinKeys::Unused => {}
             JoinKeys::Published => {
                 key_writer = Some(KeyWriter::new(keys, bound.plan.properties().partitioning.partition_count()))
             }
             JoinKeys::FilteredBy(input) => {
-                let bloom = self.workshop.blooms.get_or_make(&self.task, input, published(&bound.inputs, input));
+                let bloom = self.worker.blooms.get_or_make(&self.task, input, published(&bound.inputs, input));
                 if let Some(bloom) = &*bloom.await.map_err(failed)? {
                     bound.plan = in_scan(&bound.plan, &keys, bloom).map_err(failed)?.unwrap_or(bound.plan);
-                    sieve = Some(Sieve::new(Arc::clone(bloom), keys));
+                    runtime_filter = Some(RuntimeFilter::new(Arc::clone(bloom), keys));
                 }
             }
         }
@@ -272,8 +278,8 @@ impl TaskRunner {
             && !bound.account.is_refused()
         {
             for mut batch in plain_batches(batch.map_err(failed)?, &schema).map_err(|error| failed(error.into()))? {
-                if let Some(sieve) = &mut sieve {
-                    batch = sieve.sift(batch).map_err(failed)?;
+                if let Some(runtime_filter) = &mut runtime_filter {
+                    batch = runtime_filter.filter(batch).map_err(failed)?;
                 }
                 if let Some(key_writer) = &mut key_writer {
                     key_writer.push(&batch).map_err(failed)?;
@@ -281,10 +287,10 @@ impl TaskRunner {
                 if bound.answer {
                     fingerprinter.add(&batch)?;
                 }
-                match &mut bound.dealer {
+                match &mut bound.partitioner {
                     None => writer.push(bound.bucket_offset, batch)?,
-                    Some(dealer) => {
-                        for (bucket, batch) in dealer.deal(batch).map_err(failed)? {
+                    Some(partitioner) => {
+                        for (bucket, batch) in partitioner.partition(batch).map_err(failed)? {
                             writer.push(bound.bucket_offset + bucket, batch)?;
                         }
                     }
@@ -295,14 +301,14 @@ impl TaskRunner {
         }
         drop(rows);
         if bound.account.is_refused() {
-            return Err(self.workshop.budget.exceeded());
+            return Err(self.worker.budget.exceeded());
         }
         let (mut output, rows, bytes) = writer.finish()?;
         if let Some(key_writer) = key_writer {
-            output.keys = Some(key_writer.finish(&self.workshop.outputs, &self.workshop.spill_dir).map_err(failed)?);
+            output.keys = Some(key_writer.finish(&self.worker.outputs, &self.worker.spill_dir).map_err(failed)?);
         }
         output.is_answer = bound.answer;
-        self.workshop.outputs.put(self.task.output, output);
+        self.worker.outputs.put(self.task.output, output);
         let counters = bound.store.counters();
         Ok(TaskReport {
             rows,
@@ -317,22 +323,22 @@ impl TaskRunner {
 }
 
 /// The plan below a repartition, and the dealer that does what it says.
-fn dealt(root: &Arc<dyn ExecutionPlan>) -> Result<(Arc<dyn ExecutionPlan>, Option<Dealer>)> {
+fn split_off_partitioner(root: &Arc<dyn ExecutionPlan>) -> Result<(Arc<dyn ExecutionPlan>, Option<Partitioner>)> {
     let Some(repartition) = root.downcast_ref::<RepartitionExec>() else {
         return Err(Error::bug("a stage that deals its rows has no repartition at its root"));
     };
     let input = repartition.input();
-    let dealer = Dealer::new(repartition.partitioning(), &input.schema());
-    let dealer = dealer.map_err(|error| Error::bug(error.strip_backtrace()))?;
-    let dealer = dealer.ok_or_else(|| Error::bug("a stage deals its rows in an unknown way"))?;
-    Ok((Arc::clone(input), Some(dealer)))
+    let partitioner = Partitioner::new(repartition.partitioning(), &input.schema());
+    let partitioner = partitioner.map_err(|error| Error::bug(error.strip_backtrace()))?;
+    let partitioner = partitioner.ok_or_else(|| Error::bug("a stage deals its rows in an unknown way"))?;
+    Ok((Arc::clone(input), Some(partitioner)))
 }
 
 /// Pinned files in a few words.
-fn names(pins: &[Pin]) -> String {
-    match pins {
+fn names(snapshots: &[FileSnapshot]) -> String {
+    match snapshots {
         [] => "the query".into(),
         [one] => one.name.clone(),
-        [first, .., last] => format!("one of the {} objects from {} to {}", pins.len(), first.name, last.name),
+        [first, .., last] => format!("one of the {} objects from {} to {}", snapshots.len(), first.name, last.name),
     }
 }

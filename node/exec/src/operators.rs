@@ -11,12 +11,12 @@ mod plain_layout;
 mod rollup;
 mod sort;
 
-pub use cancellation::{Stop, StopOnDrop, stoppable};
-pub use clear_equivalences::{ApartExec, KeepApart};
+pub use cancellation::{CancelOnDrop, Cancellation, with_cancellation};
+pub use clear_equivalences::{ClearEquivalences, ClearEquivalencesExec};
 pub use demote_broadcast::{DemoteBroadcast, may_broadcast};
 pub use grace_join::{table_bytes, with_grace_joins};
-pub use ordered_coalesce::InOrderExec;
-pub use partitioner::Dealer;
+pub use ordered_coalesce::OrderedCoalesceExec;
+pub use partitioner::Partitioner;
 pub use plain_layout::{plain_batches, plain_schema};
-pub use rollup::{RollupExec, rolled_up};
+pub use rollup::{RollupExec, with_rollups};
 pub use sort::{SORTED_ROW_BYTES, with_stable_sorts};

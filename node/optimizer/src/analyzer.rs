@@ -1,7 +1,7 @@
 //! Corrections of DataFusion: what SQL means where its answer is another.
 //!
 //! ```text
-//! statement ─▶ DataFusion's logical plan ─▶ [`corrected`] ─▶ its optimizer
+//! statement ─▶ DataFusion's logical plan ─▶ [`analyze`] ─▶ its optimizer
 //! ```
 //!
 //! Each module mends one thing and names what lets it go. All of it works on
@@ -19,17 +19,17 @@ mod round_casts;
 
 pub use checked_arithmetic::check_arithmetic;
 pub(crate) use like_patterns::{like_pattern, similar_pattern};
-pub use overflow::{ConstantsFit, failing};
+pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::LogicalPlan;
 
 /// The plan of a query, meaning what the standard says.
-pub fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    let plan = intersect_except_all::corrected(plan)?;
-    let plan = like_patterns::corrected(plan)?;
-    let plan = overflow::corrected(plan)?;
-    let plan = compare_times::corrected(plan)?;
-    let plan = round_casts::corrected(plan)?;
-    decorrelate::corrected(plan)
+pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let plan = intersect_except_all::analyze(plan)?;
+    let plan = like_patterns::analyze(plan)?;
+    let plan = overflow::analyze(plan)?;
+    let plan = compare_times::analyze(plan)?;
+    let plan = round_casts::analyze(plan)?;
+    decorrelate::analyze(plan)
 }

@@ -14,7 +14,7 @@ mod type_of;
 
 pub use at_time_zone::UTC;
 pub(crate) use only_value::only_value;
-pub use only_value::several_rows;
+pub use only_value::several_rows_error;
 
 use std::sync::Arc;
 
@@ -53,11 +53,11 @@ pub fn register(state: &mut SessionState) {
     for function in aggregates {
         let _ = state.register_udaf(function);
     }
-    register_quotients(state);
+    register_exact_division(state);
 }
 
 /// Makes averages and quotients of decimals exact.
-pub fn register_quotients(state: &mut SessionState) {
+pub fn register_exact_division(state: &mut SessionState) {
     let _ = state.register_udf(avg::quotient());
     let _ = state.register_udaf(avg::average());
     let _ = state.register_expr_planner(Arc::new(avg::Divisions));

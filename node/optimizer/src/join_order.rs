@@ -21,7 +21,7 @@ use datafusion::common::{JoinType, Result as DfResult};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use groups::AskedGroups;
+use groups::SemiJoinBelowAggregate;
 use region::{Region, is_free};
 
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl JoinOrder {
     /// before those that drop columns.
     pub fn insert(rules: &mut Vec<Arc<dyn OptimizerRule + Send + Sync>>) {
         let at = rules.iter().position(|rule| rule.name() == "push_down_filter").map_or(rules.len(), |at| at + 1);
-        rules.splice(at..at, [Arc::new(Self) as _, Arc::new(AskedGroups) as _]);
+        rules.splice(at..at, [Arc::new(Self) as _, Arc::new(SemiJoinBelowAggregate) as _]);
     }
 }
 

@@ -32,10 +32,10 @@ pub(crate) use columns_expression::has_columns;
 use scope::{Column, Relation, Scope, spelled};
 
 /// The columns of the statement's tables, by the path of their names.
-pub type Tables = HashMap<Vec<String>, SchemaRef>;
+pub type ColumnsByTable = HashMap<Vec<String>, SchemaRef>;
 
 /// Puts the column that is meant in the place of each name.
-pub fn resolved(statement: &mut Statement, tables: &Tables) -> Result<()> {
+pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
     let mut resolver = Resolver { tables, common: Vec::new(), scopes: Vec::new() };
@@ -44,7 +44,7 @@ pub fn resolved(statement: &mut Statement, tables: &Tables) -> Result<()> {
 }
 
 struct Resolver<'a> {
-    tables: &'a Tables,
+    tables: &'a ColumnsByTable,
     /// What WITH has named, the innermost last.
     common: Vec<(String, Relation)>,
     /// The rows that can be named, the innermost last.

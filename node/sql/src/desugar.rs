@@ -18,11 +18,11 @@ use shoal_types::Result;
 
 /// Puts a statement into words that DataFusion's planner takes as they are
 /// meant, or refuses what it would overlook.
-pub fn reworded(statement: &mut Statement) -> Result<()> {
-    function_macros::reworded(statement)?;
-    clauses::reworded(statement)?;
-    at_time_zone::reworded(statement);
-    duplicate_aggregates::reworded(statement);
+pub fn desugar(statement: &mut Statement) -> Result<()> {
+    function_macros::desugar(statement)?;
+    clauses::desugar(statement)?;
+    at_time_zone::desugar(statement);
+    duplicate_aggregates::desugar(statement);
     Ok(())
 }
 

@@ -30,14 +30,14 @@ const PRODUCT: u8 = 38;
 const CONCATENATION: u8 = 29;
 
 #[derive(Debug)]
-pub struct Grammar;
+pub struct ShoalDialect;
 
 /// Answers as the general dialect does.
 macro_rules! general {
     ($($name:ident)*) => { $(fn $name(&self) -> bool { GenericDialect.$name() })* };
 }
 
-impl Dialect for Grammar {
+impl Dialect for ShoalDialect {
     fn dialect(&self) -> TypeId {
         GenericDialect.dialect()
     }
@@ -176,7 +176,7 @@ fn function(parameters: Vec<Ident>, body: Expr, syntax: LambdaSyntax) -> Expr {
 /// A query of the engine's own, to be filled with parts of others.
 pub(crate) fn written(sql: &str) -> shoal_types::Result<Query> {
     let failed = |error| shoal_types::Error::bug(format!("{sql} does not parse: {error}"));
-    let mut parser = Parser::new(&Grammar).try_with_sql(sql).map_err(failed)?;
+    let mut parser = Parser::new(&ShoalDialect).try_with_sql(sql).map_err(failed)?;
     Ok(*parser.parse_query().map_err(failed)?)
 }
 
@@ -195,7 +195,7 @@ mod tests {
                 other => other.to_string(),
             }
         }
-        of(&Parser::new(&Grammar).try_with_sql(sql).unwrap().parse_expr().unwrap())
+        of(&Parser::new(&ShoalDialect).try_with_sql(sql).unwrap().parse_expr().unwrap())
     }
 
     #[test]

@@ -10,9 +10,9 @@ mod table_refs;
 mod unsupported;
 mod walk;
 
-pub use binder::{Tables, resolved};
-pub use desugar::reworded;
-pub use dialect::Grammar;
+pub use binder::{ColumnsByTable, bind_names};
+pub use desugar::desugar;
+pub use dialect::ShoalDialect;
 pub use script::{Copied, Named, NamedQueries, ScriptStatement, is_ended, statements};
-pub use statement::{ONLY_QUERIES, Parsed, Wanted, parse, tables_of};
+pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, tables_of};
 pub use table_refs::{TableRef, table_refs};

@@ -8,7 +8,7 @@
 //! | `a ASOF LEFT JOIN b ON …` | `a ASOF JOIN b MATCH_CONDITION (NULL) ON …` |
 
 use datafusion::common::DataFusionError;
-use shoal_arrow::error::stopped;
+use shoal_arrow::error::parser_stop;
 
 /// Places of one query that are written out.
 const PLACES_MAX: usize = 32;
@@ -39,13 +39,15 @@ pub(super) fn parsed<T>(
     }
     match latest {
         // What was put in is not what the text is short for.
-        Some(error) if !stopped(&error).is_some_and(|(what, ..)| what.ends_with("found: SELECT")) => Err((error, text)),
+        Some(error) if !parser_stop(&error).is_some_and(|(what, ..)| what.ends_with("found: SELECT")) => {
+            Err((error, text))
+        }
         _ => Err((first, sql.to_owned())),
     }
 }
 
 fn written_out(text: &str, error: &DataFusionError, is_left: &mut bool) -> Option<String> {
-    let (what, line, column) = stopped(error)?;
+    let (what, line, column) = parser_stop(error)?;
     let (wanted, found) = what.strip_prefix("Expected: ")?.split_once(", found: ")?;
     let at = offset(text, line, column)?;
     let (before, behind) = text.split_at(at);
@@ -88,11 +90,11 @@ mod tests {
     use datafusion::sql::parser::DFParserBuilder;
 
     use super::*;
-    use crate::dialect::Grammar;
+    use crate::dialect::ShoalDialect;
 
     fn check(sql: &str) -> Result<String, String> {
-        let parse = |sql: &str| DFParserBuilder::new(sql).with_dialect(&Grammar).build()?.parse_statements();
-        parsed(sql, parse).map(|all| all[0].to_string()).map_err(|(error, _)| stopped(&error).unwrap().0)
+        let parse = |sql: &str| DFParserBuilder::new(sql).with_dialect(&ShoalDialect).build()?.parse_statements();
+        parsed(sql, parse).map(|all| all[0].to_string()).map_err(|(error, _)| parser_stop(&error).unwrap().0)
     }
 
     #[test]

@@ -2,10 +2,10 @@
 
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
-use shoal_arrow::error::syntax;
+use shoal_arrow::error::syntax_error;
 use shoal_types::{Error, Result};
 
-use crate::dialect::Grammar;
+use crate::dialect::ShoalDialect;
 use crate::script::{blank, leading_words, statements};
 use crate::table_refs::table_refs;
 use crate::{shorthand, unsupported};
@@ -21,31 +21,31 @@ pub const ONLY_QUERIES: &str = "statements only read: SELECT, WITH, VALUES, FROM
                             objects are put and removed with: shoal put, shoal rm";
 
 /// A statement that can be planned.
-pub struct Parsed {
+pub struct ParsedStatement {
     /// The query, of which something is wanted.
     pub statement: Statement,
-    pub wanted: Wanted,
+    pub kind: StatementKind,
 }
 
 /// What a statement wants of its query.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wanted {
-    Rows,
+pub enum StatementKind {
+    Query,
     /// EXPLAIN.
-    Plan,
+    Explain,
     /// DESCRIBE: names and types.
-    Columns,
+    Describe,
     /// SUMMARIZE: figures of each column. The query as text.
-    Summary(String),
+    Summarize(String),
     /// SHOW TABLES, of which there is no query: below this prefix, with such names.
-    Tables {
+    ShowTables {
         below: Option<String>,
         like: Option<String>,
     },
 }
 
 /// The one statement in `sql`.
-pub fn parse(sql: &str) -> Result<Parsed> {
+pub fn parse(sql: &str) -> Result<ParsedStatement> {
     if sql.len() > QUERY_BYTES_MAX {
         return Err(Error::invalid(
             format!("the query has {} bytes", sql.len()),
@@ -54,26 +54,29 @@ pub fn parse(sql: &str) -> Result<Parsed> {
     }
     let words = leading_words(sql, 4);
     let words: Vec<(&str, usize)> = words.iter().map(|(word, end)| (word.as_str(), *end)).collect();
-    let of = |end: usize, wanted: fn(String) -> Wanted| {
+    let of = |end: usize, kind: fn(String) -> StatementKind| {
         let query = query_behind(sql, end);
-        Ok(Parsed { statement: parse_query(&query)?.0, wanted: wanted(query) })
+        Ok(ParsedStatement { statement: parse_query(&query)?.0, kind: kind(query) })
     };
     match &words[..] {
         [("SUMMARIZE", end), ..] => of(*end, |query| {
             // Within other statements it can have no semicolon.
-            Wanted::Summary(statements(&query).into_iter().next().map_or(query, |first| first.sql))
+            StatementKind::Summarize(statements(&query).into_iter().next().map_or(query, |first| first.sql))
         }),
         [("DESCRIBE" | "DESC", _), ("TABLE", end), ..] | [("DESCRIBE" | "DESC", end), ..] => {
-            of(*end, |_| Wanted::Columns)
+            of(*end, |_| StatementKind::Describe)
         }
-        [("SHOW", _), ("COLUMNS" | "FIELDS", _), ("FROM" | "IN", end), ..] => of(*end, |_| Wanted::Columns),
+        [("SHOW", _), ("COLUMNS" | "FIELDS", _), ("FROM" | "IN", end), ..] => of(*end, |_| StatementKind::Describe),
         [("SHOW", _), ("TABLES", end), ..] | [("SHOW", _), ("ALL", _), ("TABLES", end), ..] => tables(&sql[*end..]),
         [("SHOW", _), (what, _), ..] => {
             Err(Error::invalid(format!("SHOW {what} is not there"), "there are SHOW TABLES, DESCRIBE and SUMMARIZE"))
         }
         _ => {
             let (statement, is_explained) = parse_query(sql)?;
-            Ok(Parsed { statement, wanted: if is_explained { Wanted::Plan } else { Wanted::Rows } })
+            Ok(ParsedStatement {
+                statement,
+                kind: if is_explained { StatementKind::Explain } else { StatementKind::Query },
+            })
         }
     }
 }
@@ -103,7 +106,7 @@ fn query_behind(sql: &str, end: usize) -> String {
 }
 
 /// The options of SHOW TABLES: `FROM prefix`, `LIKE 'pattern'`.
-fn tables(options: &str) -> Result<Parsed> {
+fn tables(options: &str) -> Result<ParsedStatement> {
     let (mut below, mut like) = (None, None);
     let mut rest = options.trim().trim_end_matches(';').trim();
     while !rest.is_empty() {
@@ -125,7 +128,7 @@ fn tables(options: &str) -> Result<Parsed> {
         rest = behind.trim_start();
     }
     let (statement, _) = parse_query("SELECT 1")?;
-    Ok(Parsed { statement, wanted: Wanted::Tables { below, like } })
+    Ok(ParsedStatement { statement, kind: StatementKind::ShowTables { below, like } })
 }
 
 const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; SHOW TABLES LIKE '%2026%'";
@@ -133,10 +136,10 @@ const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; 
 /// The one query in `sql`, and whether its plan is wanted.
 fn parse_query(sql: &str) -> Result<(Statement, bool)> {
     let parse = |sql: &str| {
-        let parser = DFParserBuilder::new(sql).with_dialect(&Grammar).with_recursion_limit(NESTING_MAX);
+        let parser = DFParserBuilder::new(sql).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
         parser.build()?.parse_statements()
     };
-    let mut statements = shorthand::parsed(sql, parse).map_err(|(error, text)| syntax(&error, &text))?;
+    let mut statements = shorthand::parsed(sql, parse).map_err(|(error, text)| syntax_error(&error, &text))?;
     let Some(statement) = statements.pop_front() else {
         return Err(Error::invalid("there is no query", "for example: SELECT count(*) FROM 'trips/*.parquet'"));
     };
@@ -176,7 +179,7 @@ mod tests {
     #[test]
     fn only_one_query_is_taken() {
         assert!(parse("SELECT 1;").is_ok() && parse("VALUES (1)").is_ok());
-        assert_eq!(parse("EXPLAIN SELECT 1").unwrap().wanted, Wanted::Plan);
+        assert_eq!(parse("EXPLAIN SELECT 1").unwrap().kind, StatementKind::Explain);
         for bad in
             ["", "SELECT 1; SELECT 2", "DROP TABLE x", "INSERT INTO x VALUES (1)", "SHOW STATUS", "COPY x TO 'y'"]
         {
@@ -194,7 +197,7 @@ mod tests {
 
     #[test]
     fn of_a_table_or_a_query_the_columns_or_figures_can_be_wanted() {
-        let wanted = |sql: &str| parse(sql).unwrap_or_else(|error| panic!("{sql}: {error}")).wanted;
+        let kind = |sql: &str| parse(sql).unwrap_or_else(|error| panic!("{sql}: {error}")).kind;
         for columns in [
             "DESCRIBE 'a b.csv'",
             "DESC t",
@@ -204,13 +207,13 @@ mod tests {
             "DESCRIBE b.t",
             "SHOW COLUMNS FROM 'x.csv'",
         ] {
-            assert_eq!(wanted(columns), Wanted::Columns, "{columns}");
+            assert_eq!(kind(columns), StatementKind::Describe, "{columns}");
         }
-        assert_eq!(wanted("SUMMARIZE 'x.csv' ; -- all"), Wanted::Summary("     FROM 'x.csv' ".into()));
+        assert_eq!(kind("SUMMARIZE 'x.csv' ; -- all"), StatementKind::Summarize("     FROM 'x.csv' ".into()));
         assert!(parse("SUMMARIZE").is_err() && parse("DESCRIBE DROP TABLE x").is_err());
-        assert_eq!(wanted("SHOW TABLES;"), Wanted::Tables { below: None, like: None });
-        let some = Wanted::Tables { below: Some("trips/".into()), like: Some("%a b%".into()) };
-        assert_eq!(wanted("SHOW TABLES FROM 'trips/' LIKE '%a b%'"), some);
+        assert_eq!(kind("SHOW TABLES;"), StatementKind::ShowTables { below: None, like: None });
+        let some = StatementKind::ShowTables { below: Some("trips/".into()), like: Some("%a b%".into()) };
+        assert_eq!(kind("SHOW TABLES FROM 'trips/' LIKE '%a b%'"), some);
         assert!(parse("SHOW TABLES WHERE x").is_err());
     }
 

@@ -16,7 +16,7 @@ use datafusion::sql::resolve::resolve_table_references;
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, TableAlias, TableFactor, Value, VisitorMut,
 };
-use shoal_arrow::error::planning;
+use shoal_arrow::error::planning_error;
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Result};
 
@@ -45,7 +45,7 @@ pub fn table_refs(statement: &mut Statement) -> Result<Vec<TableRef>> {
     if let Statement::Statement(statement) = statement {
         walk(statement, &mut found)?;
     }
-    let (names, _) = resolve_table_references(statement, true).map_err(planning)?;
+    let (names, _) = resolve_table_references(statement, true).map_err(planning_error)?;
     Ok(names.iter().filter_map(|name| found.table_ref(name)).collect())
 }
 

@@ -8,28 +8,28 @@ use shoal_ports::{TableFile, TableSource};
 use shoal_types::{ChunkId, Error, Manifest, Result};
 
 pub use source::{ByteSource, ScanCounters};
-pub use store::{PinStore, STORE_URL};
+pub use store::{STORE_URL, SnapshotStore};
 
 /// One file of a table, as it was when the query was planned.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pin {
+pub struct FileSnapshot {
     /// What the plan calls it: a hash of name and content, so that whatever
     /// is cached under it never goes stale.
     pub key: String,
     /// What the user calls it.
     pub name: String,
     pub bytes: u64,
-    pub source: PinSource,
+    pub source: SnapshotSource,
 }
 
 /// Where a pinned file's bytes are.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PinSource {
+pub enum SnapshotSource {
     Object(Manifest),
     Local { path: String, modified_ns: u128 },
 }
 
-impl Pin {
+impl FileSnapshot {
     pub fn new(file: TableFile) -> Result<Self> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(file.name.as_bytes());
@@ -41,7 +41,7 @@ impl Pin {
                 if let Some(reading) = &manifest.reading {
                     hasher.update(b"\0read\0").update(reading.as_bytes());
                 }
-                (manifest.bytes, PinSource::Object(manifest))
+                (manifest.bytes, SnapshotSource::Object(manifest))
             }
             TableSource::Local { path, bytes } => {
                 let modified_ns = modified_ns(&path)?;
@@ -49,7 +49,7 @@ impl Pin {
                 hasher.update(path.as_bytes());
                 hasher.update(&bytes.to_le_bytes());
                 hasher.update(&modified_ns.to_le_bytes());
-                (bytes, PinSource::Local { path, modified_ns })
+                (bytes, SnapshotSource::Local { path, modified_ns })
             }
         };
         let key = hasher.finalize().to_hex()[..32].to_owned();
@@ -59,8 +59,8 @@ impl Pin {
     /// The chunks that hold the bytes from `start` to `end`.
     pub fn chunks(&self, start: u64, end: u64) -> Vec<ChunkId> {
         match &self.source {
-            PinSource::Local { .. } => Vec::new(),
-            PinSource::Object(manifest) => manifest
+            SnapshotSource::Local { .. } => Vec::new(),
+            SnapshotSource::Object(manifest) => manifest
                 .offsets()
                 .filter(|(at, chunk)| *at < end && start < at + u64::from(chunk.bytes))
                 .map(|(_, chunk)| chunk.id)

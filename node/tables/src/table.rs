@@ -30,16 +30,16 @@ use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Format, Result};
 
 use crate::scan::{Compression, Reader, ScanFile};
-use crate::snapshot::{Pin, PinStore};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
 
-pub use align::aligned;
+pub use align::align_to_records;
 pub(crate) use hive_partitions::PathColumns;
 pub use options::ReadOptions;
-pub use parquet::with_believed_statistics;
+pub use parquet::with_sanitized_statistics;
 pub use provider::MeshTable;
 pub use reference::Reference;
-pub use schema_corrections::{Lesson, Lessons};
-pub use text_fallback::{Doubt, explained};
+pub use schema_corrections::{SchemaCorrection, SchemaCorrections};
+pub use text_fallback::{TextFallback, explain_text_fallback};
 pub(crate) use types::widen;
 
 /// Files of which a table may be made.
@@ -47,11 +47,11 @@ pub const TABLE_FILES_MAX: usize = 100_000;
 
 /// A reference of a query, and the files that it stands for.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct PinnedTable {
+pub struct TableSnapshot {
     pub reference: Reference,
-    pub pins: Vec<Pin>,
+    pub snapshots: Vec<FileSnapshot>,
     /// Of its files, from runs of the query before.
-    pub lessons: Vec<Lesson>,
+    pub corrections: Vec<SchemaCorrection>,
 }
 
 /// A table whose columns are known.
@@ -59,10 +59,10 @@ pub struct PinnedTable {
 pub struct OpenTable {
     pub schema: SchemaRef,
     pub statistics: Statistics,
-    pub(crate) layout: Layout,
-    pub pins: Vec<Pin>,
+    pub(crate) scan_format: ScanFormat,
+    pub snapshots: Vec<FileSnapshot>,
     /// What can be scanned alone, in the order of files and bytes.
-    pub units: Vec<Unit>,
+    pub splits: Vec<Split>,
     pub guesses: Guesses,
     /// The last columns, of which each file has one value.
     pub(crate) paths: PathColumns,
@@ -82,7 +82,7 @@ impl OpenTable {
     /// but those that all files have themselves, and with the files' names if
     /// the query wants them.
     fn with_paths(mut self, told: &ReadOptions, all_files_have: impl Fn(&str) -> bool) -> Self {
-        let names = || self.pins.iter().map(|pin| pin.name.as_str());
+        let names = || self.snapshots.iter().map(|snapshot| snapshot.name.as_str());
         let mut paths = PathColumns::of(names()).without(|name| told.no_paths || all_files_have(name));
         if told.with_names {
             paths = paths.with_names(names());
@@ -97,7 +97,7 @@ impl OpenTable {
             _ => ColumnStatistics::new_unknown(),
         };
         self.statistics.column_statistics = schema.fields().iter().enumerate().map(column).collect();
-        if let Layout::Records { files, .. } = &mut self.layout {
+        if let ScanFormat::Records { files, .. } = &mut self.scan_format {
             files.iter_mut().enumerate().for_each(|(at, file)| file.path_values = paths.text(at).to_vec());
         }
         self.schema = schema;
@@ -116,25 +116,25 @@ pub struct Guesses {
     /// Whether JSON may have members that no sample had.
     pub may_have_more: bool,
     /// Why columns are text that others could take for numbers.
-    pub doubts: Vec<Doubt>,
+    pub text_fallbacks: Vec<TextFallback>,
 }
 
 /// How a table's files are read.
 #[derive(Debug)]
-pub(crate) enum Layout {
+pub(crate) enum ScanFormat {
     Parquet,
     Records { reader: Reader, files: Vec<ScanFile> },
 }
 
 /// A part of a file that can be scanned alone: a row group, or a range of records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Unit {
+pub struct Split {
     pub file: usize,
     pub start: u64,
     pub end: u64,
 }
 
-impl Unit {
+impl Split {
     pub fn bytes(&self) -> u64 {
         self.end - self.start
     }
@@ -142,10 +142,10 @@ impl Unit {
 
 /// Finds out a table's columns, statistics and units.
 pub async fn open_table(
-    table: &PinnedTable,
-    store: &Arc<PinStore>,
+    table: &TableSnapshot,
+    store: &Arc<SnapshotStore>,
     footers: &Arc<FileMetadataCache>,
-    unit_bytes: u64,
+    split_bytes: u64,
 ) -> Result<OpenTable> {
     let reader = match table.reference.kind {
         TableKind::Parquet => return parquet::open(table, store, footers).await,
@@ -162,9 +162,9 @@ pub async fn open_table(
             (_, Format::Text) => Reader::Lines { with_file: false },
             (_, Format::Avro) => Reader::Avro,
             (_, Format::Arrow) => Reader::Arrow,
-            (pin, Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2) => {
+            (snapshot, Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2) => {
                 return Err(Error::invalid(
-                    format!("{} has no format that can be queried", pin.name),
+                    format!("{} has no format that can be queried", snapshot.name),
                     "say how to read it: read_parquet('…'), read_csv('…'), read_json('…') or read_text('…')",
                 ));
             }
@@ -172,11 +172,11 @@ pub async fn open_table(
     };
     let open = match reader {
         Reader::Avro | Reader::Arrow => blocks::open(table, reader, store).await?,
-        _ => records::open(table, reader, store, unit_bytes).await?,
+        _ => records::open(table, reader, store, split_bytes).await?,
     };
-    let in_files: Vec<Vec<String>> = match &open.layout {
-        Layout::Records { reader: Reader::Csv, files } => files.iter().map(|file| file.columns.clone()).collect(),
-        Layout::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow, .. } => {
+    let in_files: Vec<Vec<String>> = match &open.scan_format {
+        ScanFormat::Records { reader: Reader::Csv, files } => files.iter().map(|file| file.columns.clone()).collect(),
+        ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow, .. } => {
             vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
         }
         // Lines and words are the columns of those functions.
@@ -187,29 +187,41 @@ pub async fn open_table(
 
 /// The format of a table, and the first file that has it: files of no known
 /// format, as `a.log.1` or parts without an ending, are read like the others.
-fn common_format(table: &PinnedTable) -> Result<(&Pin, Format)> {
-    let first = table.pins.first().ok_or_else(|| Error::bug("a table of no files"))?;
-    let mut known = table.pins.iter().map(|pin| (pin, format_of(pin))).filter(|(_, format)| *format != Format::Bytes);
-    let Some((pin, format)) = known.next() else { return Ok((first, Format::Bytes)) };
+fn common_format(table: &TableSnapshot) -> Result<(&FileSnapshot, Format)> {
+    let first = table.snapshots.first().ok_or_else(|| Error::bug("a table of no files"))?;
+    let mut known = table
+        .snapshots
+        .iter()
+        .map(|snapshot| (snapshot, format_of(snapshot)))
+        .filter(|(_, format)| *format != Format::Bytes);
+    let Some((snapshot, format)) = known.next() else { return Ok((first, Format::Bytes)) };
     match known.find(|(_, other)| *other != format) {
-        None => Ok((pin, format)),
+        None => Ok((snapshot, format)),
         Some((other, its)) => Err(Error::invalid(
-            format!("{} is {}, and {} is {}: no table of both", pin.name, format.as_str(), other.name, its.as_str()),
+            format!(
+                "{} is {}, and {} is {}: no table of both",
+                snapshot.name,
+                format.as_str(),
+                other.name,
+                its.as_str()
+            ),
             "name those of one format, as in 'b/*.csv', or say how to read them all: read_csv('…'), lines('…')",
         )),
     }
 }
 
 /// The format by which a file is read when the query does not say.
-fn format_of(pin: &Pin) -> Format {
-    let (compression, inner) = Compression::of_name(&pin.name);
+fn format_of(snapshot: &FileSnapshot) -> Format {
+    let (compression, inner) = Compression::of_name(&snapshot.name);
     let by_name = Format::of_name(inner);
-    match &pin.source {
+    match &snapshot.source {
         // A put may have named the format; a compressed object has that of the name within.
-        crate::snapshot::PinSource::Object(manifest) if compression == Compression::None => match manifest.format {
-            Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2 => by_name,
-            format => format,
-        },
+        crate::snapshot::SnapshotSource::Object(manifest) if compression == Compression::None => {
+            match manifest.format {
+                Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2 => by_name,
+                format => format,
+            }
+        }
         _ => by_name,
     }
 }

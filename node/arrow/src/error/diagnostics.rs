@@ -19,7 +19,7 @@ const COLUMNS_MAX: usize = 20;
 pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
     let at = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| {
         let start = Location::new(span.start.line, span.start.column);
-        place(Span::new(start, start))
+        source_position(Span::new(start, start))
     });
     let at = at.unwrap_or_default();
     let (what, hint) = match root {
@@ -35,7 +35,7 @@ pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
 }
 
 /// The place in the query as messages name it; nothing where it is not known.
-pub fn place(span: Span) -> String {
+pub fn source_position(span: Span) -> String {
     match (span.start.line, span.start.column) {
         (0, _) => String::new(),
         (line, column) => format!(" (line {line}, column {column})"),
@@ -43,11 +43,11 @@ pub fn place(span: Span) -> String {
 }
 
 /// The error of a text that is no statement.
-pub fn syntax(error: &DataFusionError, sql: &str) -> Error {
+pub fn syntax_error(error: &DataFusionError, sql: &str) -> Error {
     let message = parser_message(error);
     let Some((what, line, column)) = placed(&message) else { return Error::invalid(message, "") };
     let start = Location::new(line, column);
-    let at = place(Span::new(start, start));
+    let at = source_position(Span::new(start, start));
     if let Some(name) = unquoted(sql, line, column) {
         return Error::invalid(format!("the name {name} needs quotes{at}"), format!("write it as '{name}'"));
     }
@@ -59,7 +59,7 @@ pub fn syntax(error: &DataFusionError, sql: &str) -> Error {
 }
 
 /// What the parser wants and finds, and the line and column at which it stops.
-pub fn stopped(error: &DataFusionError) -> Option<(String, u64, u64)> {
+pub fn parser_stop(error: &DataFusionError) -> Option<(String, u64, u64)> {
     placed(&parser_message(error)).map(|(what, line, column)| (what.to_owned(), line, column))
 }
 
@@ -121,7 +121,7 @@ fn unquoted(sql: &str, line: u64, column: u64) -> Option<&str> {
 }
 
 /// Refuses tables that are elsewhere, as `s3://…`.
-pub fn only_here<'n>(names: impl Iterator<Item = &'n str>) -> shoal_types::Result<()> {
+pub fn refuse_remote_tables<'n>(names: impl Iterator<Item = &'n str>) -> shoal_types::Result<()> {
     for name in names {
         let Some((scheme, path)) = name.split_once("://") else { continue };
         if scheme.is_empty() || !scheme.chars().all(char::is_alphanumeric) {
@@ -343,7 +343,9 @@ mod tests {
     fn a_path_without_quotes_is_told_with_them() {
         let told = |sql: &str, found: &str, column: u64| {
             let message = format!("Expected: end of statement, found: {found} at Line: 1, Column: {column}");
-            let Error::Invalid { what, hint } = syntax(&DataFusionError::Plan(message), sql) else { panic!("{sql}") };
+            let Error::Invalid { what, hint } = syntax_error(&DataFusionError::Plan(message), sql) else {
+                panic!("{sql}")
+            };
             (what, hint)
         };
         let (what, hint) = told("SELECT * FROM a/b.csv LIMIT 3", "/", 16);
@@ -355,9 +357,9 @@ mod tests {
 
     #[test]
     fn tables_elsewhere_are_refused_by_what_is_before_their_names() {
-        assert!(only_here(["a/b.csv", "trips/*.parquet"].into_iter()).is_ok());
+        assert!(refuse_remote_tables(["a/b.csv", "trips/*.parquet"].into_iter()).is_ok());
         for name in ["s3://b/x.parquet", "https://example.org/x.csv", "file:///x.csv"] {
-            assert!(matches!(only_here([name].into_iter()), Err(Error::Invalid { .. })), "{name}");
+            assert!(matches!(refuse_remote_tables([name].into_iter()), Err(Error::Invalid { .. })), "{name}");
         }
     }
 

@@ -10,8 +10,8 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement;
 use shoal_arrow::error::external;
-use shoal_optimizer::corrected;
-use shoal_sql::{Parsed, TableRef, Tables, Wanted, parse, resolved, reworded, table_refs};
+use shoal_optimizer::analyze;
+use shoal_sql::{ColumnsByTable, ParsedStatement, StatementKind, TableRef, bind_names, desugar, parse, table_refs};
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
@@ -27,7 +27,7 @@ impl FrontEnd for SqlFrontEnd {
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
         let sql = str::from_utf8(bytes).map_err(|_| Error::invalid("the query is not UTF-8", "send it as UTF-8"))?;
         match SqlQuery::parse(sql)? {
-            (query, Wanted::Rows) => Ok(query),
+            (query, StatementKind::Query) => Ok(query),
             _ => Err(Error::invalid("the statement is not a query", "for example SELECT * FROM 'trips/*.csv'")),
         }
     }
@@ -42,15 +42,15 @@ pub(crate) struct SqlQuery {
 
 impl SqlQuery {
     /// Returns the query within a statement, and what the statement wants of it.
-    pub(crate) fn parse(sql: &str) -> Result<(Box<Self>, Wanted)> {
-        let Parsed { mut statement, wanted } = parse(sql)?;
-        reworded(&mut statement)?;
+    pub(crate) fn parse(sql: &str) -> Result<(Box<Self>, StatementKind)> {
+        let ParsedStatement { mut statement, kind } = parse(sql)?;
+        desugar(&mut statement)?;
         let tables = table_refs(&mut statement)?.into_iter().map(table_request).collect::<Result<_>>()?;
-        Ok((Box::new(Self { text: sql.to_owned(), statement, tables }), wanted))
+        Ok((Box::new(Self { text: sql.to_owned(), statement, tables }), kind))
     }
 
-    async fn columns_by_table(&self, session: &SessionState) -> DfResult<Tables> {
-        let mut columns = Tables::with_capacity(self.tables.len());
+    async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {
+        let mut columns = ColumnsByTable::with_capacity(self.tables.len());
         for TableRequest { reference, .. } in &self.tables {
             let name = reference.table_reference();
             if let Some(table) = session.schema_for_ref(name.clone())?.table(name.table()).await? {
@@ -74,8 +74,8 @@ impl ParsedQuery for SqlQuery {
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
-        resolved(&mut statement, &columns).map_err(external)?;
-        corrected(session.statement_to_plan(statement).await?)
+        bind_names(&mut statement, &columns).map_err(external)?;
+        analyze(session.statement_to_plan(statement).await?)
     }
 }
 

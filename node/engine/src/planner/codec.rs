@@ -21,14 +21,14 @@ use datafusion_proto::protobuf;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
-use shoal_arrow::schema_codec::{schema_bytes, schema_of, undecodable};
+use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
 use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
-use shoal_exec::operators::{ApartExec, RollupExec};
+use shoal_exec::operators::{ClearEquivalencesExec, RollupExec};
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, ProgramExec, Runner, Work};
-use shoal_optimizer::{failing, volatile};
+use shoal_optimizer::{fail_on_overflow, volatile};
 use shoal_tables::scan::{RecordScan, RecordScanExec};
-use shoal_tables::snapshot::PinStore;
-use shoal_tables::table::with_believed_statistics;
+use shoal_tables::snapshot::SnapshotStore;
+use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, wire};
 
 use super::cut_into_stages::orderings;
@@ -36,7 +36,7 @@ use super::cut_into_stages::orderings;
 /// What our nodes need besides their bytes, where a plan is decoded.
 #[derive(Debug)]
 pub(crate) struct ShoalCodec {
-    store: Arc<PinStore>,
+    store: Arc<SnapshotStore>,
     inputs: Option<Arc<TaskInputs>>,
     runner: Option<Arc<Runner>>,
     seed: u64,
@@ -47,7 +47,7 @@ pub(crate) struct ShoalCodec {
 }
 
 impl ShoalCodec {
-    pub(super) fn for_planning(store: Arc<PinStore>) -> Self {
+    pub(super) fn for_planning(store: Arc<SnapshotStore>) -> Self {
         Self {
             store,
             inputs: None,
@@ -58,7 +58,7 @@ impl ShoalCodec {
         }
     }
 
-    pub(crate) fn for_task(store: Arc<PinStore>, inputs: Arc<TaskInputs>, runner: Arc<Runner>, seed: u64) -> Self {
+    pub(crate) fn for_task(store: Arc<SnapshotStore>, inputs: Arc<TaskInputs>, runner: Arc<Runner>, seed: u64) -> Self {
         Self {
             store,
             inputs: Some(inputs),
@@ -76,14 +76,14 @@ pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> 
 
 /// The plan in `bytes`, its leaves bound to what `codec` has.
 pub(crate) fn decode_plan(bytes: &[u8], context: &TaskContext, codec: &ShoalCodec) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &Failing)?;
-    with_believed_statistics(plan, context)
+    let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &CheckedArithmeticDecoder)?;
+    with_sanitized_statistics(plan, context)
 }
 
 /// Decodes arithmetic as what fails on overflow, which the encoding does not say.
-struct Failing;
+struct CheckedArithmeticDecoder;
 
-impl PhysicalProtoConverterExtension for Failing {
+impl PhysicalProtoConverterExtension for CheckedArithmeticDecoder {
     fn proto_to_execution_plan(
         &self,
         proto: &protobuf::PhysicalPlanNode,
@@ -106,7 +106,7 @@ impl PhysicalProtoConverterExtension for Failing {
         schema: &Schema,
         context: &PhysicalPlanDecodeContext<'_>,
     ) -> DfResult<Arc<dyn PhysicalExpr>> {
-        Ok(failing(self.default_proto_to_physical_expr(proto, schema, context)?))
+        Ok(fail_on_overflow(self.default_proto_to_physical_expr(proto, schema, context)?))
     }
 
     fn physical_expr_to_proto(
@@ -123,7 +123,7 @@ impl PhysicalProtoConverterExtension for Failing {
 enum Node {
     Read(Read),
     Scan { scan: RecordScan, table: Vec<u8> },
-    Apart,
+    ClearEquivalences,
     Work(Work),
     Arguments(ArgumentList),
     Rollup,
@@ -160,11 +160,11 @@ impl PhysicalExtensionCodec for ShoalCodec {
         proto: &dyn PhysicalProtoConverterExtension,
     ) -> DfResult<()> {
         let node = if let Some(scan) = node.downcast_ref::<RecordScanExec>() {
-            Node::Scan { scan: RecordScan::clone(&scan.scan), table: schema_bytes(&scan.table)? }
+            Node::Scan { scan: RecordScan::clone(&scan.scan), table: encode_schema(&scan.table)? }
         } else if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
             Node::Read(self.encode_read(read, proto)?)
-        } else if node.downcast_ref::<ApartExec>().is_some() {
-            Node::Apart
+        } else if node.downcast_ref::<ClearEquivalencesExec>().is_some() {
+            Node::ClearEquivalences
         } else if node.downcast_ref::<RollupExec>().is_some() {
             Node::Rollup
         } else if let Some(exec) = node.downcast_ref::<ProgramExec>() {
@@ -188,14 +188,14 @@ impl PhysicalExtensionCodec for ShoalCodec {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match wire::decode(buf).map_err(external)? {
             Node::Scan { scan, table } => {
-                let table = schema_of(&table)?;
+                let table = decode_schema(&table)?;
                 let statistics = Statistics::new_unknown(&table.project(&scan.projection)?);
                 Ok(Arc::new(RecordScanExec::new(scan, table, statistics, Arc::clone(&self.store))?))
             }
             Node::Read(read) => self.decode_read(&read, context, proto),
-            Node::Apart => match inputs {
-                [input] => Ok(Arc::new(ApartExec::new(Arc::clone(input)))),
-                _ => internal_err!("ApartExec has one input"),
+            Node::ClearEquivalences => match inputs {
+                [input] => Ok(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))),
+                _ => internal_err!("ClearEquivalencesExec has one input"),
             },
             Node::Rollup => match inputs.first().and_then(RollupExec::over) {
                 Some(rollup) => Ok(Arc::new(rollup)),
@@ -258,7 +258,7 @@ impl ShoalCodec {
             broadcast: read.broadcast,
             share: read.share.map(|share| share as u32),
             fetch: read.fetch.map(|fetch| fetch as u64),
-            schema: schema_bytes(&read.schema())?,
+            schema: encode_schema(&read.schema())?,
             partitions: read.partitions() as u32,
             hash,
             orderings: orderings(&read.properties).iter().map(sorts).collect::<DfResult<_>>()?,
@@ -275,10 +275,10 @@ impl ShoalCodec {
         context: &TaskContext,
         proto: &dyn PhysicalProtoConverterExtension,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let schema = schema_of(&read.schema)?;
+        let schema = decode_schema(&read.schema)?;
         let decode = PhysicalPlanDecodeContext::new(context, self);
         let expr = |bytes: &[u8]| -> DfResult<Arc<dyn PhysicalExpr>> {
-            let node = protobuf::PhysicalExprNode::decode(bytes).map_err(undecodable)?;
+            let node = protobuf::PhysicalExprNode::decode(bytes).map_err(decode_error)?;
             proto.proto_to_physical_expr(&node, &schema, &decode)
         };
         let ordering = |sorts: &Vec<Sort>| -> DfResult<LexOrdering> {

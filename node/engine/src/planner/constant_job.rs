@@ -5,11 +5,11 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use datafusion::datasource::memory::MemorySourceConfig;
 use shoal_ports::Planning;
-use shoal_tables::snapshot::{ByteSource, PinStore};
+use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_types::{Error, JobPlan, Result, StagePlan, wire};
 
 use super::codec::{ShoalCodec, encode_plan};
-use super::fragment::{Fragment, JoinKeys, Part, StageFragment};
+use super::fragment::{Fragment, FragmentBody, JoinKeys, StageFragment};
 use super::{Planner, title_of};
 
 impl Planner {
@@ -20,20 +20,21 @@ impl Planner {
         rows: &RecordBatch,
         planning: &Arc<dyn Planning>,
     ) -> Result<JobPlan> {
-        let codec = ShoalCodec::for_planning(Arc::new(PinStore::new([], ByteSource::Planning(Arc::clone(planning)))));
+        let codec =
+            ShoalCodec::for_planning(Arc::new(SnapshotStore::new([], ByteSource::Planning(Arc::clone(planning)))));
         let failed = |what: String| Error::bug(format!("writing rows into a plan: {what}"));
         let plan = MemorySourceConfig::try_new_exec(&[vec![rows.clone()]], rows.schema(), None)
             .map_err(|error| failed(error.to_string()))?;
         let fragment = StageFragment {
             plan: encode_plan(&(plan as _), &codec).map_err(|error| failed(error.to_string()))?,
-            dealt: false,
+            is_partitioned: false,
             join_keys: JoinKeys::Unused,
             bucket_offset: 0,
             buckets: 1,
             answer: true,
-            pins: Vec::new(),
+            snapshots: Vec::new(),
         };
-        let fragment = wire::encode(&Fragment { engine: self.version.clone(), part: Part::Stage(fragment) })?;
+        let fragment = wire::encode(&Fragment { engine: self.version.clone(), part: FragmentBody::Stage(fragment) })?;
         let stage = StagePlan {
             title: "what is known".into(),
             fragment,

@@ -23,10 +23,10 @@ use super::semi_join_reduction::Reduction;
 const MERGE_WIDTH: usize = 32;
 
 /// A stage before it is written down.
-pub(super) struct Draft {
+pub(super) struct StageDraft {
     pub plan: Arc<dyn ExecutionPlan>,
     /// How rows are dealt to buckets; `None`: all go into one.
-    pub deal: Option<Partitioning>,
+    pub partitioning: Option<Partitioning>,
     pub join_keys: JoinKeys,
     pub inputs: Vec<StageInput>,
     /// The files that each partition reads: key and byte range.
@@ -36,7 +36,7 @@ pub(super) struct Draft {
     pub buckets: usize,
 }
 
-impl Draft {
+impl StageDraft {
     /// The operators of a stage, one in each line.
     pub(super) fn display(&self) -> String {
         let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);
@@ -59,7 +59,7 @@ impl Draft {
 ///
 /// Partitions that are sorted each by itself are merged, unless the plan
 /// `is_in_order` as it is.
-pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<Draft>, String> {
+pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
     let mut splitter = Splitter { drafts: Vec::new() };
     let mut root = splitter.cut(&plan)?;
     if partitions(&root) > 1
@@ -74,7 +74,7 @@ pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<
 }
 
 struct Splitter {
-    drafts: Vec<Draft>,
+    drafts: Vec<StageDraft>,
 }
 
 impl Splitter {
@@ -124,9 +124,9 @@ impl Splitter {
         repartition: &RepartitionExec,
         child: &Arc<dyn ExecutionPlan>,
     ) -> Result<Arc<dyn ExecutionPlan>, String> {
-        let deal = repartition.partitioning();
-        if !matches!(deal, Partitioning::Hash(_, _) | Partitioning::Range(_)) {
-            return Err(format!("a repartition by {deal}"));
+        let partitioning = repartition.partitioning();
+        if !matches!(partitioning, Partitioning::Hash(_, _) | Partitioning::Range(_)) {
+            return Err(format!("a repartition by {partitioning}"));
         }
         let sorted = repartition.preserve_order() && partitions(child) > 1;
         let gather = match child.output_ordering() {
@@ -134,7 +134,7 @@ impl Splitter {
             None if sorted => return Err("a repartition that keeps an order that is not known".into()),
             _ => Gather::InOrder,
         };
-        let producer = self.finish(Arc::clone(child), Some(deal.clone()))?;
+        let producer = self.finish(Arc::clone(child), Some(partitioning.clone()))?;
         Ok(read(producer, gather, None, Arc::clone(repartition.properties())))
     }
 
@@ -184,7 +184,7 @@ impl Splitter {
 
     /// Ends a stage: its readers learn which buckets are theirs, and the
     /// producers into how many they deal.
-    fn finish(&mut self, plan: Arc<dyn ExecutionPlan>, deal: Option<Partitioning>) -> Result<StageId, String> {
+    fn finish(&mut self, plan: Arc<dyn ExecutionPlan>, partitioning: Option<Partitioning>) -> Result<StageId, String> {
         let Placed { plan, inputs, reads, dealt } = assign_partitions::place(&plan)?;
         for (producer, offset, total) in dealt {
             let Some(draft) = self.drafts.get_mut(producer.0 as usize) else {
@@ -193,9 +193,9 @@ impl Splitter {
             (draft.bucket_offset, draft.buckets) = (offset, total);
         }
         let id = u32::try_from(self.drafts.len()).map_err(|_| "too many stages".to_owned())?;
-        self.drafts.push(Draft {
+        self.drafts.push(StageDraft {
             plan,
-            deal,
+            partitioning,
             join_keys: JoinKeys::Unused,
             inputs,
             reads,

@@ -15,7 +15,7 @@ use shoal_arrow::batches::has_dictionary;
 /// Known good: node, and its name in titles (empty: not worth a mention).
 const KNOWN: [(&str, &str); 33] = [
     ("AggregateExec", "aggregate"),
-    ("ApartExec", ""),
+    ("ClearEquivalencesExec", ""),
     ("ArgumentsExec", "scan"),
     ("BoundedWindowAggExec", "window"),
     ("CoalesceBatchesExec", ""),
@@ -120,7 +120,7 @@ fn collect<'a>(plan: &'a dyn ExecutionPlan, words: &mut Vec<&'a str>) {
 
 /// Whether a window function of the plan leaves out some of its rows, by
 /// FILTER, IGNORE NULLS or DISTINCT: the encoding of a plan does not say so.
-pub(super) fn narrows_windows(plan: &LogicalPlan) -> DfResult<bool> {
+pub(super) fn has_filtered_windows(plan: &LogicalPlan) -> DfResult<bool> {
     let narrows = |expr: &Expr| match expr {
         Expr::WindowFunction(function) => {
             let params = &function.params;

@@ -8,30 +8,30 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
 use shoal_exec::programs::Work;
-use shoal_tables::snapshot::Pin;
-use shoal_tables::table::PinnedTable;
+use shoal_tables::snapshot::FileSnapshot;
+use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, QuerySource, StagePlan, wire};
 
 use super::codec::{ShoalCodec, decode_plan, encode_plan};
-use super::cut_into_stages::Draft;
+use super::cut_into_stages::StageDraft;
 use super::reuse_stages::Written;
-use super::roundtrip_check::difference;
-use super::{Obstacle, Scope, distributable};
+use super::roundtrip_check::find_difference;
+use super::{Fallback, PlanningContext, distributable};
 
 /// A stage as its tasks get it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Fragment {
     /// The version of the engine that made it: no other can read it.
     pub engine: String,
-    pub part: Part,
+    pub part: FragmentBody,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Part {
+pub(crate) enum FragmentBody {
     Stage(StageFragment),
-    Whole(WholeFragment),
+    SingleTask(SingleTaskFragment),
     /// The same, with this done to its rows.
-    WholeProgram(WholeFragment, Vec<Work>),
+    SingleTaskProgram(SingleTaskFragment, Vec<Work>),
 }
 
 /// One stage of a plan that was cut.
@@ -40,13 +40,13 @@ pub(crate) struct StageFragment {
     /// The plan in DataFusion's encoding. Where rows are dealt to several
     /// partitions of the consumer, its root is the repartition that says how.
     pub plan: Bytes,
-    pub dealt: bool,
+    pub is_partitioned: bool,
     pub join_keys: JoinKeys,
     pub bucket_offset: u32,
     pub buckets: u32,
     /// Whether its rows are the answer.
     pub answer: bool,
-    pub pins: Vec<Pin>,
+    pub snapshots: Vec<FileSnapshot>,
 }
 
 /// The part of a stage in a semi-join reduction. Its keys are those by which it deals its rows.
@@ -61,40 +61,42 @@ pub(crate) enum JoinKeys {
 
 /// A query that one task plans and runs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct WholeFragment {
+pub(crate) struct SingleTaskFragment {
     pub source: QuerySource,
-    pub tables: Vec<PinnedTable>,
+    pub tables: Vec<TableSnapshot>,
     /// When it was planned, in µs since the epoch: what `now()` gives.
     pub now_us: i64,
 }
 
 /// Writes a stage down, and makes sure that what is read back is the same plan.
-pub(super) fn stage_plan(draft: &Draft, scope: &Scope<'_>, answer: bool) -> Result<Written, Obstacle> {
-    let whole = |what: String| Obstacle::Whole(what);
-    let root: Arc<dyn ExecutionPlan> = match &draft.deal {
-        Some(deal) => {
-            let repartition = RepartitionExec::try_new(Arc::clone(&draft.plan), deal.clone());
+pub(super) fn stage_plan(draft: &StageDraft, context: &PlanningContext<'_>, answer: bool) -> Result<Written, Fallback> {
+    let whole = |what: String| Fallback::SingleTask(what);
+    let root: Arc<dyn ExecutionPlan> = match &draft.partitioning {
+        Some(partitioning) => {
+            let repartition = RepartitionExec::try_new(Arc::clone(&draft.plan), partitioning.clone());
             Arc::new(repartition.map_err(|error| whole(error.strip_backtrace()))?)
         }
         None => Arc::clone(&draft.plan),
     };
-    let codec = ShoalCodec::for_planning(Arc::clone(&scope.store));
+    let codec = ShoalCodec::for_planning(Arc::clone(&context.store));
     let plan = encode_plan(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
-    let again =
-        decode_plan(&plan, scope.state.task_ctx().as_ref(), &codec).map_err(|error| whole(error.strip_backtrace()))?;
-    if let Some(what) = difference(&root, &again) {
+    let again = decode_plan(&plan, context.state.task_ctx().as_ref(), &codec)
+        .map_err(|error| whole(error.strip_backtrace()))?;
+    if let Some(what) = find_difference(&root, &again) {
         return Err(whole(format!("its encoding loses something: {what}")));
     }
 
-    let known: BTreeMap<&str, &Pin> = scope.pins.iter().map(|pin| (pin.key.as_str(), pin)).collect();
-    let mut pins: BTreeMap<&str, Pin> = BTreeMap::new();
+    let known: BTreeMap<&str, &FileSnapshot> =
+        context.snapshots.iter().map(|snapshot| (snapshot.key.as_str(), snapshot)).collect();
+    let mut snapshots: BTreeMap<&str, FileSnapshot> = BTreeMap::new();
     let mut chunks = Vec::with_capacity(draft.partitions());
     for reads in &draft.reads {
         let mut partition = Vec::new();
         for read in reads {
-            let pin = known.get(read.key.as_str()).ok_or_else(|| Error::bug("a plan reads what it did not pin"))?;
-            partition.extend(pin.chunks(read.start, read.end));
-            pins.entry(&read.key).or_insert_with(|| (*pin).clone());
+            let snapshot =
+                known.get(read.key.as_str()).ok_or_else(|| Error::bug("a plan reads what it did not pin"))?;
+            partition.extend(snapshot.chunks(read.start, read.end));
+            snapshots.entry(&read.key).or_insert_with(|| (*snapshot).clone());
         }
         partition.dedup();
         chunks.push(partition);
@@ -102,21 +104,21 @@ pub(super) fn stage_plan(draft: &Draft, scope: &Scope<'_>, answer: bool) -> Resu
 
     let narrow = |count: usize| u32::try_from(count).map_err(|_| Error::bug("too many partitions"));
     let (partitions, buckets) = (narrow(root_partitions(draft))?, narrow(draft.buckets)?);
-    let part = Part::Stage(StageFragment {
+    let part = FragmentBody::Stage(StageFragment {
         plan,
-        dealt: draft.deal.is_some(),
+        is_partitioned: draft.partitioning.is_some(),
         join_keys: draft.join_keys,
         bucket_offset: narrow(draft.bucket_offset)?,
         buckets,
         answer,
-        pins: pins.into_values().collect(),
+        snapshots: snapshots.into_values().collect(),
     });
-    let fragment = wire::encode(&Fragment { engine: scope.planner.version.clone(), part })?;
+    let fragment = wire::encode(&Fragment { engine: context.planner.version.clone(), part })?;
     let title = distributable::title(draft.plan.as_ref());
     let stage = StagePlan { title, fragment, partitions, buckets, inputs: draft.inputs.clone(), chunks };
     Ok(Written { stage, is_repeatable: codec.is_repeatable() })
 }
 
-fn root_partitions(draft: &Draft) -> usize {
+fn root_partitions(draft: &StageDraft) -> usize {
     draft.plan.output_partitioning().partition_count()
 }

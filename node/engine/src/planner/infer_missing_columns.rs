@@ -8,13 +8,13 @@ use datafusion::datasource::provider_as_source;
 use datafusion::functions_aggregate::count::count_all;
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
-use shoal_arrow::error::planning as planning_error;
+use shoal_arrow::error::planning_error;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
-use shoal_tables::table::{MeshTable, PinnedTable, open_table};
+use shoal_tables::table::{MeshTable, TableSnapshot, open_table};
 use shoal_types::Result;
 
-use super::{Obstacle, Planner, Scope, title_of};
+use super::{Fallback, Planner, PlanningContext, title_of};
 
 /// A table of more bytes is not looked through: a slip of the pen is to be told soon.
 const BYTES_MAX: u64 = 4 << 30;
@@ -44,12 +44,12 @@ pub(super) fn names(error: &DataFusionError) -> Vec<String> {
 pub(super) async fn look_for(
     planner: &Planner,
     names: Vec<String>,
-    tables: &[PinnedTable],
+    tables: &[TableSnapshot],
     planning: &Arc<dyn Planning>,
     now_us: i64,
 ) -> Result<()> {
     for table in tables {
-        let bytes: u64 = table.pins.iter().map(|pin| pin.bytes).sum();
+        let bytes: u64 = table.snapshots.iter().map(|snapshot| snapshot.bytes).sum();
         if bytes > BYTES_MAX {
             continue;
         }
@@ -64,17 +64,24 @@ pub(super) async fn look_for(
         let objects = open.schema.fields().iter().filter(is_object).map(|field| count(ident(field.name())));
         let counts: Vec<Expr> = std::iter::once(count_all()).chain(objects).collect();
         let target = planner.config.scan_bytes_target;
-        let all = MeshTable::new(open, Arc::clone(&store), target, false).looked_through_for(names.clone());
+        let all = MeshTable::new(open, Arc::clone(&store), target, false).search_for_members(names.clone());
         let count = LogicalPlanBuilder::scan("looked_through", provider_as_source(Arc::new(all)), None)
             .and_then(|scan| scan.aggregate(Vec::<Expr>::new(), counts))
             .and_then(LogicalPlanBuilder::build)
             .map_err(planning_error)?;
         let title = title_of(&format!("looks for {}", names.join(", ")));
-        let scope = Scope { planner, state, store, pins: table.pins.clone(), planning: Arc::clone(planning), title };
-        let job = match scope.job(count).await {
+        let context = PlanningContext {
+            planner,
+            state,
+            store,
+            snapshots: table.snapshots.clone(),
+            planning: Arc::clone(planning),
+            title,
+        };
+        let job = match context.job(count).await {
             Ok(planned) => planned.job,
-            Err(Obstacle::Failed(error)) => return Err(error),
-            Err(Obstacle::Whole(_)) => continue,
+            Err(Fallback::Failed(error)) => return Err(error),
+            Err(Fallback::SingleTask(_)) => continue,
         };
         planning.evaluate(job).await?;
     }

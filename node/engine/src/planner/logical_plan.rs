@@ -11,16 +11,16 @@ use datafusion::common::{Result as DfResult, TableReference};
 use datafusion::execution::context::SQLOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use shoal_arrow::error::planning as planning_error;
+use shoal_arrow::error::planning_error;
 use shoal_optimizer::volatile;
 use shoal_sql::ONLY_QUERIES;
-use shoal_tables::snapshot::{ByteSource, PinStore};
-use shoal_tables::table::{Doubt, MeshTable, PinnedTable, explained, open_table};
+use shoal_tables::snapshot::{ByteSource, SnapshotStore};
+use shoal_tables::table::{MeshTable, TableSnapshot, TextFallback, explain_text_fallback, open_table};
 use shoal_types::{Error, Result};
 
 use super::session_pool::Session;
-use super::{Planner, PreparedQuery, infer_missing_columns, shuffled_into};
-use crate::session::Surroundings;
+use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
+use crate::session::SessionResources;
 use crate::task::TaskMemory;
 
 impl Planner {
@@ -32,12 +32,12 @@ impl Planner {
         query: &PreparedQuery,
         source: ByteSource,
         task: Option<(&Arc<TaskMemory>, u64)>,
-    ) -> Result<(Session, Arc<PinStore>, LogicalPlan)> {
+    ) -> Result<(Session, Arc<SnapshotStore>, LogicalPlan)> {
         let (mut failure, mut missing) = (None, Vec::new());
         // Columns without a value are text, and numbers where text does not do.
         for unseen in [DataType::Utf8View, DataType::Int64] {
             let memory = task.map(|(memory, _)| Arc::clone(memory));
-            let (mut state, store, doubts, has_unseen) =
+            let (mut state, store, text_fallbacks, has_unseen) =
                 self.open_session(&query.tables, source.clone(), memory, query.now_us, &unseen).await?;
             if let Some((_, seed)) = task {
                 volatile::register(&mut state, seed);
@@ -47,7 +47,9 @@ impl Planner {
                 Err(error) if failure.is_none() => {
                     missing = infer_missing_columns::names(&error);
                     let error = planning_error(error);
-                    failure = Some(explained(error, query.parsed.text(), &query.tables, &doubts, &store).await);
+                    failure = Some(
+                        explain_text_fallback(error, query.parsed.text(), &query.tables, &text_fallbacks, &store).await,
+                    );
                 }
                 Err(_) => {}
             }
@@ -67,39 +69,39 @@ impl Planner {
     /// partitions as their bytes ask for, or for a task, in one.
     pub(super) async fn open_session(
         &self,
-        tables: &[PinnedTable],
+        tables: &[TableSnapshot],
         source: ByteSource,
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
-    ) -> Result<(Session, Arc<PinStore>, Vec<Doubt>, bool)> {
+    ) -> Result<(Session, Arc<SnapshotStore>, Vec<TextFallback>, bool)> {
         let whole = memory.is_some();
-        let pins = tables.iter().flat_map(|table| table.pins.iter().cloned());
-        let store = Arc::new(PinStore::new(pins, source));
+        let snapshots = tables.iter().flat_map(|table| table.snapshots.iter().cloned());
+        let store = Arc::new(SnapshotStore::new(snapshots, source));
         let mut opened = Vec::with_capacity(tables.len());
         for table in tables {
             let open = open_table(table, &store, &self.footers, self.config.scan_bytes_target).await?;
             opened.push((table.reference.table_reference(), open));
         }
-        let bytes = opened.iter().flat_map(|(_, table)| &table.units).map(|unit| unit.bytes()).sum();
-        let partitions = if whole { 1 } else { shuffled_into(bytes, self.config.shuffle_bytes_target) };
-        let around = Surroundings {
+        let bytes = opened.iter().flat_map(|(_, table)| &table.splits).map(|split| split.bytes()).sum();
+        let partitions = if whole { 1 } else { shuffle_partitions(bytes, self.config.shuffle_bytes_target) };
+        let resources = SessionResources {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&self.footers),
             config: &self.config,
             memory,
         };
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
-        let state = self.sessions.open(&around, partitions, now).map_err(planning_error)?;
-        let (mut doubts, mut has_unseen) = (Vec::new(), false);
+        let state = self.sessions.open(&resources, partitions, now).map_err(planning_error)?;
+        let (mut text_fallbacks, mut has_unseen) = (Vec::new(), false);
         for (reference, mut open) in opened {
-            doubts.append(&mut open.guesses.doubts);
+            text_fallbacks.append(&mut open.guesses.text_fallbacks);
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(unseen);
             let table = MeshTable::new(open, Arc::clone(&store), self.config.scan_bytes_target, whole);
             register(&state, reference, Arc::new(table)).map_err(planning_error)?;
         }
-        Ok((state, store, doubts, has_unseen))
+        Ok((state, store, text_fallbacks, has_unseen))
     }
 }
 

@@ -11,14 +11,14 @@ use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use shoal_exec::operators::{InOrderExec, may_broadcast};
+use shoal_exec::operators::{OrderedCoalesceExec, may_broadcast};
 
 /// First rows that a sort with a limit keeps in memory.
 const TOP_ROWS_MAX: usize = 100_000;
 
 /// Puts the probe side of a join into one partition where its tasks would
 /// have to know of each other's matches.
-pub(super) fn one_probe(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+pub(super) fn coalesce_probe_side(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let shared = if let Some(join) = node.downcast_ref::<HashJoinExec>() {
             *join.partition_mode() == PartitionMode::CollectLeft
@@ -41,7 +41,7 @@ pub(super) fn one_probe(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn Execut
 
 /// Sorts everything where so many first rows are wanted that they may not fit
 /// into memory: keeping only the first rows never spills.
-pub(super) fn many_top_rows(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+pub(super) fn spill_large_top_k(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let Some(sort) = node.downcast_ref::<SortExec>() else { return Ok(Transformed::no(node)) };
         match sort.fetch() {
@@ -58,12 +58,12 @@ pub(super) fn many_top_rows(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn Ex
 /// Makes a plan that runs in one task give its rows in the same order every
 /// time: partitions one after the other, equal rows by partition.
 pub(super) fn for_one_task(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let plan = many_top_rows(plan)?
+    let plan = spill_large_top_k(plan)?
         .transform_up(|node| {
             if let Some(coalesce) = node.downcast_ref::<CoalescePartitionsExec>() {
                 let input = Arc::clone(coalesce.input());
                 return Ok(Transformed::yes(
-                    Arc::new(InOrderExec::new(input, coalesce.fetch())) as Arc<dyn ExecutionPlan>
+                    Arc::new(OrderedCoalesceExec::new(input, coalesce.fetch())) as Arc<dyn ExecutionPlan>
                 ));
             }
             if let Some(merge) = node.downcast_ref::<SortPreservingMergeExec>() {
@@ -78,5 +78,5 @@ pub(super) fn for_one_task(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn Exe
     if plan.output_partitioning().partition_count() == 1 {
         return Ok(plan);
     }
-    Ok(Arc::new(InOrderExec::new(plan, None)))
+    Ok(Arc::new(OrderedCoalesceExec::new(plan, None)))
 }

@@ -54,7 +54,7 @@ impl PlanCache {
 }
 
 /// Whether a plan is the same at another time: `now()` and `random()` are not.
-pub(super) fn is_timeless(plan: &LogicalPlan) -> DfResult<bool> {
+pub(super) fn is_time_independent(plan: &LogicalPlan) -> DfResult<bool> {
     let mut timeless = true;
     plan.apply_with_subqueries(|node| {
         node.apply_expressions(|expr| {

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use chrono::Utc;
-use shoal_arrow::error::only_here;
+use shoal_arrow::error::refuse_remote_tables;
 use shoal_ports::{Planning, TableFile};
-use shoal_tables::snapshot::Pin;
-use shoal_tables::table::{Lesson, PinnedTable, TABLE_FILES_MAX};
+use shoal_tables::snapshot::FileSnapshot;
+use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::Planner;
@@ -17,15 +17,15 @@ use crate::front_end::{ParsedQuery, TableRequest};
 pub(crate) struct PreparedQuery {
     pub source: QuerySource,
     pub parsed: Box<dyn ParsedQuery>,
-    pub tables: Vec<PinnedTable>,
+    pub tables: Vec<TableSnapshot>,
     /// The value of `now()`, in µs since the epoch.
     pub now_us: i64,
 }
 
 impl PreparedQuery {
     /// The files of all tables.
-    pub(crate) fn pins(&self) -> impl Iterator<Item = &Pin> {
-        self.tables.iter().flat_map(|table| &table.pins)
+    pub(crate) fn snapshots(&self) -> impl Iterator<Item = &FileSnapshot> {
+        self.tables.iter().flat_map(|table| &table.snapshots)
     }
 }
 
@@ -37,11 +37,11 @@ impl Planner {
         parsed: Box<dyn ParsedQuery>,
         planning: &Arc<dyn Planning>,
     ) -> Result<PreparedQuery> {
-        only_here(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
-        let lessons = self.lessons.of(&source);
+        refuse_remote_tables(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
+        let corrections = self.corrections.of(&source);
         let mut tables = Vec::with_capacity(parsed.tables().len());
         for request in parsed.tables() {
-            tables.push(snapshot_table(request, planning, &lessons).await?);
+            tables.push(snapshot_table(request, planning, &corrections).await?);
         }
         Ok(PreparedQuery { source, parsed, tables, now_us: Utc::now().timestamp_micros() })
     }
@@ -50,8 +50,8 @@ impl Planner {
 async fn snapshot_table(
     request: &TableRequest,
     planning: &Arc<dyn Planning>,
-    lessons: &[Lesson],
-) -> Result<PinnedTable> {
+    corrections: &[SchemaCorrection],
+) -> Result<TableSnapshot> {
     let mut reference = request.reference.clone();
     let mut files = Vec::new();
     for pattern in &mut reference.patterns {
@@ -72,9 +72,13 @@ async fn snapshot_table(
         ));
     }
     apply_stored_options(&mut reference, &files)?;
-    let pins = files.into_iter().map(Pin::new).collect::<Result<Vec<_>>>()?;
-    let lessons = lessons.iter().filter(|lesson| pins.iter().any(|pin| pin.key == lesson.file)).cloned().collect();
-    Ok(PinnedTable { reference, pins, lessons })
+    let snapshots = files.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
+    let corrections = corrections
+        .iter()
+        .filter(|correction| snapshots.iter().any(|snapshot| snapshot.key == correction.file))
+        .cloned()
+        .collect();
+    Ok(TableSnapshot { reference, snapshots, corrections })
 }
 
 async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {

@@ -16,17 +16,17 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
-use shoal_arrow::error::planning as planning_error;
+use shoal_arrow::error::planning_error;
 use shoal_exec::programs::{Feed, OutputNames, ProgramExec, Role, Step, StepOutput, Work, records_schema};
 use shoal_ports::Planning;
-use shoal_sql::Wanted;
+use shoal_sql::StatementKind;
 use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
 
 use self::input::MapInput;
 use self::resume::ExistingOutput;
-use super::{Obstacle, Planned, Planner, Scope, title_of};
+use super::{Fallback, Planned, Planner, PlanningContext, title_of};
 use crate::front_end::SqlQuery;
-use crate::session::Surroundings;
+use crate::session::SessionResources;
 
 /// What is done to the rows of a plan, one after the other.
 #[derive(Debug, Clone, Default)]
@@ -70,7 +70,7 @@ impl Planner {
     }
 
     async fn over_query(&self, request: Request<'_>, sql: &str, planning: Arc<dyn Planning>) -> Result<Planned> {
-        let (parsed, Wanted::Rows) = SqlQuery::parse(sql)? else {
+        let (parsed, StatementKind::Query) = SqlQuery::parse(sql)? else {
             return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
         };
         let query = self.prepare(QuerySource::sql(sql), parsed, &planning).await?;
@@ -84,22 +84,23 @@ impl Planner {
         planning: Arc<dyn Planning>,
     ) -> Result<Planned> {
         let input = MapInput::plan(request, existing, self.config.scan_bytes_target, &planning).await?;
-        let (pins, store) = (input.pins.clone(), Arc::clone(&input.store));
-        let around = Surroundings {
+        let (snapshots, store) = (input.snapshots.clone(), Arc::clone(&input.store));
+        let resources = SessionResources {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&self.footers),
             config: &self.config,
             memory: None,
         };
-        let state = self.sessions.open(&around, 1, Utc::now()).map_err(planning_error)?;
-        let bytes = pins.iter().map(|pin| pin.bytes).sum();
-        let by_size = || super::shuffled_into(bytes, self.config.shuffle_bytes_target);
+        let state = self.sessions.open(&resources, 1, Utc::now()).map_err(planning_error)?;
+        let bytes = snapshots.iter().map(|snapshot| snapshot.bytes).sum();
+        let by_size = || super::shuffle_partitions(bytes, self.config.shuffle_bytes_target);
         let reducers = request.job.reducers.map_or_else(by_size, |reducers| reducers.max(1) as usize);
         let plan = request.steps(input, reducers).map_err(planning_error)?;
-        let scope = Scope { planner: self, state, store, pins, planning, title: title_of(&request.job.title()) };
-        scope.staged(plan, false).map_err(|obstacle| match obstacle {
-            Obstacle::Failed(error) => error,
-            Obstacle::Whole(why) => Error::bug(format!("the plan of a program cannot be cut: {why}")),
+        let context =
+            PlanningContext { planner: self, state, store, snapshots, planning, title: title_of(&request.job.title()) };
+        context.cut_into_job(plan, false).map_err(|obstacle| match obstacle {
+            Fallback::Failed(error) => error,
+            Fallback::SingleTask(why) => Error::bug(format!("the plan of a program cannot be cut: {why}")),
         })
     }
 }

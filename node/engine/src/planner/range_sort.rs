@@ -16,13 +16,13 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs, StatisticsContext, displayable};
 use shoal_arrow::answer_reader::read_frames;
-use shoal_arrow::error::planning as planning_error;
+use shoal_arrow::error::planning_error;
 use shoal_exec::exchange::VIEW_BYTES;
 use shoal_exec::operators::SORTED_ROW_BYTES;
 use shoal_types::Result;
 
 use super::cut_into_stages::partitions;
-use super::{Obstacle, Scope};
+use super::{Fallback, PlanningContext};
 
 /// One task merges the rows of fewer sorted partitions than this.
 const PARTITIONS_MIN: usize = 8;
@@ -50,17 +50,17 @@ const CHEAP: [&str; 6] =
 
 /// The plan, its last sort cut into ranges if that pays. Its partitions are
 /// then the answer in order.
-pub(super) async fn sorted_by_ranges(
-    scope: &Scope<'_>,
+pub(super) async fn plan_range_sort(
+    context: &PlanningContext<'_>,
     plan: &Arc<dyn ExecutionPlan>,
     task_memory_bytes: u64,
-) -> Result<Option<Arc<dyn ExecutionPlan>>, Obstacle> {
+) -> Result<Option<Arc<dyn ExecutionPlan>>, Fallback> {
     let Some(sort) = last_sort(plan, false).filter(|sort| is_large_scan(sort.input())) else {
         return Ok(None);
     };
     let sample = sample_of(sort).map_err(planning_error)?;
     tracing::debug!(plan = %displayable(sample.as_ref()).one_line(), "a sort is sampled");
-    let frames = scope.planning.evaluate(scope.staged(sample, true)?.job).await?;
+    let frames = context.planning.evaluate(context.cut_into_job(sample, true)?.job).await?;
     let (schema, batches) = read_frames(frames)?;
     let sampled = concat_batches(&schema, &batches).map_err(|error| planning_error(error.into()))?;
     let ranges = ranges_of(sort.input(), task_memory_bytes);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::error::planning as planning_error;
+use shoal_arrow::error::planning_error;
 use shoal_exec::exchange::ExchangeReadExec;
 use shoal_types::{Result, StageId, StageInput, StagePlan};
 
-use super::cut_into_stages::Draft;
+use super::cut_into_stages::StageDraft;
 
 /// A stage that is written down.
 pub(super) struct Written {
@@ -21,16 +21,16 @@ pub(super) struct Written {
 
 /// The stages of a job, each once.
 #[derive(Default)]
-pub(super) struct Distinct {
+pub(super) struct ReusedStages {
     pub stages: Vec<StagePlan>,
     repeatable: Vec<bool>,
     /// The stage that gives the rows of each draft.
     given_by: Vec<StageId>,
 }
 
-impl Distinct {
+impl ReusedStages {
     /// The draft, reading the stages that give the rows of its producers.
-    pub(super) fn redirected(&self, mut draft: Draft) -> Result<Draft> {
+    pub(super) fn redirected(&self, mut draft: StageDraft) -> Result<StageDraft> {
         if self.given_by.len() == self.stages.len() {
             return Ok(draft);
         }

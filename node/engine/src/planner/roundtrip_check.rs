@@ -8,7 +8,7 @@ use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, displayable};
 
 /// What is not the same in two plans that should be.
-pub(super) fn difference(one: &Arc<dyn ExecutionPlan>, other: &Arc<dyn ExecutionPlan>) -> Option<String> {
+pub(super) fn find_difference(one: &Arc<dyn ExecutionPlan>, other: &Arc<dyn ExecutionPlan>) -> Option<String> {
     let [one_lines, other_lines] = [one, other].map(|plan| {
         let mut lines = Vec::new();
         describe(plan, 0, &mut lines);

@@ -8,11 +8,11 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, Subquery};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::answer_reader::read_frames;
-use shoal_arrow::error::planning as planning_error;
-use shoal_optimizer::several_rows;
+use shoal_arrow::error::planning_error;
+use shoal_optimizer::several_rows_error;
 use shoal_types::{Error, Result};
 
-use super::{Obstacle, Scope};
+use super::{Fallback, PlanningContext};
 
 /// Scalar subqueries that one query may have.
 const SUBQUERIES_MAX: usize = 64;
@@ -21,14 +21,17 @@ const SUBQUERIES_MAX: usize = 64;
 const SUBQUERIES_AT_ONCE: usize = 4;
 
 /// The plan with the values of its uncorrelated scalar subqueries in their place.
-pub(super) async fn evaluated(scope: &Scope<'_>, plan: LogicalPlan) -> Result<LogicalPlan, Obstacle> {
+pub(super) async fn evaluate_scalar_subqueries(
+    context: &PlanningContext<'_>,
+    plan: LogicalPlan,
+) -> Result<LogicalPlan, Fallback> {
     let mut found = Vec::new();
     collect(&plan, &mut found).map_err(planning_error)?;
     if found.is_empty() {
         return Ok(plan);
     }
     if found.len() > SUBQUERIES_MAX {
-        return Err(Obstacle::Whole(format!("it has more than {SUBQUERIES_MAX} scalar subqueries")));
+        return Err(Fallback::SingleTask(format!("it has more than {SUBQUERIES_MAX} scalar subqueries")));
     }
     let mut distinct: Vec<Subquery> = Vec::with_capacity(found.len());
     for subquery in found {
@@ -37,8 +40,8 @@ pub(super) async fn evaluated(scope: &Scope<'_>, plan: LogicalPlan) -> Result<Lo
         }
     }
     let values = stream::iter(distinct).map(async |subquery| {
-        let value = value_of(scope, &subquery).await?;
-        Ok::<_, Obstacle>((subquery, value))
+        let value = value_of(context, &subquery).await?;
+        Ok::<_, Fallback>((subquery, value))
     });
     let values: Vec<(Subquery, ScalarValue)> = values.buffered(SUBQUERIES_AT_ONCE).try_collect().await?;
     Ok(substituted(plan, &values).map_err(planning_error)?)
@@ -77,7 +80,7 @@ fn is_uncorrelated(subquery: &Subquery) -> bool {
     subquery.outer_ref_columns.is_empty() && subquery.subquery.all_out_ref_exprs().is_empty()
 }
 
-async fn value_of(scope: &Scope<'_>, subquery: &Subquery) -> Result<ScalarValue, Obstacle> {
+async fn value_of(context: &PlanningContext<'_>, subquery: &Subquery) -> Result<ScalarValue, Fallback> {
     // The second row is there to be complained about.
     let plan = LogicalPlanBuilder::from(LogicalPlan::clone(&subquery.subquery))
         .limit(0, Some(2))
@@ -90,8 +93,8 @@ async fn value_of(scope: &Scope<'_>, subquery: &Subquery) -> Result<ScalarValue,
             return Err(Error::invalid(what, "select one column in it").into());
         }
     };
-    let planned = scope.job(plan).await?;
-    let frames = scope.planning.evaluate(planned.job).await?;
+    let planned = context.job(plan).await?;
+    let frames = context.planning.evaluate(planned.job).await?;
     let (_, batches) = read_frames(frames)?;
     let mut rows = batches.iter().filter(|batch| batch.num_rows() > 0);
     let value = match (rows.next(), rows.next()) {
@@ -100,7 +103,7 @@ async fn value_of(scope: &Scope<'_>, subquery: &Subquery) -> Result<ScalarValue,
             ScalarValue::try_from_array(batch.column(0), 0).and_then(|value| value.cast_to(&wanted))
         }
         _ => {
-            return Err(several_rows().into());
+            return Err(several_rows_error().into());
         }
     };
     Ok(value.map_err(planning_error)?)

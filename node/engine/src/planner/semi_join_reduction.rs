@@ -15,7 +15,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use shoal_arrow::bloom::KEYS_MAX;
+use shoal_arrow::bloom::BLOOM_KEYS_MAX;
 
 use super::assign_partitions::file_ranges;
 use super::cut_into_stages::partitions;
@@ -123,7 +123,7 @@ impl Size {
     /// Whether its keys are likely to lack many of the other's, or cost little to try.
     fn reduces(self, other: Self) -> bool {
         let times = if self.share <= SOME { 2.0 } else { 100.0 };
-        self.rows() * times < other.rows() && self.rows() * FEW < KEYS_MAX as f64
+        self.rows() * times < other.rows() && self.rows() * FEW < BLOOM_KEYS_MAX as f64
     }
 }
 

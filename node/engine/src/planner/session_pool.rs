@@ -12,7 +12,7 @@ use datafusion::logical_expr::execution_props::ExecutionProps;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
 
-use crate::session::{Surroundings, planning_state, read_from, runtime_env};
+use crate::session::{SessionResources, planning_state, read_from, runtime_env};
 
 /// Sessions that wait for a query, at most.
 const IDLE_MAX: usize = 8;
@@ -30,14 +30,19 @@ pub(crate) struct Session {
 
 impl Sessions {
     /// A session without tables, which plans into `partitions` as of `now`.
-    pub(super) fn open(&self, around: &Surroundings<'_>, partitions: usize, now: DateTime<Utc>) -> DfResult<Session> {
-        let home = around.memory.is_none().then(|| self.clone());
+    pub(super) fn open(
+        &self,
+        resources: &SessionResources<'_>,
+        partitions: usize,
+        now: DateTime<Utc>,
+    ) -> DfResult<Session> {
+        let home = resources.memory.is_none().then(|| self.clone());
         let idle = home.as_ref().and_then(|home| home.idle().pop());
         let mut state = match idle {
             Some(state) => state,
-            None => planning_state(runtime_env(around)?),
+            None => planning_state(runtime_env(resources)?),
         };
-        read_from(state.runtime_env(), Arc::clone(&around.store))?;
+        read_from(state.runtime_env(), Arc::clone(&resources.store))?;
         state.config_mut().options_mut().execution.target_partitions = partitions;
         *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
         Ok(Session { state, home })
@@ -93,8 +98,8 @@ mod tests {
         let store: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
         let open = |partitions, now| {
             let footers = Arc::new(DefaultCache::new(0));
-            let around = Surroundings { store: Arc::clone(&store), footers, config: &config, memory: None };
-            sessions.open(&around, partitions, now).unwrap()
+            let resources = SessionResources { store: Arc::clone(&store), footers, config: &config, memory: None };
+            sessions.open(&resources, partitions, now).unwrap()
         };
         let first = open(4, DateTime::UNIX_EPOCH);
         register(&first, "t".into(), Arc::new(EmptyTable::new(Arc::new(Schema::empty())))).unwrap();

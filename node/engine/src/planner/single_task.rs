@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::error::planning as planning_error;
+use shoal_arrow::error::planning_error;
 use shoal_optimizer::check_arithmetic;
-use shoal_tables::snapshot::{ByteSource, PinStore};
+use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_types::{JobPlan, Result, StagePlan, wire};
 
-use super::fragment::{Fragment, Part, WholeFragment};
+use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
 use super::session_pool::Session;
 use super::{Planned, Planner, PreparedQuery, Works, physical_rules, title_of};
 use crate::task::TaskMemory;
@@ -17,11 +17,16 @@ impl Planner {
     /// Returns a job of one task, whose fragment carries the query's source. `EXPLAIN` shows `why`.
     pub(super) fn single_task_job(&self, query: &PreparedQuery, why: &str, works: Works) -> Result<Planned> {
         tracing::debug!(why, "query runs whole");
-        let mut chunks: Vec<_> = query.pins().flat_map(|pin| pin.chunks(0, pin.bytes)).collect();
+        let mut chunks: Vec<_> = query.snapshots().flat_map(|snapshot| snapshot.chunks(0, snapshot.bytes)).collect();
         chunks.sort_unstable();
         chunks.dedup();
-        let whole = WholeFragment { source: query.source.clone(), tables: query.tables.clone(), now_us: query.now_us };
-        let part = if works.0.is_empty() { Part::Whole(whole) } else { Part::WholeProgram(whole, works.0) };
+        let whole =
+            SingleTaskFragment { source: query.source.clone(), tables: query.tables.clone(), now_us: query.now_us };
+        let part = if works.0.is_empty() {
+            FragmentBody::SingleTask(whole)
+        } else {
+            FragmentBody::SingleTaskProgram(whole, works.0)
+        };
         let fragment = Fragment { engine: self.version.clone(), part };
         let stage = StagePlan {
             title: "the whole query".into(),
@@ -32,18 +37,18 @@ impl Planner {
             chunks: vec![chunks],
         };
         let job = JobPlan { title: title_of(query.parsed.text()), stages: vec![stage], engine: self.version.clone() };
-        Ok(Planned { job, displays: vec![format!("the whole query in one task: {why}")], is_timeless: false })
+        Ok(Planned { job, displays: vec![format!("the whole query in one task: {why}")], is_time_independent: false })
     }
 
     /// Makes the physical plan of such a job, in the task that runs it.
     pub(crate) async fn plan_in_task(
         &self,
-        whole: &WholeFragment,
+        whole: &SingleTaskFragment,
         bytes: ByteSource,
         memory: &Arc<TaskMemory>,
         seed: u64,
-    ) -> Result<(Session, Arc<PinStore>, Arc<dyn ExecutionPlan>)> {
-        let WholeFragment { source, tables, now_us } = whole.clone();
+    ) -> Result<(Session, Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
+        let SingleTaskFragment { source, tables, now_us } = whole.clone();
         let query = PreparedQuery { parsed: self.front_ends.parse(&source)?, source, tables, now_us };
         let (state, store, logical) = self.logical_plan(&query, bytes, Some((memory, seed))).await?;
         let logical = state.optimize(&logical).and_then(check_arithmetic).map_err(planning_error)?;

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use shoal_arrow::table_kind::TableKind;
 use shoal_ports::{TableFile, TableSource};
-use shoal_sql::Grammar;
+use shoal_sql::ShoalDialect;
 use shoal_tables::scan::Compression;
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, Format, Manifest, Result};
@@ -54,7 +54,7 @@ fn parsed(kind: TableKind, text: &str) -> Result<ReadOptions> {
         let what = format!("the options are not understood: {}", text.chars().take(80).collect::<String>());
         Error::invalid(what, format!("they are written as in {function}('…', …): delim => ';', header => false"))
     };
-    let mut parser = Parser::new(&Grammar).try_with_sql(&format!("{function}({text})")).map_err(|_| wrong())?;
+    let mut parser = Parser::new(&ShoalDialect).try_with_sql(&format!("{function}({text})")).map_err(|_| wrong())?;
     let Ok(Expr::Function(call)) = parser.parse_expr() else { return Err(wrong()) };
     let FunctionArguments::List(list) = call.args else { return Err(wrong()) };
     if parser.peek_token_ref().token != Token::EOF || list.args.is_empty() || !list.clauses.is_empty() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::{RecordBatch, StringArray};
 use arrow::datatypes::SchemaRef;
-use shoal_arrow::type_names::name_of;
+use shoal_arrow::type_names::sql_type_name;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{JobPlan, Result};
@@ -29,7 +29,7 @@ pub(super) async fn schema_of_query(
 fn column_rows(schema: &SchemaRef) -> Result<RecordBatch> {
     let fields = schema.fields().iter();
     let names = StringArray::from_iter_values(fields.clone().map(|field| field.name().clone()));
-    let types = StringArray::from_iter_values(fields.clone().map(|field| name_of(field.data_type())));
+    let types = StringArray::from_iter_values(fields.clone().map(|field| sql_type_name(field.data_type())));
     let nulls = StringArray::from_iter_values(fields.map(|field| if field.is_nullable() { "YES" } else { "NO" }));
     batch([("column_name", Arc::new(names)), ("column_type", Arc::new(types)), ("null", Arc::new(nulls))])
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, SchemaRef};
-use shoal_arrow::type_names::name_of;
+use shoal_arrow::type_names::sql_type_name;
 use shoal_ports::Planning;
 use shoal_types::{JobPlan, QuerySource, Result};
 
@@ -22,10 +22,10 @@ pub(super) async fn plan(
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
     let schema = schema_of_query(planner, query, planning).await?;
-    let bytes: u64 = query.pins().map(|pin| pin.bytes).sum();
+    let bytes: u64 = query.snapshots().map(|snapshot| snapshot.bytes).sum();
     let quantile = if bytes <= EXACT_BYTES_MAX { "percentile_cont" } else { "approx_percentile_cont" };
     let figures = QuerySource::sql(&summary(subquery, &schema, quantile));
-    planner.lessons.share(&query.source, &figures);
+    planner.corrections.share(&query.source, &figures);
     let job = Box::pin(planner.plan_source(figures, task_memory_bytes, planning)).await?;
     Ok(JobPlan { title: title_of(query.parsed.text()), ..job })
 }
@@ -52,7 +52,7 @@ fn summary(of: &str, schema: &SchemaRef, quantile: &str) -> String {
         let mut row = format!(
             "named_struct('column_name', {}, 'column_type', {}",
             text(field.name()),
-            text(&name_of(field.data_type()))
+            text(&sql_type_name(field.data_type()))
         );
         for (name, figure) in named {
             let kind = if name == "approx_unique" { "BIGINT" } else { "VARCHAR" };

@@ -21,7 +21,7 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_arrow::bloom::{Bloom, KEYS_MAX, key_hashes};
+use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
 use shoal_exec::exchange::ExchangeReadExec;
 use shoal_exec::operators::{may_broadcast, table_bytes};
 use shoal_tables::parquet_scan::{KeyRange, has_range, narrowed};
@@ -286,7 +286,7 @@ impl Seen {
 
     fn see(&mut self, batch: &RecordBatch) -> DfResult<()> {
         let keys = [self.key.expr.evaluate(batch)?.into_array(batch.num_rows())?];
-        self.hashes.take_if(|hashes| hashes.len() + batch.num_rows() > KEYS_MAX);
+        self.hashes.take_if(|hashes| hashes.len() + batch.num_rows() > BLOOM_KEYS_MAX);
         if let Some(hashes) = &mut self.hashes {
             hashes.extend(key_hashes(&keys)?);
         }
@@ -296,7 +296,7 @@ impl Seen {
 
     fn tell(&mut self) -> DfResult<()> {
         if let Some(hashes) = self.hashes.take() {
-            self.key.range.bloom.get_or_init(|| Arc::new(Bloom::of(&hashes)));
+            self.key.range.bloom.get_or_init(|| Arc::new(BloomFilter::of(&hashes)));
         }
         self.key.range.tell(self.least.evaluate()?, self.greatest.evaluate()?);
         Ok(())

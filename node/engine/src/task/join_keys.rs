@@ -16,7 +16,7 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 use futures::TryStreamExt;
-use shoal_arrow::bloom::{Bloom, KEYS_MAX, key_hashes};
+use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
 use shoal_arrow::error::external;
 use shoal_exec::exchange::{BucketWriter, KEYS_BUCKET, Output, Outputs, SpillDir, TaskInputs};
 use shoal_tables::parquet_scan::{KeyRange, narrowed};
@@ -40,7 +40,7 @@ pub(super) struct KeyWriter {
 impl KeyWriter {
     /// For one of so many tasks.
     pub(super) fn new(keys: Vec<Arc<dyn PhysicalExpr>>, tasks: usize) -> Self {
-        Self { keys, hashes: Some(Vec::new()), hashes_max: KEYS_MAX * SKEW_MAX / tasks.max(SKEW_MAX) }
+        Self { keys, hashes: Some(Vec::new()), hashes_max: BLOOM_KEYS_MAX * SKEW_MAX / tasks.max(SKEW_MAX) }
     }
 
     pub(super) fn push(&mut self, batch: &RecordBatch) -> DfResult<()> {
@@ -62,24 +62,24 @@ impl KeyWriter {
 }
 
 /// The filter of the keys that an input has published; `None` if they are too many.
-pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<Bloom>>> {
+pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<BloomFilter>>> {
     let mut batches = inputs.in_order(inputs.producers(input)?, KEYS_BUCKET, &schema());
     let mut hashes = Vec::new();
     while let Some(batch) = batches.try_next().await? {
         let more = batch.column(0).as_primitive::<UInt32Type>();
-        if more.null_count() > 0 || hashes.len() + more.len() > KEYS_MAX {
+        if more.null_count() > 0 || hashes.len() + more.len() > BLOOM_KEYS_MAX {
             return Ok(None);
         }
         hashes.extend_from_slice(more.values());
     }
-    Ok(Some(Arc::new(Bloom::of(&hashes))))
+    Ok(Some(Arc::new(BloomFilter::of(&hashes))))
 }
 
 /// The plan with the filter in the scan that its key comes from, if there is one.
 pub(super) fn in_scan(
     plan: &Arc<dyn ExecutionPlan>,
     keys: &[Arc<dyn PhysicalExpr>],
-    bloom: &Arc<Bloom>,
+    bloom: &Arc<BloomFilter>,
 ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
     let [key] = keys else { return Ok(None) };
     // An outer join makes NULL of a row that its scan drops, and NULL may be a key.

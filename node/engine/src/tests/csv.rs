@@ -137,8 +137,8 @@ async fn a_file_is_read_as_its_program_wrote_it() {
 async fn decimal_commas_are_read_where_semicolons_separate() {
     let text = "day;rate;units\r\n2026-01-05;4,2875;100\r\n2026-01-06;4,3010;250\r\n";
     check(&[("b/t.csv", text.as_bytes())], "SELECT sum(rate), sum(units) FROM 'b/t.csv'", &["8.5885,350"]).await;
-    let doubt = "a;b\n1,234;x\n";
-    check(&[("b/t.csv", doubt.as_bytes())], "SELECT a FROM 'b/t.csv'", &["\"1,234\""]).await;
+    let text_fallback = "a;b\n1,234;x\n";
+    check(&[("b/t.csv", text_fallback.as_bytes())], "SELECT a FROM 'b/t.csv'", &["\"1,234\""]).await;
 }
 
 #[tokio::test]

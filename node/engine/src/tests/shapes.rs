@@ -479,7 +479,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
     let mesh = Mesh::new(1);
     let fragment = crate::planner::Fragment {
         engine: "shoal 0.0.0".into(),
-        part: crate::planner::Part::Whole(crate::planner::WholeFragment {
+        part: crate::planner::FragmentBody::SingleTask(crate::planner::SingleTaskFragment {
             source: shoal_types::QuerySource::sql("SELECT 1"),
             tables: vec![],
             now_us: 0,

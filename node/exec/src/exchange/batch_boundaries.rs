@@ -24,12 +24,12 @@ pub(super) fn announcing(schema: &Schema, batch_rows: &[usize]) -> SchemaRef {
 }
 
 /// Puts the parts of a bucket's batches together.
-pub(super) struct Borders {
+pub(super) struct BatchBoundaries {
     batch_rows: std::vec::IntoIter<usize>,
     parts: Vec<RecordBatch>,
 }
 
-impl Borders {
+impl BatchBoundaries {
     /// Those of a bucket that was sent with this schema.
     pub(super) fn announced(schema: &Schema) -> Self {
         let words = schema.metadata().get(BATCH_ROWS_KEY).into_iter().flat_map(|rows| rows.split(' '));

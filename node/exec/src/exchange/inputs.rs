@@ -15,7 +15,7 @@ use shoal_arrow::error::external;
 use shoal_ports::TaskIo;
 use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
 
-use super::batch_boundaries::Borders;
+use super::batch_boundaries::BatchBoundaries;
 use super::fetch::Fetch;
 use super::frames::spilled_frames;
 use super::outputs::{Bucket, Output, Outputs};
@@ -155,7 +155,7 @@ fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
 fn rejoined(parts: BatchStream, schema: SchemaRef) -> BatchStream {
     let mut borders = None;
     let batches = parts.try_filter_map(move |part| {
-        let borders = borders.get_or_insert_with(|| Borders::announced(part.schema_ref()));
+        let borders = borders.get_or_insert_with(|| BatchBoundaries::announced(part.schema_ref()));
         std::future::ready(borders.push(part, &schema).map_err(external))
     });
     batches.boxed()

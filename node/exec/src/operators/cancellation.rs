@@ -25,19 +25,19 @@ use shoal_types::Error;
 
 /// Whether a task is still wanted.
 #[derive(Debug, Clone, Default)]
-pub struct Stop(Arc<AtomicBool>);
+pub struct Cancellation(Arc<AtomicBool>);
 
-impl Stop {
+impl Cancellation {
     /// Stops the task when it is dropped.
-    pub fn on_drop(&self) -> StopOnDrop {
-        StopOnDrop(self.clone())
+    pub fn cancel_on_drop(&self) -> CancelOnDrop {
+        CancelOnDrop(self.clone())
     }
 }
 
 #[derive(Debug)]
-pub struct StopOnDrop(Stop);
+pub struct CancelOnDrop(Cancellation);
 
-impl Drop for StopOnDrop {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.0.store(true, Ordering::Relaxed);
     }
@@ -45,11 +45,15 @@ impl Drop for StopOnDrop {
 
 /// The plan with joins that yield after some batches, and that look whether
 /// they are wanted while they compare rows.
-pub fn stoppable(plan: Arc<dyn ExecutionPlan>, stop: &Stop) -> DfResult<Arc<dyn ExecutionPlan>> {
+pub fn with_cancellation(
+    plan: Arc<dyn ExecutionPlan>,
+    cancellation: &Cancellation,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let join: Arc<dyn ExecutionPlan> = if let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() {
             let filter = join.filter().map(|filter| {
-                let expr = Arc::new(Watching { expr: Arc::clone(filter.expression()), stop: stop.clone() });
+                let expr =
+                    Arc::new(Watching { expr: Arc::clone(filter.expression()), cancellation: cancellation.clone() });
                 JoinFilter::new(expr, filter.column_indices().to_vec(), Arc::clone(filter.schema()))
             });
             Arc::new(NestedLoopJoinExecBuilder::from(join).with_filter(filter).build()?)
@@ -70,7 +74,7 @@ pub fn stoppable(plan: Arc<dyn ExecutionPlan>, stop: &Stop) -> DfResult<Arc<dyn 
 #[derive(Debug)]
 struct Watching {
     expr: Arc<dyn PhysicalExpr>,
-    stop: Stop,
+    cancellation: Cancellation,
 }
 
 impl PartialEq for Watching {
@@ -103,7 +107,7 @@ impl PhysicalExpr for Watching {
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> DfResult<ColumnarValue> {
-        if self.stop.0.load(Ordering::Relaxed) {
+        if self.cancellation.0.load(Ordering::Relaxed) {
             return Err(external(Error::Cancelled));
         }
         self.expr.evaluate(batch)
@@ -115,7 +119,7 @@ impl PhysicalExpr for Watching {
 
     fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn PhysicalExpr>>) -> DfResult<Arc<dyn PhysicalExpr>> {
         let expr = children.into_iter().next().unwrap_or_else(|| Arc::clone(&self.expr));
-        Ok(Arc::new(Self { expr, stop: self.stop.clone() }))
+        Ok(Arc::new(Self { expr, cancellation: self.cancellation.clone() }))
     }
 
     fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -22,11 +22,11 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions,
 };
 
-/// Puts an [`ApartExec`] below each first aggregate of grouping sets.
+/// Puts an [`ClearEquivalencesExec`] below each first aggregate of grouping sets.
 #[derive(Debug)]
-pub struct KeepApart;
+pub struct ClearEquivalences;
 
-impl PhysicalOptimizerRule for KeepApart {
+impl PhysicalOptimizerRule for ClearEquivalences {
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, _: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
         plan.transform_up(|node| {
             let Some(aggregate) = node.downcast_ref::<AggregateExec>() else { return Ok(Transformed::no(node)) };
@@ -34,7 +34,7 @@ impl PhysicalOptimizerRule for KeepApart {
             if !first || !aggregate.group_expr().has_grouping_set() {
                 return Ok(Transformed::no(node));
             }
-            let input = Arc::new(ApartExec::new(Arc::clone(aggregate.input())));
+            let input = Arc::new(ClearEquivalencesExec::new(Arc::clone(aggregate.input())));
             Ok(Transformed::yes(replace_children_if_necessary(node, vec![input])?))
         })
         .data()
@@ -51,12 +51,12 @@ impl PhysicalOptimizerRule for KeepApart {
 
 /// Its input, of which it is not known that any columns are equal, constant or sorted.
 #[derive(Debug)]
-pub struct ApartExec {
+pub struct ClearEquivalencesExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
 }
 
-impl ApartExec {
+impl ClearEquivalencesExec {
     pub fn new(input: Arc<dyn ExecutionPlan>) -> Self {
         let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(input.schema()),
@@ -68,15 +68,15 @@ impl ApartExec {
     }
 }
 
-impl DisplayAs for ApartExec {
+impl DisplayAs for ClearEquivalencesExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ApartExec")
+        f.write_str("ClearEquivalencesExec")
     }
 }
 
-impl ExecutionPlan for ApartExec {
+impl ExecutionPlan for ClearEquivalencesExec {
     fn name(&self) -> &'static str {
-        "ApartExec"
+        "ClearEquivalencesExec"
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
@@ -101,7 +101,7 @@ impl ExecutionPlan for ApartExec {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match children.pop() {
             Some(input) => Ok(Arc::new(Self::new(input))),
-            None => internal_err!("ApartExec has one input"),
+            None => internal_err!("ClearEquivalencesExec has one input"),
         }
     }
 
@@ -111,7 +111,7 @@ impl ExecutionPlan for ApartExec {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match children.pop() {
             Some(input) => Ok(Arc::new(Self::new(input))),
-            None => internal_err!("ApartExec has one input"),
+            None => internal_err!("ClearEquivalencesExec has one input"),
         }
     }
 

@@ -20,13 +20,13 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 /// For plans that run in one task, in the place of DataFusion's coalesce,
 /// which takes rows as they come.
 #[derive(Debug)]
-pub struct InOrderExec {
+pub struct OrderedCoalesceExec {
     input: Arc<dyn ExecutionPlan>,
     fetch: Option<usize>,
     properties: Arc<PlanProperties>,
 }
 
-impl InOrderExec {
+impl OrderedCoalesceExec {
     /// Stops after `fetch` rows.
     pub fn new(input: Arc<dyn ExecutionPlan>, fetch: Option<usize>) -> Self {
         let properties = Arc::new(PlanProperties::new(
@@ -39,18 +39,18 @@ impl InOrderExec {
     }
 }
 
-impl DisplayAs for InOrderExec {
+impl DisplayAs for OrderedCoalesceExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.fetch {
-            Some(fetch) => write!(f, "InOrderExec: fetch={fetch}"),
-            None => f.write_str("InOrderExec"),
+            Some(fetch) => write!(f, "OrderedCoalesceExec: fetch={fetch}"),
+            None => f.write_str("OrderedCoalesceExec"),
         }
     }
 }
 
-impl ExecutionPlan for InOrderExec {
+impl ExecutionPlan for OrderedCoalesceExec {
     fn name(&self) -> &'static str {
-        "InOrderExec"
+        "OrderedCoalesceExec"
     }
 
     fn properties(&self) -> &Arc<PlanProperties> {
@@ -75,7 +75,7 @@ impl ExecutionPlan for InOrderExec {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match children.pop() {
             Some(input) => Ok(Arc::new(Self::new(input, self.fetch))),
-            None => internal_err!("InOrderExec has one input"),
+            None => internal_err!("OrderedCoalesceExec has one input"),
         }
     }
 
@@ -85,7 +85,7 @@ impl ExecutionPlan for InOrderExec {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match children.pop() {
             Some(input) => Ok(Arc::new(Self::new(input, self.fetch))),
-            None => internal_err!("InOrderExec has one input"),
+            None => internal_err!("OrderedCoalesceExec has one input"),
         }
     }
 

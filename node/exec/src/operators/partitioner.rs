@@ -14,12 +14,12 @@ use super::key_prefix::Prefix;
 use super::sort::sort_fields;
 
 /// Says for each row to which bucket it goes.
-pub enum Dealer {
+pub enum Partitioner {
     Hash(BatchPartitioner, Vec<Arc<dyn PhysicalExpr>>),
     Ranges(Ranges),
 }
 
-impl Dealer {
+impl Partitioner {
     /// `None` for a partitioning that no stage has.
     pub fn new(partitioning: &Partitioning, input: &arrow::datatypes::Schema) -> DfResult<Option<Self>> {
         Ok(match partitioning {
@@ -40,10 +40,10 @@ impl Dealer {
     }
 
     /// The rows of each bucket that gets some, in their order.
-    pub fn deal(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
+    pub fn partition(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         match self {
             Self::Hash(hash, _) => hash.partition_iter(batch)?.collect(),
-            Self::Ranges(ranges) => ranges.deal(&batch),
+            Self::Ranges(ranges) => ranges.partition(&batch),
         }
     }
 }
@@ -70,7 +70,7 @@ impl Ranges {
         Ok(Self { keys: ordering.iter().map(|key| Arc::clone(&key.expr)).collect(), converter, bounds, rows })
     }
 
-    fn deal(&mut self, batch: &RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
+    fn partition(&mut self, batch: &RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         let columns = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
         let keys = self.converter.convert_columns(&columns.collect::<DfResult<Vec<_>>>()?)?;
         for (key, row) in keys.iter().zip(0u32..) {

@@ -21,7 +21,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::stream::{self, Stream, StreamExt};
 
 /// Puts a [`RollupExec`] over each first aggregate of grouping sets that it can run.
-pub fn rolled_up(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+pub fn with_rollups(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| match RollupExec::over(&node) {
         Some(rollup) => Ok(Transformed::yes(Arc::new(rollup) as _)),
         None => Ok(Transformed::no(node)),

@@ -32,7 +32,7 @@ pub struct ProgramExec {
 impl ProgramExec {
     pub fn new(work: Arc<Work>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> Self {
         let properties = Arc::new(PlanProperties::new(
-            EquivalenceProperties::new(schema_of(&work)),
+            EquivalenceProperties::new(decode_schema(&work)),
             Partitioning::UnknownPartitioning(input.output_partitioning().partition_count()),
             EmissionType::Incremental,
             Boundedness::Bounded,
@@ -41,7 +41,7 @@ impl ProgramExec {
     }
 }
 
-fn schema_of(work: &Work) -> SchemaRef {
+fn decode_schema(work: &Work) -> SchemaRef {
     match work {
         Work::Program(step) => match step.output {
             StepOutput::Records => records_schema(),

@@ -13,7 +13,7 @@ use futures::{StreamExt, TryStreamExt};
 use parquet::arrow::ArrowWriter;
 use parquet::basic::{Compression, ZstdLevel};
 use parquet::file::properties::WriterProperties;
-use shoal_arrow::error::{external, shoal_error};
+use shoal_arrow::error::{external, find_mesh_error};
 use shoal_types::{Error, Result};
 use tokio::sync::mpsc;
 
@@ -42,7 +42,7 @@ pub(super) async fn run(
 ) -> DfResult<()> {
     match ask(step, runner, partition, input()?, &out, false).await {
         // The idle process has ended since its last answer.
-        Err(error) if matches!(shoal_error(&error), Some(Error::NotReady { .. })) && runner.programs.is_some() => {
+        Err(error) if matches!(find_mesh_error(&error), Some(Error::NotReady { .. })) && runner.programs.is_some() => {
             ask(step, runner, partition, input()?, &out, true).await
         }
         outcome => outcome,

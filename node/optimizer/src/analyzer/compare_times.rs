@@ -17,7 +17,7 @@ use arrow::datatypes::{DataType, TimeUnit};
 
 use super::rewrite_expressions::rewrite_expressions;
 
-pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |mut expr, inputs| {
         let is_completed = completed(&mut expr, inputs);
         let compared = compared(expr, inputs);

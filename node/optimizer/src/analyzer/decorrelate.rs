@@ -35,7 +35,7 @@ use crate::functions::only_value;
 /// The one column of a subquery, under a name that no table has.
 const MEMBER: &str = "__member";
 
-pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     plan.transform_down_with_subqueries(node).data()
 }
 

@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 
 const COPY: [&str; 2] = ["__copy_left", "__copy_right"];
 
-pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     plan.transform_up_with_subqueries(|node| match node {
         LogicalPlan::Join(join) if is_multiset(&join) => Ok(Transformed::yes(numbered(join)?)),
         other => Ok(Transformed::no(other)),

@@ -21,18 +21,18 @@ use datafusion::logical_expr::{
 /// What escapes where ESCAPE does not say.
 const BACKSLASH: char = '\\';
 
-pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     plan.transform_up_with_subqueries(|node| {
         let names = NamePreserver::new(&node);
         node.map_expressions(|expr| {
             let name = names.save(&expr);
-            Ok(expr.transform_up(reworded)?.update_data(|expr| name.restore(expr)))
+            Ok(expr.transform_up(desugar)?.update_data(|expr| name.restore(expr)))
         })
     })
     .data()
 }
 
-fn reworded(expr: Expr) -> DfResult<Transformed<Expr>> {
+fn desugar(expr: Expr) -> DfResult<Transformed<Expr>> {
     match expr {
         Expr::Like(like) if like.escape_char.is_some_and(|escape| escape != BACKSLASH) => {
             Ok(Transformed::yes(Expr::Like(rewritten(like, &LIKE)?)))

@@ -27,12 +27,12 @@ pub(super) fn can_wrap(op: &Operator) -> bool {
 
 /// The expression, if it is one that wraps, as one that fails; what is below
 /// it is left alone but for a chain of the same sign.
-pub fn failing(expr: Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
+pub fn fail_on_overflow(expr: Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
     let Some(binary) = expr.downcast_ref::<BinaryExpr>().filter(|binary| can_wrap(binary.op())) else { return expr };
     let mut left = Arc::clone(binary.left());
     // Decoding builds a chain as a whole.
     if left.downcast_ref::<BinaryExpr>().is_some_and(|left| left.op() == binary.op()) {
-        left = failing(left);
+        left = fail_on_overflow(left);
     }
     Arc::new(BinaryExpr::new(left, *binary.op(), Arc::clone(binary.right())).with_fail_on_overflow(true))
 }
@@ -50,7 +50,7 @@ fn failing_within(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr
 }
 
 /// Puts `0 - x` for `-x`, which always wraps.
-pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |expr, inputs| match expr {
         Expr::Negative(value) => match value.get_type(inputs) {
             Ok(number) if number.is_signed_integer() => {
@@ -66,9 +66,9 @@ pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 /// Refuses constants that do not fit, before the optimizer computes them: it
 /// would let them wrap.
 #[derive(Debug)]
-pub struct ConstantsFit;
+pub struct CheckConstantOverflow;
 
-impl AnalyzerRule for ConstantsFit {
+impl AnalyzerRule for CheckConstantOverflow {
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> DfResult<LogicalPlan> {
         plan.apply_with_subqueries(|node| {
             node.apply_expressions(|expr| {

@@ -10,7 +10,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 use super::rewrite_expressions::rewrite_expressions;
 
 /// Rounds what a query casts to a whole number.
-pub(super) fn corrected(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |mut expr, inputs| {
         let is_changed = match &mut expr {
             Expr::Cast(cast) => rounded(&mut cast.expr, cast.field.data_type(), inputs),

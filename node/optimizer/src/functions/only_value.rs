@@ -16,7 +16,7 @@ pub(crate) fn only_value() -> Arc<ScalarUDF> {
 }
 
 /// What is said of a subquery that has more rows than a value can have.
-pub fn several_rows() -> Error {
+pub fn several_rows_error() -> Error {
     Error::invalid("a subquery used as a value gave more than one row", "add LIMIT 1, an aggregate, or use IN")
 }
 
@@ -48,7 +48,7 @@ impl ScalarUDFImpl for OnlyValue {
         let counted = counted.as_struct();
         let rows = counted.column(1).as_primitive::<Int64Type>();
         if (0..counted.len()).any(|at| counted.is_valid(at) && rows.is_valid(at) && rows.value(at) > 1) {
-            return Err(external(several_rows()));
+            return Err(external(several_rows_error()));
         }
         // A struct that is NULL has no row, and its fields may hold anything.
         let values = match counted.nulls() {

@@ -9,7 +9,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::functions::unicode::character_length;
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
-use shoal_arrow::type_names::name_of;
+use shoal_arrow::type_names::sql_type_name;
 
 pub(super) fn lengths() -> Arc<ScalarUDF> {
     let signature = Signature::user_defined(Volatility::Immutable);
@@ -113,6 +113,6 @@ impl ScalarUDFImpl for TypeOf {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         let [of] = &args.args[..] else { return exec_err!("typeof takes one argument") };
-        Ok(ColumnarValue::Scalar(name_of(&of.data_type()).into()))
+        Ok(ColumnarValue::Scalar(sql_type_name(&of.data_type()).into()))
     }
 }

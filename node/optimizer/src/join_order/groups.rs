@@ -24,9 +24,9 @@ const KEYS_SHARE_MAX: f64 = 0.25;
 const KEYS_ROWS_MAX: f64 = 2_000_000.0;
 
 #[derive(Debug)]
-pub(super) struct AskedGroups;
+pub(super) struct SemiJoinBelowAggregate;
 
-impl OptimizerRule for AskedGroups {
+impl OptimizerRule for SemiJoinBelowAggregate {
     fn name(&self) -> &str {
         "asked_groups"
     }

@@ -14,7 +14,7 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, ExcludeSelectItem, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, SelectItem,
     Spanned, TableAlias, TableFactor, Value, WildcardAdditionalOptions,
 };
-use shoal_arrow::error::place;
+use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 use super::Resolver;
@@ -33,7 +33,7 @@ impl Resolver<'_> {
         let JoinOperator::AsOf { match_condition, constraint } = &join.join_operator else {
             return self.relation(&mut join.relation);
         };
-        let at = place(match_condition.span());
+        let at = source_position(match_condition.span());
         let refused = |what: &str| Error::invalid(format!("{what}{at}"), FORM);
         let mut terms = Vec::new();
         let is_left = match match_condition {

@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
     RenameSelectItem, SelectItem, SelectItemQualifiedWildcardKind, Spanned, Value, WildcardAdditionalOptions,
 };
 use regex::Regex;
-use shoal_arrow::error::place;
+use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 use super::scope::{self, Scope, Shown};
@@ -129,7 +129,7 @@ fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
     });
     let Some((first, others)) = calls.split_first() else { return Ok(Vec::new()) };
     if let Some(other) = others.iter().find(|other| other.args != first.args) {
-        let what = format!("{first} and {other} choose other columns{}", place(expr.span()));
+        let what = format!("{first} and {other} choose other columns{}", source_position(expr.span()));
         return Err(Error::invalid(what, "within one expression both take the same; write the columns out"));
     }
     let one = |chosen: Chosen| {
@@ -145,7 +145,7 @@ fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
 }
 
 fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
-    let refused = || Error::invalid(format!("{call} is not understood{}", place(call.span())), WANTED);
+    let refused = || Error::invalid(format!("{call} is not understood{}", source_position(call.span())), WANTED);
     let FunctionArguments::List(list) = &call.args else { return Err(refused()) };
     let [FunctionArg::Unnamed(of)] = &list.args[..] else { return Err(refused()) };
     let table = match of {
@@ -188,7 +188,9 @@ fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
         _ => return Err(refused()),
     };
     match chosen.is_empty() {
-        true => Err(Error::invalid(format!("{call} matches no column{}", place(call.span())), there_are(&all))),
+        true => {
+            Err(Error::invalid(format!("{call} matches no column{}", source_position(call.span())), there_are(&all)))
+        }
         false => Ok(chosen),
     }
 }
@@ -207,9 +209,9 @@ fn there_are(all: &[Shown]) -> String {
 /// The column of that name.
 fn column<'a>(name: &Ident, all: &'a [Shown]) -> Result<&'a Shown> {
     let exact = all.iter().find(|column| column.name == name.value);
-    exact
-        .or_else(|| all.iter().find(|column| scope::matches(name, &column.name)))
-        .ok_or_else(|| Error::invalid(format!("there is no column {}{}", name.value, place(name.span)), there_are(all)))
+    exact.or_else(|| all.iter().find(|column| scope::matches(name, &column.name))).ok_or_else(|| {
+        Error::invalid(format!("there is no column {}{}", name.value, source_position(name.span)), there_are(all))
+    })
 }
 
 /// Columns that EXCLUDE or EXCEPT names.

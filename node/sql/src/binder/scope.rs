@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::ast::{
     ExcludeSelectItem, Expr, Ident, ObjectName, ObjectNamePart, SelectItemQualifiedWildcardKind, TableAliasColumnDef,
     WildcardAdditionalOptions,
 };
-use shoal_arrow::error::place;
+use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -353,7 +353,7 @@ fn pick<'n>(name: &Ident, among: impl Iterator<Item = &'n str>) -> Result<Option
         several if several.contains(&name.value.as_str()) => Ok(Some(name.value.clone())),
         several => {
             let quoted: Vec<String> = several.iter().map(|name| format!("\"{name}\"")).collect();
-            let what = format!("{} may mean {}{}", name.value, quoted.join(" or "), place(name.span));
+            let what = format!("{} may mean {}{}", name.value, quoted.join(" or "), source_position(name.span));
             Err(Error::invalid(what, "write the one that you mean in double quotes"))
         }
     }

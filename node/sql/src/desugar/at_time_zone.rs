@@ -6,7 +6,7 @@ use shoal_arrow::function_names::AT_TIME_ZONE;
 
 use crate::walk::rewrite_expressions;
 
-pub(super) fn reworded(statement: &mut Statement) {
+pub(super) fn desugar(statement: &mut Statement) {
     let Statement::Statement(statement) = statement else { return };
     rewrite_expressions(statement.as_mut(), |expr| {
         if let Expr::AtTimeZone { timestamp, time_zone } = expr {

@@ -8,20 +8,20 @@ use datafusion::sql::sqlparser::ast::{
     Expr, JoinOperator, LimitClause, Query, Select, Spanned, TableFactor, TopQuantity, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
-use shoal_arrow::error::place;
+use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 use super::{pivot, tuple_in};
 use crate::walk::walk;
 
-pub(super) fn reworded(statement: &mut Statement) -> Result<()> {
+pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     walk(statement, &mut Clauses)
 }
 
 /// That a clause is not there, and what to write instead.
 fn missing(clause: &str, at: Span, instead: impl Into<String>) -> Error {
-    Error::invalid(format!("{clause} is not supported{}", place(at)), instead)
+    Error::invalid(format!("{clause} is not supported{}", source_position(at)), instead)
 }
 
 struct Clauses;
@@ -38,7 +38,7 @@ impl VisitorMut for Clauses {
     }
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
-        flow(pivot::reworded(table))
+        flow(pivot::desugar(table))
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {

@@ -20,7 +20,7 @@ static AGGREGATES: LazyLock<BTreeSet<String>> =
 
 const GO_ON: ControlFlow<()> = ControlFlow::Continue(());
 
-pub(super) fn reworded(statement: &mut Statement) {
+pub(super) fn desugar(statement: &mut Statement) {
     let Statement::Statement(statement) = statement else { return };
     let mut spellings: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let _ = visit_expressions(statement, |expr| {

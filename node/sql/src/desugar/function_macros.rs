@@ -15,7 +15,7 @@ use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 use shoal_types::{Error, Result};
 
 use super::{interval_arithmetic, output_names, time_formats};
-use crate::dialect::Grammar;
+use crate::dialect::ShoalDialect;
 use crate::walk::{rewrite_expressions, walk};
 
 /// What a call stands for. A number of arguments that is not here is left to
@@ -123,7 +123,8 @@ struct Rule {
 
 /// By name and number of arguments.
 static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
-    let parsed = |sql: &str| Parser::new(&Grammar).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
+    let parsed =
+        |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
     let rule = |(call, meaning): &(&str, &str)| {
         let Some(Expr::Function(call)) = parsed(call) else { return None };
         let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
@@ -135,7 +136,7 @@ static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
 
 /// Puts the words that DataFusion knows in the place of each call of others.
 /// A column of an answer keeps the name that the call has given it.
-pub(super) fn reworded(statement: &mut Statement) -> Result<()> {
+pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     walk(statement, &mut Calls)
 }
@@ -178,11 +179,11 @@ impl VisitorMut for Calls {
             return ControlFlow::Continue(());
         }
         if let Expr::Function(call) = expr
-            && let Err(error) = time_formats::reworded(call)
+            && let Err(error) = time_formats::desugar(call)
         {
             return ControlFlow::Break(error);
         }
-        interval_arithmetic::reworded(expr);
+        interval_arithmetic::desugar(expr);
         unit_as_text(expr);
         bucket_of_months(expr);
         let Some(rule) = rule(expr) else { return ControlFlow::Continue(()) };
@@ -332,7 +333,7 @@ mod tests {
 
     fn check(sql: &str, same: &str) {
         let mut statement = DFParser::parse_sql(sql).unwrap().pop_front().unwrap();
-        reworded(&mut statement).unwrap();
+        desugar(&mut statement).unwrap();
         assert_eq!(statement.to_string(), same);
     }
 

@@ -4,7 +4,7 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Interval, Value};
 use shoal_arrow::function_names::SCALED_INTERVAL;
 
 /// Puts calls in the place of intervals that are computed.
-pub(super) fn reworded(expr: &mut Expr) {
+pub(super) fn desugar(expr: &mut Expr) {
     match expr {
         Expr::Interval(Interval { value, leading_field, .. }) => {
             if let Expr::Value(number) = value.as_mut()

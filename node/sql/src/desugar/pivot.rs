@@ -11,7 +11,7 @@ use crate::dialect::written;
 use crate::walk::visit_expressions;
 
 /// Puts a query in the place of the table.
-pub(super) fn reworded(table: &mut TableFactor) -> Result<()> {
+pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
     let (sql, alias) = match table {
         TableFactor::Pivot { table, aggregate_functions, value_column, value_source, default_on_null, alias } => {
             let [column] = &value_column[..] else {

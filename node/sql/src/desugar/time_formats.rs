@@ -39,7 +39,7 @@ const PARTS: [(&str, &str); 30] = [
 ];
 
 /// Rewrites the format of `to_char(t, 'YYYY')` and the like.
-pub(super) fn reworded(call: &mut Function) -> Result<()> {
+pub(super) fn desugar(call: &mut Function) -> Result<()> {
     let name = call.name.to_string().to_lowercase();
     if !["to_char", "to_date", "to_timestamp"].contains(&name.as_str()) {
         return Ok(());

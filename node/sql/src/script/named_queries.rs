@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 use shoal_types::{Error, Result};
 
 use super::{ScriptStatement, leading_words};
-use crate::dialect::Grammar;
+use crate::dialect::ShoalDialect;
 use crate::statement::tables_of;
 
 const USAGE: &str = "for example: CREATE TABLE paid AS SELECT * FROM 'orders.csv' WHERE status = 'paid'; SELECT count(*) \
@@ -29,7 +29,8 @@ impl NamedQueries {
         if !statement.names_query() {
             return Ok(None);
         }
-        let parsed = Parser::new(&Grammar).try_with_sql(&statement.sql).and_then(|mut parser| parser.parse_statement());
+        let parsed =
+            Parser::new(&ShoalDialect).try_with_sql(&statement.sql).and_then(|mut parser| parser.parse_statement());
         let (name, query, replaces, may_be_there) = match parsed {
             Ok(Statement::CreateView(CreateView { name, query, or_replace, if_not_exists, .. })) => {
                 (name, Some(query), or_replace, if_not_exists)

@@ -18,7 +18,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::joins::utils::build_join_schema;
 use datafusion::physical_plan::projection::ProjectionExec;
-use shoal_arrow::bloom::Bloom;
+use shoal_arrow::bloom::BloomFilter;
 
 use super::scan::ColumnScanExec;
 
@@ -30,12 +30,12 @@ const PASSING: [&str; 2] = ["CoalesceBatchesExec", "CooperativeExec"];
 pub struct KeyRange {
     bounds: OnceLock<Option<(ScalarValue, ScalarValue)>>,
     /// The keys between them, if they are few.
-    pub bloom: OnceLock<Arc<Bloom>>,
+    pub bloom: OnceLock<Arc<BloomFilter>>,
 }
 
 impl KeyRange {
     /// Keys of which only a filter is known.
-    pub fn of(bloom: &Arc<Bloom>) -> Self {
+    pub fn of(bloom: &Arc<BloomFilter>) -> Self {
         Self { bounds: OnceLock::new(), bloom: Arc::clone(bloom).into() }
     }
 

@@ -21,7 +21,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::file::metadata::ParquetMetaData;
 use shoal_arrow::batches::BatchStream;
-use shoal_arrow::bloom::Sieve;
+use shoal_arrow::bloom::RuntimeFilter;
 
 use super::access::wanted;
 use super::cache::{ColumnCache, ColumnKey, DecodedColumn, Held};
@@ -178,11 +178,12 @@ impl Reading {
 
     /// The batches without most of the rows for which joins have no partner.
     fn sifted(&self, batches: BatchStream) -> BatchStream {
-        let sieve = |(key, range): &(Column, Arc<KeyRange>)| {
-            Some(Sieve::new(Arc::clone(range.bloom.get()?), vec![Arc::new(key.clone())]))
+        let runtime_filter = |(key, range): &(Column, Arc<KeyRange>)| {
+            Some(RuntimeFilter::new(Arc::clone(range.bloom.get()?), vec![Arc::new(key.clone())]))
         };
-        let mut sieves: Vec<Sieve> = self.keys.iter().filter_map(sieve).collect();
-        let sifted = batches.map(move |batch| sieves.iter_mut().try_fold(batch?, |batch, sieve| sieve.sift(batch)));
+        let mut sieves: Vec<RuntimeFilter> = self.keys.iter().filter_map(runtime_filter).collect();
+        let sifted = batches
+            .map(move |batch| sieves.iter_mut().try_fold(batch?, |batch, runtime_filter| runtime_filter.filter(batch)));
         sifted.try_filter(|batch| std::future::ready(batch.num_rows() > 0)).boxed()
     }
 

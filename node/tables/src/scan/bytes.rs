@@ -13,7 +13,7 @@ use tokio::io::AsyncRead;
 use tokio_util::io::{ReaderStream, StreamReader};
 
 use super::Encoding;
-use crate::snapshot::{Pin, PinSource, PinStore};
+use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
 /// A local file is read in pieces of this size; an object chunk by chunk.
 const LOCAL_PIECE_BYTES: u64 = 4 << 20;
@@ -110,28 +110,28 @@ impl Compression {
 
 /// The text in a range of a file, decompressed, piece by piece.
 pub(crate) fn stream_text(
-    store: Arc<PinStore>,
-    pin: Arc<Pin>,
+    store: Arc<SnapshotStore>,
+    snapshot: Arc<FileSnapshot>,
     range: Range<u64>,
     compression: Compression,
     encoding: &Encoding,
 ) -> BoxStream<'static, DfResult<Bytes>> {
     let begins_file = range.start == 0;
-    encoding.decoded(stream_bytes(store, pin, range, compression), begins_file)
+    encoding.decoded(stream_bytes(store, snapshot, range, compression), begins_file)
 }
 
 /// The bytes of a range of a file, decompressed, piece by piece.
 pub(super) fn stream_bytes(
-    store: Arc<PinStore>,
-    pin: Arc<Pin>,
+    store: Arc<SnapshotStore>,
+    snapshot: Arc<FileSnapshot>,
     range: Range<u64>,
     compression: Compression,
 ) -> BoxStream<'static, DfResult<Bytes>> {
-    let pieces = stream::iter(pieces(&pin, range))
+    let pieces = stream::iter(pieces(&snapshot, range))
         .map(move |piece| {
-            let (store, pin) = (Arc::clone(&store), Arc::clone(&pin));
+            let (store, snapshot) = (Arc::clone(&store), Arc::clone(&snapshot));
             // On a task of its own, so that it goes on while the piece before is decoded.
-            let read = tokio::spawn(async move { store.read_once(&pin, piece).await });
+            let read = tokio::spawn(async move { store.read_once(&snapshot, piece).await });
             async move { read.await.map_err(|error| Error::bug(format!("a read was interrupted: {error}")))? }
         })
         .buffered(PIECES_AHEAD)
@@ -142,12 +142,12 @@ pub(super) fn stream_bytes(
 
 /// The bytes of a whole file, decompressed as its first bytes say, or else as `named`.
 pub(super) fn stream_sniffed(
-    store: Arc<PinStore>,
-    pin: Arc<Pin>,
+    store: Arc<SnapshotStore>,
+    snapshot: Arc<FileSnapshot>,
     named: Compression,
 ) -> BoxStream<'static, DfResult<Bytes>> {
-    let range = 0..pin.bytes;
-    let mut stored = stream_bytes(store, pin, range, Compression::None);
+    let range = 0..snapshot.bytes;
+    let mut stored = stream_bytes(store, snapshot, range, Compression::None);
     let sniffed = async move {
         let first = stored.try_next().await?;
         let compression = first.as_deref().and_then(Compression::of_magic).unwrap_or(named);
@@ -158,8 +158,8 @@ pub(super) fn stream_sniffed(
 
 /// The first bytes of a range, decompressed: at least `bytes` unless there are fewer.
 pub async fn read_prefix(
-    store: &Arc<PinStore>,
-    pin: &Arc<Pin>,
+    store: &Arc<SnapshotStore>,
+    snapshot: &Arc<FileSnapshot>,
     range: Range<u64>,
     compression: Compression,
     bytes: usize,
@@ -168,8 +168,8 @@ pub async fn read_prefix(
         Compression::None => range.start..range.end.min(range.start.saturating_add(bytes as u64)),
         _ => range,
     };
-    let failed = |error| shoal_arrow::error::running(error, &pin.name);
-    let mut stream = stream_bytes(Arc::clone(store), Arc::clone(pin), range, compression);
+    let failed = |error| shoal_arrow::error::execution_error(error, &snapshot.name);
+    let mut stream = stream_bytes(Arc::clone(store), Arc::clone(snapshot), range, compression);
     let mut prefix = Vec::new();
     while prefix.len() < bytes {
         match stream.try_next().await.map_err(failed)? {
@@ -181,16 +181,16 @@ pub async fn read_prefix(
     Ok(prefix)
 }
 
-fn pieces(pin: &Pin, range: Range<u64>) -> Vec<Range<u64>> {
+fn pieces(snapshot: &FileSnapshot, range: Range<u64>) -> Vec<Range<u64>> {
     let whole = |range: Range<u64>| if range.start < range.end { vec![range] } else { Vec::new() };
-    match &pin.source {
-        PinSource::Object(manifest) if manifest.inline.is_none() => manifest
+    match &snapshot.source {
+        SnapshotSource::Object(manifest) if manifest.inline.is_none() => manifest
             .offsets()
             .map(|(at, chunk)| range.start.max(at)..range.end.min(at + u64::from(chunk.bytes)))
             .filter(|piece| piece.start < piece.end)
             .collect(),
-        PinSource::Object(_) => whole(range),
-        PinSource::Local { .. } => (range.start..range.end)
+        SnapshotSource::Object(_) => whole(range),
+        SnapshotSource::Local { .. } => (range.start..range.end)
             .step_by(LOCAL_PIECE_BYTES as usize)
             .map(|at| at..range.end.min(at + LOCAL_PIECE_BYTES))
             .collect(),
@@ -199,7 +199,7 @@ fn pieces(pin: &Pin, range: Range<u64>) -> Vec<Range<u64>> {
 
 /// An error of a decompressor is about the data, unless a read failed under it.
 fn unpacking(error: DataFusionError) -> DataFusionError {
-    if shoal_arrow::error::shoal_error(&error).is_some() {
+    if shoal_arrow::error::find_mesh_error(&error).is_some() {
         return error;
     }
     DataFusionError::ArrowError(

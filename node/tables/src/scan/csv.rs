@@ -125,7 +125,7 @@ impl CsvDecode {
                             return Err(fault.into());
                         }
                         let known = if one.is_unseen { DataType::Null } else { one.data_type.clone() };
-                        let (mut wider, mut doubt) = (known, None);
+                        let (mut wider, mut text_fallback) = (known, None);
                         for row in &rows {
                             let text = self.dialect.value(at, texts.field(*row, at));
                             if wider == DataType::Utf8View {
@@ -137,10 +137,10 @@ impl CsvDecode {
                             let was = type_name(&wider);
                             wider = widened(&wider, text, &self.dialect.spelling);
                             if wider == DataType::Utf8View {
-                                doubt = Some((self.before + *row as u64, one.name.clone(), shown(text), was));
+                                text_fallback = Some((self.before + *row as u64, one.name.clone(), shown(text), was));
                             }
                         }
-                        misfits.push((fault, one.name.clone(), wider, doubt));
+                        misfits.push((fault, one.name.clone(), wider, text_fallback));
                     }
                 }
                 wanted.next();
@@ -149,12 +149,13 @@ impl CsvDecode {
                 let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
                 out.push(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?);
             }
-            for (fault, name, wider, doubt) in misfits {
+            for (fault, name, wider, text_fallback) in misfits {
                 let misfit = self.misfit.get_or_insert(fault);
                 misfit.needs(name, wider);
-                misfit
-                    .doubts
-                    .extend(doubt.filter(|(_, name, ..)| misfit.doubts.iter().all(|(_, known, ..)| known != name)));
+                misfit.text_fallbacks.extend(
+                    text_fallback
+                        .filter(|(_, name, ..)| misfit.text_fallbacks.iter().all(|(_, known, ..)| known != name)),
+                );
             }
         } else {
             let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));

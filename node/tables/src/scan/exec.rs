@@ -27,7 +27,7 @@ use super::paths::PathValues;
 use super::pieces::PiecesDecode;
 use super::text::TextDecode;
 use super::{Decode, Reader, RecordScan, ScanFile, Slice};
-use crate::snapshot::{Pin, PinStore};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// A leaf that reads CSV, JSON lines, lines or words.
 #[derive(Debug, Clone)]
@@ -35,13 +35,18 @@ pub struct RecordScanExec {
     pub scan: Arc<RecordScan>,
     pub table: SchemaRef,
     pub statistics: Arc<Statistics>,
-    store: Arc<PinStore>,
+    store: Arc<SnapshotStore>,
     properties: Arc<PlanProperties>,
 }
 
 impl RecordScanExec {
     /// `statistics` are of the columns that the scan gives.
-    pub fn new(scan: RecordScan, table: SchemaRef, statistics: Statistics, store: Arc<PinStore>) -> DfResult<Self> {
+    pub fn new(
+        scan: RecordScan,
+        table: SchemaRef,
+        statistics: Statistics,
+        store: Arc<SnapshotStore>,
+    ) -> DfResult<Self> {
         let schema = Arc::new(table.project(&scan.projection)?);
         let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(schema),
@@ -150,24 +155,29 @@ struct Reading<S> {
     ended: bool,
 }
 
-fn read_slice(slice: Slice, scan: Arc<RecordScan>, store: Arc<PinStore>, table: SchemaRef) -> DfResult<BatchStream> {
+fn read_slice(
+    slice: Slice,
+    scan: Arc<RecordScan>,
+    store: Arc<SnapshotStore>,
+    table: SchemaRef,
+) -> DfResult<BatchStream> {
     let Some(file) = scan.files.get(slice.file as usize) else {
         return internal_err!("a scan has no file {}", slice.file);
     };
-    let pin = Arc::clone(store.pin(&file.key).map_err(external)?);
+    let snapshot = Arc::clone(store.snapshot(&file.key).map_err(external)?);
     let paths = PathValues::new(&scan, &table, file)?;
-    let decoder = decoder(paths.as_ref().map_or(&scan, |paths| &paths.in_files), &table, slice, file, &pin)?;
+    let decoder = decoder(paths.as_ref().map_or(&scan, |paths| &paths.in_files), &table, slice, file, &snapshot)?;
     let range = slice.start..slice.end;
     let bytes = match scan.reader {
-        Reader::Pieces { is_lines: true } if range == (0..pin.bytes) => {
-            stream_sniffed(Arc::clone(&store), Arc::clone(&pin), file.compression)
+        Reader::Pieces { is_lines: true } if range == (0..snapshot.bytes) => {
+            stream_sniffed(Arc::clone(&store), Arc::clone(&snapshot), file.compression)
         }
-        Reader::Pieces { .. } => stream_bytes(Arc::clone(&store), Arc::clone(&pin), range, file.compression),
-        _ => stream_text(Arc::clone(&store), Arc::clone(&pin), range, file.compression, &file.encoding),
+        Reader::Pieces { .. } => stream_bytes(Arc::clone(&store), Arc::clone(&snapshot), range, file.compression),
+        _ => stream_text(Arc::clone(&store), Arc::clone(&snapshot), range, file.compression, &file.encoding),
     };
     let reading = Reading { bytes, decoder, ready: VecDeque::new(), last: None, ended: false };
-    let batches = stream::try_unfold((reading, scan, store, pin), move |mut state| async move {
-        let (reading, scan, store, pin) = &mut state;
+    let batches = stream::try_unfold((reading, scan, store, snapshot), move |mut state| async move {
+        let (reading, scan, store, snapshot) = &mut state;
         while reading.ready.is_empty() && !reading.ended {
             let mut out = Vec::new();
             let decoded = match reading.bytes.try_next().await? {
@@ -180,17 +190,17 @@ fn read_slice(slice: Slice, scan: Arc<RecordScan>, store: Arc<PinStore>, table: 
                     let is_cut = reading.last.is_some_and(|last| last != b'\n') || reading.decoder.is_open();
                     let is_text =
                         !matches!(scan.reader, Reader::Avro | Reader::Arrow | Reader::Pieces { is_lines: false });
-                    if is_text && slice.end < pin.bytes && is_cut {
-                        return Err(external(unaligned(pin, slice)));
+                    if is_text && slice.end < snapshot.bytes && is_cut {
+                        return Err(external(unaligned(snapshot, slice)));
                     }
                     reading.decoder.finish(&mut out)
                 }
             };
             if let Err(error) = decoded {
-                return Err(external(located(store, pin, scan, slice, error).await));
+                return Err(external(located(store, snapshot, scan, slice, error).await));
             }
             if reading.decoder.unfinished_bytes() > RECORD_BYTES_MAX {
-                return Err(external(endless(pin)));
+                return Err(external(endless(snapshot)));
             }
             reading.ready.extend(out);
         }
@@ -202,33 +212,39 @@ fn read_slice(slice: Slice, scan: Arc<RecordScan>, store: Arc<PinStore>, table: 
     })
 }
 
-fn decoder(scan: &RecordScan, table: &Schema, slice: Slice, file: &ScanFile, pin: &Pin) -> DfResult<Box<dyn Decode>> {
+fn decoder(
+    scan: &RecordScan,
+    table: &Schema,
+    slice: Slice,
+    file: &ScanFile,
+    snapshot: &FileSnapshot,
+) -> DfResult<Box<dyn Decode>> {
     Ok(match scan.reader {
         Reader::Csv => Box::new(CsvDecode::new(table, scan, file, slice.start == 0)?),
         Reader::Json => Box::new(JsonDecode::new(table, scan, file.dialect.drops)?),
         Reader::Lines { with_file } => {
-            let file = with_file.then(|| pin.name.clone());
+            let file = with_file.then(|| snapshot.name.clone());
             Box::new(TextDecode::new(table, &scan.projection, file, false)?)
         }
         Reader::Words => Box::new(TextDecode::new(table, &scan.projection, None, true)?),
         Reader::Avro => avro_decoder(table, &scan.projection)?,
         Reader::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
-        Reader::Pieces { .. } => Box::new(PiecesDecode::new(pin.name.clone())),
+        Reader::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),
     })
 }
 
 /// A record that goes on in the next chunk would be read as two wrong ones.
-fn unaligned(pin: &Pin, slice: Slice) -> shoal_types::Error {
+fn unaligned(snapshot: &FileSnapshot, slice: Slice) -> shoal_types::Error {
     shoal_types::Error::BadData {
-        object: pin.name.clone(),
+        object: snapshot.name.clone(),
         what: format!("the record around byte {} is longer than a chunk", slice.end),
         hint: "a quote before it may never close; a record has at most 64 MiB".into(),
     }
 }
 
-fn endless(pin: &Pin) -> shoal_types::Error {
+fn endless(snapshot: &FileSnapshot) -> shoal_types::Error {
     shoal_types::Error::BadData {
-        object: pin.name.clone(),
+        object: snapshot.name.clone(),
         what: format!("a record is longer than {} MiB", RECORD_BYTES_MAX >> 20),
         hint: "records end at newlines; look at how the object begins and ends, or name another format for it".into(),
     }

@@ -19,12 +19,12 @@ pub(crate) struct Fault {
     pub wider: Vec<(String, DataType)>,
     /// Of columns that have to be text: the first such record, the column, its
     /// value there, and what the column was until then.
-    pub doubts: Vec<(u64, String, String, String)>,
+    pub text_fallbacks: Vec<(u64, String, String, String)>,
 }
 
 impl Fault {
     pub(crate) fn new(record: u64, what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self { record, what: what.into(), hint: hint.into(), wider: Vec::new(), doubts: Vec::new() }
+        Self { record, what: what.into(), hint: hint.into(), wider: Vec::new(), text_fallbacks: Vec::new() }
     }
 
     pub(crate) fn needs(&mut self, column: String, data_type: DataType) {

@@ -8,8 +8,8 @@ use shoal_types::Error;
 use super::fault::Fault;
 use super::{Compression, Reader, RecordScan, Slice, read_prefix};
 use crate::csv::line_of;
-use crate::snapshot::{Pin, PinStore};
-use crate::table::{Doubt, Lesson};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::table::{SchemaCorrection, TextFallback};
 
 /// Lines before the faulty part are counted in up to this many bytes; past
 /// it the error says at which byte the part begins instead.
@@ -20,8 +20,8 @@ const COUNT_BYTES_MAX: u64 = 256 << 20;
 /// Reads the file again up to the faulty record: errors are rare, and a line
 /// number is what their reader needs.
 pub(crate) async fn located(
-    store: &Arc<PinStore>,
-    pin: &Arc<Pin>,
+    store: &Arc<SnapshotStore>,
+    snapshot: &Arc<FileSnapshot>,
     scan: &RecordScan,
     slice: Slice,
     error: ArrowError,
@@ -30,7 +30,7 @@ pub(crate) async fn located(
         ArrowError::ExternalError(inner) => inner.downcast_ref::<Fault>(),
         _ => None,
     };
-    let text = text_of(store, pin, scan, slice).await;
+    let text = text_of(store, snapshot, scan, slice).await;
     let line = |record: u64| {
         if scan.reader == Reader::Json {
             // Lines are counted there, as an object may have many.
@@ -39,27 +39,27 @@ pub(crate) async fn located(
         let file = scan.files.get(slice.file as usize)?;
         line_of(&file.dialect, text.as_ref()?, slice.start == 0, record)
     };
-    let object = pin.name.clone();
+    let object = snapshot.name.clone();
     let Some(fault) = fault else {
         let what = match &error {
             ArrowError::CsvError(what) | ArrowError::JsonError(what) | ArrowError::ParseError(what) => what.clone(),
             other => other.to_string(),
         };
-        let what = format!("{}: {}", place(store, pin, slice, None).await, without_line(&what));
+        let what = format!("{}: {}", place(store, snapshot, slice, None).await, without_line(&what));
         return Error::BadData { object, what, hint: hint(scan.reader).into() };
     };
     let (here, hint) = (line(fault.record), fault.hint.clone());
     if fault.wider.is_empty() {
-        let what = format!("{}: {}", place(store, pin, slice, here).await, fault.what);
+        let what = format!("{}: {}", place(store, snapshot, slice, here).await, fault.what);
         return Error::BadData { object, what, hint };
     }
     // The query is planned again. Lines before this part are counted only for an error that names one.
-    let doubt = |(record, column, value, was): &(u64, String, String, String)| {
-        let (file, column, value, was) = (pin.key.clone(), column.clone(), value.clone(), was.clone());
-        Some(Doubt { file, column, value, was, from: slice.start, line: line(*record)? })
+    let text_fallback = |(record, column, value, was): &(u64, String, String, String)| {
+        let (file, column, value, was) = (snapshot.key.clone(), column.clone(), value.clone(), was.clone());
+        Some(TextFallback { file, column, value, was, from: slice.start, line: line(*record)? })
     };
-    let doubts = fault.doubts.iter().filter_map(doubt).collect();
-    match Lesson::notes(&pin.key, &fault.schema(), doubts) {
+    let text_fallbacks = fault.text_fallbacks.iter().filter_map(text_fallback).collect();
+    match SchemaCorrection::notes(&snapshot.key, &fault.schema(), text_fallbacks) {
         Ok(notes) => {
             let what = format!(
                 "{}: {}",
@@ -73,28 +73,34 @@ pub(crate) async fn located(
 }
 
 /// The text of a slice, as far as lines are counted in it.
-async fn text_of(store: &Arc<PinStore>, pin: &Arc<Pin>, scan: &RecordScan, slice: Slice) -> Option<Vec<u8>> {
+async fn text_of(
+    store: &Arc<SnapshotStore>,
+    snapshot: &Arc<FileSnapshot>,
+    scan: &RecordScan,
+    slice: Slice,
+) -> Option<Vec<u8>> {
     let file = scan.files.get(slice.file as usize)?;
     let range = slice.start..slice.end;
-    let bytes = read_prefix(store, pin, range, file.compression, COUNT_BYTES_MAX as usize).await.ok()?;
+    let bytes = read_prefix(store, snapshot, range, file.compression, COUNT_BYTES_MAX as usize).await.ok()?;
     Some(file.encoding.decoded_head(bytes))
 }
 
 /// Where in the file a line of the slice is, in words.
-async fn place(store: &Arc<PinStore>, pin: &Arc<Pin>, slice: Slice, here: Option<usize>) -> String {
+async fn place(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, slice: Slice, here: Option<usize>) -> String {
     let Some(here) = here else { return format!("after byte {}", slice.start) };
-    match lines_before(store, pin, slice.start).await {
+    match lines_before(store, snapshot, slice.start).await {
         Some(before) => format!("line {}", before + here),
         None => format!("line {here} from byte {}", slice.start),
     }
 }
 
 /// Lines that end before a byte; `None` where that takes too much reading.
-pub(crate) async fn lines_before(store: &Arc<PinStore>, pin: &Arc<Pin>, byte: u64) -> Option<usize> {
+pub(crate) async fn lines_before(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, byte: u64) -> Option<usize> {
     match byte {
         0 => Some(0),
         1..=COUNT_BYTES_MAX => {
-            let before = read_prefix(store, pin, 0..byte, Compression::None, COUNT_BYTES_MAX as usize).await.ok()?;
+            let before =
+                read_prefix(store, snapshot, 0..byte, Compression::None, COUNT_BYTES_MAX as usize).await.ok()?;
             Some(memchr::memchr_iter(b'\n', &before).count())
         }
         _ => None,

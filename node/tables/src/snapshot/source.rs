@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use shoal_ports::{Planning, TaskIo};
 use shoal_types::{ChunkId, Error, Result};
 
-use super::{Pin, PinSource, modified_ns};
+use super::{FileSnapshot, SnapshotSource, modified_ns};
 
 /// Where chunks come from: what a planner may ask, or what a task may.
 #[derive(Clone)]
@@ -52,28 +52,33 @@ impl ByteSource {
 
     /// A range of a pinned file's bytes, chunk by chunk, through `read`
     /// (which may remember chunks).
-    pub(crate) async fn range(&self, pin: &Pin, range: Range<u64>, counters: &ScanCounters) -> Result<Bytes> {
+    pub(crate) async fn range(
+        &self,
+        snapshot: &FileSnapshot,
+        range: Range<u64>,
+        counters: &ScanCounters,
+    ) -> Result<Bytes> {
         if range.start >= range.end {
             return Ok(Bytes::new());
         }
-        if range.end > pin.bytes {
+        if range.end > snapshot.bytes {
             return Err(Error::bug(format!(
                 "{}..{} of {}, which has {} bytes",
-                range.start, range.end, pin.name, pin.bytes
+                range.start, range.end, snapshot.name, snapshot.bytes
             )));
         }
-        match &pin.source {
-            PinSource::Local { path, modified_ns } => {
-                let (path, modified_ns, name) = (path.clone(), *modified_ns, pin.name.clone());
+        match &snapshot.source {
+            SnapshotSource::Local { path, modified_ns } => {
+                let (path, modified_ns, name) = (path.clone(), *modified_ns, snapshot.name.clone());
                 let bytes = tokio::task::spawn_blocking(move || read_local(&path, &name, modified_ns, range))
                     .await
                     .map_err(|error| Error::bug(format!("reading a file was interrupted: {error}")))??;
                 counters.count(bytes.len(), true);
                 Ok(bytes)
             }
-            PinSource::Object(manifest) => {
+            SnapshotSource::Object(manifest) => {
                 if let Some(inline) = &manifest.inline {
-                    return inline_range(pin, inline, range);
+                    return inline_range(snapshot, inline, range);
                 }
                 let mut parts = Vec::new();
                 for (at, chunk) in manifest.offsets() {
@@ -92,10 +97,10 @@ impl ByteSource {
     }
 }
 
-fn inline_range(pin: &Pin, inline: &Bytes, range: Range<u64>) -> Result<Bytes> {
+fn inline_range(snapshot: &FileSnapshot, inline: &Bytes, range: Range<u64>) -> Result<Bytes> {
     let range = range.start as usize..range.end as usize;
     if range.end > inline.len() {
-        return Err(Error::BadFrame { what: format!("the manifest of {} holds too few bytes", pin.name) });
+        return Err(Error::BadFrame { what: format!("the manifest of {} holds too few bytes", snapshot.name) });
     }
     Ok(inline.slice(range))
 }

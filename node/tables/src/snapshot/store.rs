@@ -13,7 +13,7 @@ use object_store::{
 };
 use shoal_types::{ChunkId, Error, Result};
 
-use super::{ByteSource, Pin, PinSource, ScanCounters};
+use super::{ByteSource, FileSnapshot, ScanCounters, SnapshotSource};
 
 /// Where plans find pinned files; the path is the pin's key.
 pub const STORE_URL: &str = "shoal://pins";
@@ -33,52 +33,52 @@ const CHUNK_CACHE_BYTES: usize = 32 << 20;
 ///
 /// Byte ranges become reads of chunks. It lives as long as one task, or the
 /// planning of one query.
-pub struct PinStore {
-    pins: HashMap<String, Arc<Pin>>,
+pub struct SnapshotStore {
+    snapshots: HashMap<String, Arc<FileSnapshot>>,
     source: ByteSource,
     counters: Arc<ScanCounters>,
     chunks: Mutex<Vec<(ChunkId, Bytes)>>,
 }
 
-impl PinStore {
-    pub fn new(pins: impl IntoIterator<Item = Pin>, source: ByteSource) -> Self {
-        let pins = pins.into_iter().map(|pin| (pin.key.clone(), Arc::new(pin))).collect();
-        Self { pins, source, counters: Arc::default(), chunks: Mutex::default() }
+impl SnapshotStore {
+    pub fn new(snapshots: impl IntoIterator<Item = FileSnapshot>, source: ByteSource) -> Self {
+        let snapshots = snapshots.into_iter().map(|snapshot| (snapshot.key.clone(), Arc::new(snapshot))).collect();
+        Self { snapshots, source, counters: Arc::default(), chunks: Mutex::default() }
     }
 
     pub fn counters(&self) -> &Arc<ScanCounters> {
         &self.counters
     }
 
-    pub fn pin(&self, key: &str) -> Result<&Arc<Pin>> {
-        self.pins.get(key).ok_or_else(|| Error::bug(format!("the plan reads {key}, which it did not pin")))
+    pub fn snapshot(&self, key: &str) -> Result<&Arc<FileSnapshot>> {
+        self.snapshots.get(key).ok_or_else(|| Error::bug(format!("the plan reads {key}, which it did not pin")))
     }
 
     /// What DataFusion wants to know of a file.
-    pub(crate) fn meta(pin: &Pin) -> ObjectMeta {
+    pub(crate) fn meta(snapshot: &FileSnapshot) -> ObjectMeta {
         ObjectMeta {
-            location: Path::from(pin.key.as_str()),
+            location: Path::from(snapshot.key.as_str()),
             // The key names the content, so no date is needed to tell versions apart.
             last_modified: Default::default(),
-            size: pin.bytes,
+            size: snapshot.bytes,
             e_tag: None,
             version: None,
         }
     }
 
     /// A range of a pinned file, whose chunk is remembered.
-    pub async fn read(&self, pin: &Pin, range: Range<u64>) -> Result<Bytes> {
-        self.range(pin, range, true).await
+    pub async fn read(&self, snapshot: &FileSnapshot, range: Range<u64>) -> Result<Bytes> {
+        self.range(snapshot, range, true).await
     }
 
     /// A range of a file that is read from one end to the other: nobody comes
     /// back for its chunk.
-    pub(crate) async fn read_once(&self, pin: &Pin, range: Range<u64>) -> Result<Bytes> {
-        self.range(pin, range, false).await
+    pub(crate) async fn read_once(&self, snapshot: &FileSnapshot, range: Range<u64>) -> Result<Bytes> {
+        self.range(snapshot, range, false).await
     }
 
-    async fn range(&self, pin: &Pin, range: Range<u64>, is_remembered: bool) -> Result<Bytes> {
-        if let Some((chunk, at)) = self.worth_reading_whole(pin, &range, range.end - range.start.min(range.end)) {
+    async fn range(&self, snapshot: &FileSnapshot, range: Range<u64>, is_remembered: bool) -> Result<Bytes> {
+        if let Some((chunk, at)) = self.worth_reading_whole(snapshot, &range, range.end - range.start.min(range.end)) {
             let bytes = self.whole_chunk(chunk, is_remembered).await?;
             let inside = (range.start - at) as usize..(range.end - at) as usize;
             if inside.end > bytes.len() {
@@ -88,13 +88,13 @@ impl PinStore {
             }
             return Ok(bytes.slice(inside));
         }
-        self.source.range(pin, range, &self.counters).await
+        self.source.range(snapshot, range, &self.counters).await
     }
 
     /// The chunk that holds all of `range`, and where it begins, when reading
     /// it whole is no dearer than reading the `wanted` bytes of it.
-    fn worth_reading_whole(&self, pin: &Pin, range: &Range<u64>, wanted: u64) -> Option<(ChunkId, u64)> {
-        let PinSource::Object(manifest) = &pin.source else { return None };
+    fn worth_reading_whole(&self, snapshot: &FileSnapshot, range: &Range<u64>, wanted: u64) -> Option<(ChunkId, u64)> {
+        let SnapshotSource::Object(manifest) = &snapshot.source else { return None };
         let (at, chunk) = manifest.offsets().find(|(at, chunk)| {
             *at <= range.start && range.end <= at + u64::from(chunk.bytes) && range.start < range.end
         })?;
@@ -124,8 +124,8 @@ impl PinStore {
     }
 
     /// Reads, once, the chunks of which most is wanted.
-    async fn warm(&self, pin: &Pin, ranges: &[Range<u64>]) -> Result<()> {
-        let PinSource::Object(manifest) = &pin.source else { return Ok(()) };
+    async fn warm(&self, snapshot: &FileSnapshot, ranges: &[Range<u64>]) -> Result<()> {
+        let SnapshotSource::Object(manifest) = &snapshot.source else { return Ok(()) };
         for (at, chunk) in manifest.offsets() {
             let end = at + u64::from(chunk.bytes);
             let wanted: u64 = ranges.iter().map(|range| range.end.min(end).saturating_sub(range.start.max(at))).sum();
@@ -136,8 +136,8 @@ impl PinStore {
         Ok(())
     }
 
-    fn find(&self, location: &Path) -> object_store::Result<Arc<Pin>> {
-        self.pin(location.as_ref()).cloned().map_err(as_store_error)
+    fn find(&self, location: &Path) -> object_store::Result<Arc<FileSnapshot>> {
+        self.snapshot(location.as_ref()).cloned().map_err(as_store_error)
     }
 }
 
@@ -145,40 +145,43 @@ fn as_store_error(error: Error) -> object_store::Error {
     object_store::Error::Generic { store: "shoal", source: Box::new(error) }
 }
 
-impl fmt::Debug for PinStore {
+impl fmt::Debug for SnapshotStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "PinStore({} files)", self.pins.len())
+        write!(f, "PinStore({} files)", self.snapshots.len())
     }
 }
 
-impl fmt::Display for PinStore {
+impl fmt::Display for SnapshotStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("shoal")
     }
 }
 
 #[async_trait]
-impl ObjectStore for PinStore {
+impl ObjectStore for SnapshotStore {
     async fn get_opts(&self, location: &Path, options: GetOptions) -> object_store::Result<GetResult> {
-        let pin = self.find(location)?;
-        let meta = Self::meta(&pin);
+        let snapshot = self.find(location)?;
+        let meta = Self::meta(&snapshot);
         let range = match &options.range {
             Some(range) => range.as_range(meta.size).map_err(|error| as_store_error(Error::bug(error.to_string())))?,
             None => 0..meta.size,
         };
-        let bytes =
-            if options.head { Bytes::new() } else { self.read(&pin, range.clone()).await.map_err(as_store_error)? };
+        let bytes = if options.head {
+            Bytes::new()
+        } else {
+            self.read(&snapshot, range.clone()).await.map_err(as_store_error)?
+        };
         let payload = GetResultPayload::Stream(stream::once(async move { Ok(bytes) }).boxed());
         Ok(GetResult { payload, meta, range, attributes: Default::default(), extensions: Default::default() })
     }
 
     async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> object_store::Result<Vec<Bytes>> {
-        let pin = self.find(location)?;
-        self.warm(&pin, ranges).await.map_err(as_store_error)?;
-        let pin = &pin;
+        let snapshot = self.find(location)?;
+        self.warm(&snapshot, ranges).await.map_err(as_store_error)?;
+        let snapshot = &snapshot;
         coalesce_ranges(
             ranges,
-            |range| async move { self.read(pin, range).await.map_err(as_store_error) },
+            |range| async move { self.read(snapshot, range).await.map_err(as_store_error) },
             COALESCE_BYTES,
         )
         .await
@@ -204,7 +207,7 @@ impl ObjectStore for PinStore {
     }
 
     fn list(&self, _: Option<&Path>) -> BoxStream<'static, object_store::Result<ObjectMeta>> {
-        stream::iter(self.pins.values().map(|pin| Ok(Self::meta(pin))).collect::<Vec<_>>()).boxed()
+        stream::iter(self.snapshots.values().map(|snapshot| Ok(Self::meta(snapshot))).collect::<Vec<_>>()).boxed()
     }
 
     async fn list_with_delimiter(&self, _: Option<&Path>) -> object_store::Result<ListResult> {

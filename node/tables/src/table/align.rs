@@ -17,7 +17,7 @@ const BLOCK_BYTES: usize = 1 << 20;
 /// A record ends at a newline; in a CSV, separated as one of the name `csv`,
 /// at one outside quotes, for which the whole file is read once (a GB/s or
 /// more when it is in memory).
-pub fn aligned(path: &str, bytes: u64, target: u64, csv: Option<&str>) -> io::Result<Vec<(u64, u64)>> {
+pub fn align_to_records(path: &str, bytes: u64, target: u64, csv: Option<&str>) -> io::Result<Vec<(u64, u64)>> {
     if bytes <= target {
         return Ok(vec![(0, bytes)]);
     }
@@ -101,7 +101,7 @@ mod tests {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(text.as_bytes()).unwrap();
         let path = file.path().to_str().unwrap();
-        let ranges = aligned(path, text.len() as u64, target, quoted.then_some("x.csv")).unwrap();
+        let ranges = align_to_records(path, text.len() as u64, target, quoted.then_some("x.csv")).unwrap();
         let parts: Vec<String> =
             ranges.iter().map(|(start, end)| text[*start as usize..*end as usize].into()).collect();
         assert_eq!(parts.concat(), text);

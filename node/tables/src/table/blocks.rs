@@ -14,11 +14,11 @@ use shoal_types::Result;
 use super::records::bad;
 use super::supertype::united;
 use super::types::table_schema;
-use super::{Guesses, Layout, OpenTable, PathColumns, PinnedTable, Unit};
+use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
 use crate::chunker::avro_bytes;
 use crate::csv::Dialect;
 use crate::scan::{Compression, Encoding, Reader, ScanFile, avro_schema, read_prefix};
-use crate::snapshot::{Pin, PinStore};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// Heads read at the same time.
 const HEADS_AT_ONCE: usize = 16;
@@ -30,48 +30,48 @@ const HEAD_BYTES: usize = 64 << 10;
 /// footer. A stream has neither.
 const ARROW: &[u8] = b"ARROW1";
 
-pub(super) async fn open(table: &PinnedTable, reader: Reader, store: &Arc<PinStore>) -> Result<OpenTable> {
-    let open = |pin: Pin| async move { file(&Arc::new(pin), reader, store).await };
+pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
+    let open = |snapshot: FileSnapshot| async move { file(&Arc::new(snapshot), reader, store).await };
     let files: Vec<(Schema, u64, u64)> =
-        stream::iter(table.pins.clone()).map(open).buffered(HEADS_AT_ONCE).try_collect().await?;
-    let names = table.pins.iter().map(|pin| pin.name.as_str());
+        stream::iter(table.snapshots.clone()).map(open).buffered(HEADS_AT_ONCE).try_collect().await?;
+    let names = table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
     let schema = Arc::new(united(names.zip(files.iter().map(|(schema, ..)| schema)))?);
-    let units =
-        files.iter().enumerate().map(|(file, (_, start, end))| Unit { file, start: *start, end: *end }).collect();
-    let scanned = |pin: &Pin| ScanFile {
-        key: pin.key.clone(),
+    let splits =
+        files.iter().enumerate().map(|(file, (_, start, end))| Split { file, start: *start, end: *end }).collect();
+    let scanned = |snapshot: &FileSnapshot| ScanFile {
+        key: snapshot.key.clone(),
         columns: Vec::new(),
         dialect: Dialect::new(b','),
-        compression: Compression::of_name(&pin.name).0,
+        compression: Compression::of_name(&snapshot.name).0,
         encoding: Encoding::Utf8,
         path_values: Vec::new(),
     };
-    let layout = Layout::Records { reader, files: table.pins.iter().map(scanned).collect() };
+    let scan_format = ScanFormat::Records { reader, files: table.snapshots.iter().map(scanned).collect() };
     let statistics = Statistics::new_unknown(&schema);
-    let (pins, guesses, paths) = (table.pins.clone(), Guesses::default(), PathColumns::default());
-    Ok(OpenTable { schema, statistics, layout, pins, units, guesses, paths })
+    let (snapshots, guesses, paths) = (table.snapshots.clone(), Guesses::default(), PathColumns::default());
+    Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
 }
 
 /// The columns of a file, and where its blocks begin and end.
-async fn file(pin: &Arc<Pin>, reader: Reader, store: &Arc<PinStore>) -> Result<(Schema, u64, u64)> {
-    let compression = Compression::of_name(&pin.name).0;
+async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<SnapshotStore>) -> Result<(Schema, u64, u64)> {
+    let compression = Compression::of_name(&snapshot.name).0;
     let mut wanted = HEAD_BYTES;
     loop {
-        let head = read_prefix(store, pin, 0..pin.bytes, compression, wanted).await?;
+        let head = read_prefix(store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
         let found = match reader {
             Reader::Arrow => arrow(&head),
             _ => avro(&head),
         };
-        match found.map_err(|error| bad(pin, error.to_string(), "it does not look like what its name says"))? {
+        match found.map_err(|error| bad(snapshot, error.to_string(), "it does not look like what its name says"))? {
             Some(schema) => {
                 let (start, end) = match head.starts_with(ARROW) && compression == Compression::None {
-                    true => (arrow_start(&head) as u64, footer(pin, store).await?),
-                    false => (0, pin.bytes),
+                    true => (arrow_start(&head) as u64, footer(snapshot, store).await?),
+                    false => (0, snapshot.bytes),
                 };
                 return Ok((table_schema(&schema), start, end));
             }
             None if head.len() < wanted || wanted >= RECORD_BYTES_MAX => {
-                return Err(bad(pin, "it ends before it says which columns it has".into(), "put it again, whole"));
+                return Err(bad(snapshot, "it ends before it says which columns it has".into(), "put it again, whole"));
             }
             None => wanted = (wanted * 4).min(RECORD_BYTES_MAX),
         }
@@ -105,10 +105,11 @@ fn arrow_start(head: &[u8]) -> usize {
 }
 
 /// Where an Arrow file's footer begins.
-async fn footer(pin: &Arc<Pin>, store: &Arc<PinStore>) -> Result<u64> {
+async fn footer(snapshot: &Arc<FileSnapshot>, store: &Arc<SnapshotStore>) -> Result<u64> {
     let tail_bytes = 4 + ARROW.len() as u64;
-    let tail = store.read(pin, pin.bytes.saturating_sub(tail_bytes)..pin.bytes).await?;
+    let tail = store.read(snapshot, snapshot.bytes.saturating_sub(tail_bytes)..snapshot.bytes).await?;
     let length = tail.strip_suffix(ARROW).and_then(|length| <[u8; 4]>::try_from(length).ok());
-    let footer = length.and_then(|length| pin.bytes.checked_sub(tail_bytes + u64::from(u32::from_le_bytes(length))));
-    footer.ok_or_else(|| bad(pin, "it has no end".into(), "the file was cut off: put it again, whole"))
+    let footer =
+        length.and_then(|length| snapshot.bytes.checked_sub(tail_bytes + u64::from(u32::from_le_bytes(length))));
+    footer.ok_or_else(|| bad(snapshot, "it has no end".into(), "the file was cut off: put it again, whole"))
 }

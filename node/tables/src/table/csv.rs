@@ -6,28 +6,34 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
-use super::Doubt;
+use super::TextFallback;
 use super::records::{Opened, bad};
 use super::text_fallback::DOUBTS_MAX;
 use super::types::merge;
 use crate::csv::values::{float, holds, integer, widened};
 use crate::csv::{ColumnRef, Head, Options, Records, Spelling, line_of, shown, type_name};
 use crate::scan::encoding_hint;
-use crate::snapshot::Pin;
+use crate::snapshot::FileSnapshot;
 
 /// Finds out by the first records how a file is written and what its columns are called.
-pub(super) fn begin(opened: &mut Opened, pin: &Pin, text: &[u8], separator: u8, told: &Options) -> Result<()> {
-    let head = Head::of(text, separator, told).map_err(|complaint| bad(pin, complaint.what, &complaint.hint))?;
+pub(super) fn begin(
+    opened: &mut Opened,
+    snapshot: &FileSnapshot,
+    text: &[u8],
+    separator: u8,
+    told: &Options,
+) -> Result<()> {
+    let head = Head::of(text, separator, told).map_err(|complaint| bad(snapshot, complaint.what, &complaint.hint))?;
     if let Some(name) = head.names.iter().find(|name| name.contains('\u{fffd}'))
         && std::str::from_utf8(text).is_err()
     {
-        return Err(bad(pin, format!("the name '{name}' is not UTF-8"), &encoding_hint("read_csv", text)));
+        return Err(bad(snapshot, format!("the name '{name}' is not UTF-8"), &encoding_hint("read_csv", text)));
     }
     let mut names = head.names;
     if !names.is_empty() {
         if told.names.len() > names.len() {
             return Err(bad(
-                pin,
+                snapshot,
                 format!("{} names were given for its {} columns", told.names.len(), names.len()),
                 "leave some out; the separator may also be another: read_csv('…', delim => ';')",
             ));
@@ -44,7 +50,7 @@ pub(super) fn begin(opened: &mut Opened, pin: &Pin, text: &[u8], separator: u8, 
 /// header, from a byte of the file on, behind so many lines.
 pub(super) fn sample(
     opened: &mut Opened,
-    pin: &Pin,
+    snapshot: &FileSnapshot,
     text: &[u8],
     (from, lines): (u64, usize),
     told: &Options,
@@ -74,10 +80,10 @@ pub(super) fn sample(
                 let Some((first, value, was)) = column.take(before + record as u64, field, &dialect.spelling) else {
                     continue;
                 };
-                if opened.doubts.len() < DOUBTS_MAX {
+                if opened.text_fallbacks.len() < DOUBTS_MAX {
                     let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
-                    let (file, column) = (pin.key.clone(), name.clone());
-                    opened.doubts.push(Doubt { file, column, value, was, from, line });
+                    let (file, column) = (snapshot.key.clone(), name.clone());
+                    opened.text_fallbacks.push(TextFallback { file, column, value, was, from, line });
                 }
             }
         }
@@ -87,16 +93,16 @@ pub(super) fn sample(
     // A column of text alone: its first value tells why nothing can be added up.
     for (name, column) in opened.columns.iter().zip(&mut columns) {
         if let Some((first, value)) = column.text_at.take()
-            && opened.doubts.len() < DOUBTS_MAX
+            && opened.text_fallbacks.len() < DOUBTS_MAX
         {
             let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
-            let (file, column) = (pin.key.clone(), name.clone());
-            opened.doubts.push(Doubt { file, column, value, was: "DOUBLE".into(), from, line });
+            let (file, column) = (snapshot.key.clone(), name.clone());
+            opened.text_fallbacks.push(TextFallback { file, column, value, was: "DOUBLE".into(), from, line });
         }
     }
     let field = |(name, column): (&String, Guess)| Field::new(name, column.data_type, true);
     let schema = Schema::new(opened.columns.iter().zip(columns).map(field).collect::<Vec<_>>());
-    opened.schema = merge([(pin.name.as_str(), &opened.schema), (pin.name.as_str(), &schema)], true)?;
+    opened.schema = merge([(snapshot.name.as_str(), &opened.schema), (snapshot.name.as_str(), &schema)], true)?;
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-use super::Unit;
+use super::Split;
 
 /// A table has at most this many partitions; larger ones scan more at once.
 const SCAN_PARTITIONS_MAX: u64 = 4096;
@@ -18,21 +18,21 @@ pub(crate) fn scan_bytes(total: u64, target: u64) -> u64 {
 
 /// Adjacent units together, up to `target` bytes a partition; parts of a
 /// file that touch become one.
-pub(crate) fn partitions(units: &[Unit], target: u64) -> Vec<Vec<Unit>> {
-    let mut partitions: Vec<Vec<Unit>> = Vec::new();
+pub(crate) fn partitions(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
+    let mut partitions: Vec<Vec<Split>> = Vec::new();
     let mut filled = 0;
-    for unit in units {
+    for split in splits {
         match partitions.last_mut() {
-            Some(partition) if filled + unit.bytes() <= target => {
-                filled += unit.bytes();
+            Some(partition) if filled + split.bytes() <= target => {
+                filled += split.bytes();
                 match partition.last_mut() {
-                    Some(last) if last.file == unit.file && last.end == unit.start => last.end = unit.end,
-                    _ => partition.push(*unit),
+                    Some(last) if last.file == split.file && last.end == split.start => last.end = split.end,
+                    _ => partition.push(*split),
                 }
             }
             _ => {
-                filled = unit.bytes();
-                partitions.push(vec![*unit]);
+                filled = split.bytes();
+                partitions.push(vec![*split]);
             }
         }
     }
@@ -45,13 +45,13 @@ mod tests {
 
     #[test]
     fn small_units_are_scanned_together_and_large_ones_alone() {
-        let unit = |file, start, end| Unit { file, start, end };
-        let units = [unit(0, 0, 4), unit(0, 4, 8), unit(1, 0, 2), unit(1, 2, 22), unit(2, 0, 1)];
+        let split = |file, start, end| Split { file, start, end };
+        let splits = [split(0, 0, 4), split(0, 4, 8), split(1, 0, 2), split(1, 2, 22), split(2, 0, 1)];
         assert_eq!(
-            partitions(&units, 10),
-            [vec![unit(0, 0, 8), unit(1, 0, 2)], vec![unit(1, 2, 22)], vec![unit(2, 0, 1)]]
+            partitions(&splits, 10),
+            [vec![split(0, 0, 8), split(1, 0, 2)], vec![split(1, 2, 22)], vec![split(2, 0, 1)]]
         );
-        assert_eq!(partitions(&[], 10), Vec::<Vec<Unit>>::new());
+        assert_eq!(partitions(&[], 10), Vec::<Vec<Split>>::new());
     }
 
     #[test]

@@ -7,11 +7,11 @@ use super::records::{Opened, bad};
 use crate::csv::{ColumnRef, Options};
 use crate::json::{Kind, Trouble, has_lines, sampled};
 use crate::scan::encoding_hint;
-use crate::snapshot::Pin;
+use crate::snapshot::FileSnapshot;
 
 /// Adds what a sample, the file's `first` or a later one, says of its columns.
 /// It may end within an object.
-pub(super) fn sample(opened: &mut Opened, pin: &Pin, sample: &[u8], first: bool) -> Result<()> {
+pub(super) fn sample(opened: &mut Opened, snapshot: &FileSnapshot, sample: &[u8], first: bool) -> Result<()> {
     let drops = opened.dialect.drops;
     let found = match sampled(sample, true, drops) {
         // Nothing but what may have been cut off: it is looked at as the whole that it is.
@@ -25,11 +25,15 @@ pub(super) fn sample(opened: &mut Opened, pin: &Pin, sample: &[u8], first: bool)
             // A character may have been cut off at the end.
             let is_utf_8 = std::str::from_utf8(sample).map_or_else(|error| error.error_len().is_none(), |_| true);
             if !is_utf_8 {
-                return Err(bad(pin, format!("line {line}: it is not UTF-8"), &encoding_hint("read_json", sample)));
+                return Err(bad(
+                    snapshot,
+                    format!("line {line}: it is not UTF-8"),
+                    &encoding_hint("read_json", sample),
+                ));
             }
             let hint =
                 "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
-            return Err(bad(pin, format!("line {line}: {what}"), hint));
+            return Err(bad(snapshot, format!("line {line}: {what}"), hint));
         }
         // The scan will say it with the right line.
         Err(_) => return Ok(()),

@@ -17,11 +17,11 @@ use shoal_types::{Error, Result};
 
 use super::supertype::united;
 use super::types::table_schema;
-use super::{Guesses, Layout, OpenTable, PathColumns, PinnedTable, Unit};
-use crate::snapshot::{Pin, PinSource, PinStore};
+use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
+use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
-pub(crate) use sanitize_statistics::BelievedReaders;
-pub use sanitize_statistics::with_believed_statistics;
+pub(crate) use sanitize_statistics::SanitizingReaderFactory;
+pub use sanitize_statistics::with_sanitized_statistics;
 
 /// Footers read at the same time.
 const FOOTERS_AT_ONCE: usize = 16;
@@ -42,18 +42,18 @@ struct ParquetFile {
 }
 
 pub(super) async fn open(
-    table: &PinnedTable,
-    store: &Arc<PinStore>,
+    table: &TableSnapshot,
+    store: &Arc<SnapshotStore>,
     footers: &Arc<FileMetadataCache>,
 ) -> Result<OpenTable> {
-    let open = |pin: Pin| async move {
-        let metadata = footer(&pin, store, footers).await?;
-        let schema = Arc::new(columns(&pin, &metadata)?);
+    let open = |snapshot: FileSnapshot| async move {
+        let metadata = footer(&snapshot, store, footers).await?;
+        let schema = Arc::new(columns(&snapshot, &metadata)?);
         Ok::<_, Error>(ParquetFile { metadata, schema })
     };
     let files: Vec<ParquetFile> =
-        stream::iter(table.pins.clone()).map(open).buffered(FOOTERS_AT_ONCE).try_collect().await?;
-    let names = || table.pins.iter().map(|pin| pin.name.as_str());
+        stream::iter(table.snapshots.clone()).map(open).buffered(FOOTERS_AT_ONCE).try_collect().await?;
+    let names = || table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
     let schema = match &files[..] {
         // Where there is one file, its own promise of no nulls holds.
         [one] => Arc::clone(&one.schema),
@@ -68,58 +68,62 @@ pub(super) async fn open(
         ));
     }
     let statistics = statistics::of_table(&files, &schema).map_err(failed)?;
-    let units = files.iter().enumerate().flat_map(|(at, file)| row_groups(at, &file.metadata)).collect();
-    let (layout, pins, paths) = (Layout::Parquet, table.pins.clone(), PathColumns::default());
-    let open = OpenTable { schema, statistics, layout, pins, units, guesses: Guesses::default(), paths };
+    let splits = files.iter().enumerate().flat_map(|(at, file)| row_groups(at, &file.metadata)).collect();
+    let (scan_format, snapshots, paths) = (ScanFormat::Parquet, table.snapshots.clone(), PathColumns::default());
+    let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses: Guesses::default(), paths };
     Ok(open.with_paths(&table.reference.options, |name| {
         files.iter().all(|file| file.schema.column_with_name(name).is_some())
     }))
 }
 
 /// The columns of a file, as a table has them.
-fn columns(pin: &Pin, metadata: &ParquetMetaData) -> Result<Schema> {
+fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData) -> Result<Schema> {
     let file = metadata.file_metadata();
     let schema = parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
-        .map_err(|error| bad(pin, error.to_string()))?;
+        .map_err(|error| bad(snapshot, error.to_string()))?;
     let far = Int96Coercer::new(file.schema_descr(), &schema, &INT96_UNIT).coerce();
     Ok(table_schema(&far.unwrap_or(schema)))
 }
 
-async fn footer(pin: &Pin, store: &Arc<PinStore>, footers: &Arc<FileMetadataCache>) -> Result<Arc<ParquetMetaData>> {
-    let meta = PinStore::meta(pin);
-    let hint = match &pin.source {
-        PinSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
+async fn footer(
+    snapshot: &FileSnapshot,
+    store: &Arc<SnapshotStore>,
+    footers: &Arc<FileMetadataCache>,
+) -> Result<Arc<ParquetMetaData>> {
+    let meta = SnapshotStore::meta(snapshot);
+    let hint = match &snapshot.source {
+        SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
         // The footer is a chunk of its own; a guess could reach into the rows before it.
-        PinSource::Object(_) => None,
+        SnapshotSource::Object(_) => None,
     };
     let metadata = DFParquetMetadata::new(store.as_ref(), &meta)
         .with_metadata_size_hint(hint)
         .with_file_metadata_cache(Some(Arc::clone(footers)))
         .fetch_metadata()
         .await
-        .map_err(|error| shoal_arrow::error::running(error, &pin.name))?;
-    sanitize_statistics::believed(metadata).map_err(|error| bad(pin, error.to_string()))
+        .map_err(|error| shoal_arrow::error::execution_error(error, &snapshot.name))?;
+    sanitize_statistics::believed(metadata).map_err(|error| bad(snapshot, error.to_string()))
 }
 
 /// The byte ranges of a file's row groups. DataFusion scans a row group when
 /// the first page of its first column begins in the range that it is given.
-fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Unit> {
-    let mut units: Vec<Unit> = Vec::with_capacity(metadata.num_row_groups());
+fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Split> {
+    let mut splits: Vec<Split> = Vec::with_capacity(metadata.num_row_groups());
     for group in metadata.row_groups().iter().filter(|group| group.num_columns() > 0) {
         let ranges = group.columns().iter().map(|column| column.byte_range());
         let (start, end) =
             ranges.fold((u64::MAX, 0), |(start, end), (at, bytes)| (start.min(at), end.max(at.saturating_add(bytes))));
-        units.push(Unit { file, start, end: end.max(start.saturating_add(1)) });
+        splits.push(Split { file, start, end: end.max(start.saturating_add(1)) });
     }
-    units.sort_by_key(|unit| unit.start);
-    let interleaved = units.windows(2).any(|pair| pair[0].end > pair[1].start);
-    match (units.first(), units.iter().map(|unit| unit.end).max()) {
+    splits.sort_by_key(|split| split.start);
+    let interleaved = splits.windows(2).any(|pair| pair[0].end > pair[1].start);
+    match (splits.first(), splits.iter().map(|split| split.end).max()) {
         // Row groups that lie across each other can only be read together.
-        (Some(first), Some(end)) if interleaved => vec![Unit { file, start: first.start, end }],
-        _ => units,
+        (Some(first), Some(end)) if interleaved => vec![Split { file, start: first.start, end }],
+        _ => splits,
     }
 }
 
-fn bad(pin: &Pin, what: String) -> Error {
-    Error::BadData { object: pin.name.clone(), what, hint: "it does not look like Parquet".into() }
+fn bad(snapshot: &FileSnapshot, what: String) -> Error {
+    Error::BadData { object: snapshot.name.clone(), what, hint: "it does not look like Parquet".into() }
 }

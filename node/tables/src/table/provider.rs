@@ -15,11 +15,11 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 
 use super::group::{partitions, scan_bytes};
-use super::parquet::{BelievedReaders, INT96_READ_AS};
-use super::{Layout, OpenTable, Unit};
+use super::parquet::{INT96_READ_AS, SanitizingReaderFactory};
+use super::{OpenTable, ScanFormat, Split};
 use crate::json::NewMembers;
 use crate::scan::{RecordScan, RecordScanExec, Slice};
-use crate::snapshot::{PinStore, STORE_URL};
+use crate::snapshot::{STORE_URL, SnapshotStore};
 
 /// A table of pinned files. Its partitions follow from the bytes alone.
 #[derive(Debug)]
@@ -27,22 +27,22 @@ pub struct MeshTable {
     table: OpenTable,
     /// The bytes that a partition has, about.
     target: u64,
-    store: Arc<PinStore>,
+    store: Arc<SnapshotStore>,
     /// Names of columns that it does not have, and may be found to have.
     missing: Vec<String>,
 }
 
 impl MeshTable {
     /// The table in partitions of about `target` bytes, or in one (`whole`).
-    pub fn new(table: OpenTable, store: Arc<PinStore>, target: u64, whole: bool) -> Self {
-        let total = table.units.iter().map(Unit::bytes).sum();
+    pub fn new(table: OpenTable, store: Arc<SnapshotStore>, target: u64, whole: bool) -> Self {
+        let total = table.splits.iter().map(Split::bytes).sum();
         let target = if whole { u64::MAX } else { scan_bytes(total, target) };
         Self { table, target, store, missing: Vec::new() }
     }
 
     /// The table to be read for whether it has one of these columns, which no
     /// sample had: a scan that meets one ends with what it is.
-    pub fn looked_through_for(self, missing: Vec<String>) -> Self {
+    pub fn search_for_members(self, missing: Vec<String>) -> Self {
         Self { missing, ..self }
     }
 
@@ -63,18 +63,18 @@ impl MeshTable {
 
     /// The partitions of what is left to scan once the names of directories
     /// have been looked at.
-    fn partitions(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<Vec<Unit>>> {
+    fn partitions(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<Vec<Split>>> {
         if self.table.paths.fields.is_empty() || filters.is_empty() {
-            return Ok(partitions(&self.table.units, self.target));
+            return Ok(partitions(&self.table.splits, self.target));
         }
         let wanted = self.table.paths.wanted(session, filters)?;
-        let is_wanted = |unit: &&Unit| wanted.get(unit.file).copied().unwrap_or(true);
-        Ok(partitions(&self.table.units.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
+        let is_wanted = |split: &&Split| wanted.get(split.file).copied().unwrap_or(true);
+        Ok(partitions(&self.table.splits.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
     }
 
     fn parquet(
         &self,
-        partitions: &[Vec<Unit>],
+        partitions: &[Vec<Split>],
         session: &dyn Session,
         projection: Option<&[usize]>,
         limit: Option<usize>,
@@ -84,7 +84,7 @@ impl MeshTable {
         options.global.metadata_size_hint = None;
         options.global.coerce_int96 = Some(INT96_READ_AS);
         let url = ObjectStoreUrl::parse(STORE_URL)?;
-        let readers = BelievedReaders::new(session.runtime_env(), &url)?;
+        let readers = SanitizingReaderFactory::new(session.runtime_env(), &url)?;
         let (schema, paths) = (&self.table.schema, &self.table.paths);
         let in_files = schema.fields().iter().take(schema.fields().len() - paths.fields.len());
         let schema = TableSchema::builder(Arc::new(Schema::new(in_files.cloned().collect::<Vec<_>>())))
@@ -93,12 +93,12 @@ impl MeshTable {
         let source = ParquetSource::new(schema)
             .with_table_parquet_options(options)
             .with_parquet_file_reader_factory(Arc::new(readers));
-        let file = |unit: &Unit| {
-            let meta = PinStore::meta(&self.table.pins[unit.file]);
-            let file = PartitionedFile::new_from_meta(meta).with_range(unit.start as i64, unit.end as i64);
-            Ok(file.with_partition_values(paths.values(unit.file)?))
+        let file = |split: &Split| {
+            let meta = SnapshotStore::meta(&self.table.snapshots[split.file]);
+            let file = PartitionedFile::new_from_meta(meta).with_range(split.start as i64, split.end as i64);
+            Ok(file.with_partition_values(paths.values(split.file)?))
         };
-        let group = |units: &Vec<Unit>| Ok(FileGroup::new(units.iter().map(file).collect::<DfResult<_>>()?));
+        let group = |splits: &Vec<Split>| Ok(FileGroup::new(splits.iter().map(file).collect::<DfResult<_>>()?));
         let config = FileScanConfigBuilder::new(url, Arc::new(source))
             .with_file_groups(partitions.iter().map(group).collect::<DfResult<_>>()?)
             .with_statistics(self.table.statistics.clone())
@@ -146,15 +146,15 @@ impl TableProvider for MeshTable {
         if partitions.is_empty() {
             return Ok(Arc::new(EmptyExec::new(Arc::new(self.table.schema.project(wanted)?))));
         }
-        match &self.table.layout {
-            Layout::Parquet => self.parquet(&partitions, session, projection, limit),
-            Layout::Records { reader, files } => {
+        match &self.table.scan_format {
+            ScanFormat::Parquet => self.parquet(&partitions, session, projection, limit),
+            ScanFormat::Records { reader, files } => {
                 // The number of files is bounded far below u32.
-                let slice = |unit: &Unit| Slice { file: unit.file as u32, start: unit.start, end: unit.end };
+                let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };
                 let scan = RecordScan {
                     reader: *reader,
                     files: files.clone(),
-                    partitions: partitions.iter().map(|units| units.iter().map(slice).collect()).collect(),
+                    partitions: partitions.iter().map(|splits| splits.iter().map(slice).collect()).collect(),
                     projection: wanted.to_vec(),
                     limit,
                     told: self.table.guesses.told.clone(),

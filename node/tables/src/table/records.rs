@@ -11,16 +11,17 @@ use shoal_arrow::batches::RECORD_BYTES_MAX;
 use shoal_types::{Error, Format, Result};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::align::aligned;
+use super::align::align_to_records;
 use super::types::{merge, table_schema};
 use super::{
-    Doubt, Guesses, Layout, Lesson, OpenTable, PathColumns, PinnedTable, ReadOptions, Unit, csv, format_of, json,
+    Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, Split, TableSnapshot, TextFallback,
+    csv, format_of, json,
 };
 use crate::chunker::Quotes;
 use crate::csv::{Dialect, separator};
 use crate::json::complete;
 use crate::scan::{Compression, Encoding, Reader, ScanFile, read_prefix};
-use crate::snapshot::{Pin, PinSource, PinStore};
+use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
 /// Types are guessed from this many bytes at the beginning of a part.
 const SAMPLE_BYTES: usize = 512 << 10;
@@ -45,14 +46,14 @@ const FILES_AT_ONCE: usize = 16;
 
 /// What was found out about one file.
 pub(super) struct Opened {
-    units: Vec<Unit>,
+    splits: Vec<Split>,
     pub(super) columns: Vec<String>,
     pub(super) has_header: bool,
     pub(super) dialect: Dialect,
     pub(super) schema: Schema,
     /// No part of it can be read alone.
     pub(super) is_one: bool,
-    pub(super) doubts: Vec<Doubt>,
+    pub(super) text_fallbacks: Vec<TextFallback>,
     compression: Compression,
     encoding: Encoding,
     /// The first sample was all of it.
@@ -67,8 +68,8 @@ pub(super) struct Opened {
 struct Opening<'a> {
     reader: Reader,
     told: &'a ReadOptions,
-    store: &'a Arc<PinStore>,
-    unit_bytes: u64,
+    store: &'a Arc<SnapshotStore>,
+    split_bytes: u64,
     growing: Semaphore,
 }
 
@@ -83,20 +84,20 @@ struct Sample {
 }
 
 pub(super) async fn open(
-    table: &PinnedTable,
+    table: &TableSnapshot,
     reader: Reader,
-    store: &Arc<PinStore>,
-    unit_bytes: u64,
+    store: &Arc<SnapshotStore>,
+    split_bytes: u64,
 ) -> Result<OpenTable> {
     let told = &table.reference.options;
-    let opening = &Opening { reader, told, store, unit_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
-    let csv = table.pins.iter().find(|pin| format_of(pin) == Format::Csv);
-    let open = |(file, pin): (usize, Pin)| async move {
+    let opening = &Opening { reader, told, store, split_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
+    let csv = table.snapshots.iter().find(|snapshot| format_of(snapshot) == Format::Csv);
+    let open = |(file, snapshot): (usize, FileSnapshot)| async move {
         // What has no known format has the separator of what has.
-        let like = csv.filter(|_| format_of(&pin) == Format::Bytes).unwrap_or(&pin).name.clone();
-        opening.file(file, pin, &like).await
+        let like = csv.filter(|_| format_of(&snapshot) == Format::Bytes).unwrap_or(&snapshot).name.clone();
+        opening.file(file, snapshot, &like).await
     };
-    let mut opened: Vec<Opened> = stream::iter(table.pins.clone().into_iter().enumerate())
+    let mut opened: Vec<Opened> = stream::iter(table.snapshots.clone().into_iter().enumerate())
         .map(open)
         .buffered(FILES_AT_ONCE)
         .try_collect()
@@ -107,10 +108,10 @@ pub(super) async fn open(
     let mut guesses = Guesses::default();
     let schema = match reader {
         Reader::Csv | Reader::Json => {
-            let names = table.pins.iter().map(|pin| pin.name.as_str());
+            let names = table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
             let guessed = merge(names.zip(opened.iter().map(|file| &file.schema)), true)?;
-            let lessons = table.lessons.iter().map(Lesson::columns).collect::<Result<Vec<_>>>()?;
-            let mut learned = merge([&guessed].into_iter().chain(&lessons).map(|schema| ("", schema)), true)?;
+            let corrections = table.corrections.iter().map(SchemaCorrection::columns).collect::<Result<Vec<_>>>()?;
+            let mut learned = merge([&guessed].into_iter().chain(&corrections).map(|schema| ("", schema)), true)?;
             if reader == Reader::Json {
                 guesses.may_have_more = told.csv.names.is_empty() && !opened.iter().all(|file| file.is_known);
                 learned = json::told_columns(learned, &told.csv, guesses.may_have_more);
@@ -128,7 +129,7 @@ pub(super) async fn open(
         Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => text_columns(&["word"]),
     };
     if schema.fields().is_empty() {
-        let is_empty = table.pins.iter().all(|pin| pin.bytes == 0);
+        let is_empty = table.snapshots.iter().all(|snapshot| snapshot.bytes == 0);
         return Err(Error::BadData {
             object: table.reference.patterns.join(", "),
             what: if is_empty { "it is empty, and so has no columns" } else { "it has no columns" }.into(),
@@ -136,37 +137,37 @@ pub(super) async fn open(
         });
     }
     let statistics = estimate(&schema, &opened);
-    let file = |(pin, file): (&Pin, &Opened)| ScanFile {
-        key: pin.key.clone(),
+    let file = |(snapshot, file): (&FileSnapshot, &Opened)| ScanFile {
+        key: snapshot.key.clone(),
         columns: file.columns.clone(),
         dialect: file.dialect.clone(),
         compression: file.compression,
         encoding: file.encoding.clone(),
         path_values: Vec::new(),
     };
-    let files = table.pins.iter().zip(&opened).map(file).collect();
-    let units = opened.iter().flat_map(|file| file.units.iter().copied()).collect();
-    let layout = Layout::Records { reader, files };
-    guesses.doubts = opened.into_iter().flat_map(|file| file.doubts).collect();
-    guesses.doubts.extend(table.lessons.iter().flat_map(|lesson| lesson.doubts.clone()));
-    let (pins, paths) = (table.pins.clone(), PathColumns::default());
-    Ok(OpenTable { schema: Arc::new(schema), statistics, layout, pins, units, guesses, paths })
+    let files = table.snapshots.iter().zip(&opened).map(file).collect();
+    let splits = opened.iter().flat_map(|file| file.splits.iter().copied()).collect();
+    let scan_format = ScanFormat::Records { reader, files };
+    guesses.text_fallbacks = opened.into_iter().flat_map(|file| file.text_fallbacks).collect();
+    guesses.text_fallbacks.extend(table.corrections.iter().flat_map(|correction| correction.text_fallbacks.clone()));
+    let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
+    Ok(OpenTable { schema: Arc::new(schema), statistics, scan_format, snapshots, splits, guesses, paths })
 }
 
 impl Opening<'_> {
-    async fn file(&self, file: usize, pin: Pin, like: &str) -> Result<Opened> {
-        let compression = self.told.compression.unwrap_or_else(|| Compression::of_name(&pin.name).0);
+    async fn file(&self, file: usize, snapshot: FileSnapshot, like: &str) -> Result<Opened> {
+        let compression = self.told.compression.unwrap_or_else(|| Compression::of_name(&snapshot.name).0);
         let (_, like) = Compression::of_name(like);
-        let pin = Arc::new(pin);
-        let first = self.first_sample(&pin, like, compression).await?;
+        let snapshot = Arc::new(snapshot);
+        let first = self.first_sample(&snapshot, like, compression).await?;
         let mut opened = Opened {
-            units: Vec::new(),
+            splits: Vec::new(),
             columns: Vec::new(),
             has_header: false,
             dialect: Dialect { drops: self.told.csv.drops, ..Dialect::new(first.separator) },
             schema: Schema::empty(),
             is_one: false,
-            doubts: Vec::new(),
+            text_fallbacks: Vec::new(),
             compression,
             encoding: first.encoding,
             is_known: first.is_whole,
@@ -176,34 +177,34 @@ impl Opening<'_> {
         };
         let mut rows = &first.text[..];
         if self.reader == Reader::Csv {
-            csv::begin(&mut opened, &pin, rows, first.separator, &self.told.csv)?;
+            csv::begin(&mut opened, &snapshot, rows, first.separator, &self.told.csv)?;
             rows = rows.get(usize::try_from(opened.dialect.skipped_bytes).unwrap_or(usize::MAX)..).unwrap_or_default();
         }
         let lines = memchr::memchr_iter(b'\n', &first.text[..first.text.len() - rows.len()]).count();
-        self.look(&mut opened, &pin, rows, 0, lines)?;
+        self.look(&mut opened, &snapshot, rows, 0, lines)?;
         drop(first.text);
 
-        opened.units = self.units(file, &pin, like, first.separator, &opened).await?;
+        opened.splits = self.splits(file, &snapshot, like, first.separator, &opened).await?;
         let parts = if file < SAMPLED_FILES_MAX { SAMPLED_PARTS_MAX } else { 1 };
-        for part in sampled(&opened.units, parts) {
+        for part in sampled(&opened.splits, parts) {
             let from = part.start;
-            let sample = self.later_sample(&pin, part, &mut opened).await?;
+            let sample = self.later_sample(&snapshot, part, &mut opened).await?;
             opened.sampled_bytes += sample.len();
-            self.look(&mut opened, &pin, &sample, from, 0)?;
+            self.look(&mut opened, &snapshot, &sample, from, 0)?;
         }
         if file >= SAMPLED_FILES_MAX {
             // Of a hundred thousand files these would be many, and say the same.
-            opened.doubts = Vec::new();
+            opened.text_fallbacks = Vec::new();
         }
         Ok(opened)
     }
 
     /// Takes in what a sample says of columns and rows: from a byte on, behind
     /// so many lines.
-    fn look(&self, opened: &mut Opened, pin: &Pin, rows: &[u8], from: u64, lines: usize) -> Result<()> {
+    fn look(&self, opened: &mut Opened, snapshot: &FileSnapshot, rows: &[u8], from: u64, lines: usize) -> Result<()> {
         match self.reader {
-            Reader::Csv => csv::sample(opened, pin, rows, (from, lines), &self.told.csv)?,
-            Reader::Json => json::sample(opened, pin, rows, from == 0)?,
+            Reader::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
+            Reader::Json => json::sample(opened, snapshot, rows, from == 0)?,
             Reader::Lines { .. } => opened.sampled_rows += memchr::memchr_iter(b'\n', rows).count(),
             // About six bytes to a word and its blank.
             Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => {
@@ -215,10 +216,10 @@ impl Opening<'_> {
 
     /// The first records of a file, which may be all; at least one, unless that
     /// is longer than any sample, which is an error.
-    async fn first_sample(&self, pin: &Arc<Pin>, like: &str, compression: Compression) -> Result<Sample> {
+    async fn first_sample(&self, snapshot: &Arc<FileSnapshot>, like: &str, compression: Compression) -> Result<Sample> {
         let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
         loop {
-            let bytes = read_prefix(self.store, pin, 0..pin.bytes, compression, wanted).await?;
+            let bytes = read_prefix(self.store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
             let is_whole = bytes.len() < wanted;
             let encoding = match (&self.told.encoding, Encoding::of_bytes(&bytes)) {
                 // A mark says in which order the bytes of UTF-16 are.
@@ -239,7 +240,7 @@ impl Opening<'_> {
                 return Ok(Sample { text, is_whole, encoding, separator });
             }
             if wanted >= SAMPLE_BYTES_MAX {
-                return Err(long_first_record(pin));
+                return Err(long_first_record(snapshot));
             }
             if permit.is_none() {
                 permit = Some(self.grow().await?);
@@ -250,10 +251,15 @@ impl Opening<'_> {
 
     /// The first records of a later part; none where the first is longer than
     /// any sample, of which the scan says so, should it come there.
-    async fn later_sample(&self, pin: &Arc<Pin>, part: Range<u64>, opened: &mut Opened) -> Result<Vec<u8>> {
+    async fn later_sample(
+        &self,
+        snapshot: &Arc<FileSnapshot>,
+        part: Range<u64>,
+        opened: &mut Opened,
+    ) -> Result<Vec<u8>> {
         let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
         loop {
-            let bytes = read_prefix(self.store, pin, part.clone(), opened.compression, wanted).await?;
+            let bytes = read_prefix(self.store, snapshot, part.clone(), opened.compression, wanted).await?;
             let is_whole = bytes.len() < wanted;
             if opened.is_ascii && opened.encoding == Encoding::Utf8 && self.told.encoding.is_none() {
                 (opened.encoding, opened.is_ascii) = (Encoding::of_bytes(&bytes), bytes.is_ascii());
@@ -287,15 +293,22 @@ impl Opening<'_> {
 
     /// The parts of a file that can be scanned apart. `separator` is what a
     /// cutter takes for that of its fields.
-    async fn units(&self, file: usize, pin: &Pin, like: &str, separator: u8, opened: &Opened) -> Result<Vec<Unit>> {
-        let whole = || vec![Unit { file, start: 0, end: pin.bytes }];
+    async fn splits(
+        &self,
+        file: usize,
+        snapshot: &FileSnapshot,
+        like: &str,
+        separator: u8,
+        opened: &Opened,
+    ) -> Result<Vec<Split>> {
+        let whole = || vec![Split { file, start: 0, end: snapshot.bytes }];
         let is_cut_right = self.reader != Reader::Csv || opened.dialect.ends_as_cut(separator);
         let can_be_split = opened.compression == Compression::None && opened.encoding.can_be_split() && is_cut_right;
-        if pin.bytes == 0 || opened.is_one || !can_be_split {
+        if snapshot.bytes == 0 || opened.is_one || !can_be_split {
             return Ok(whole());
         }
-        let ranges = match &pin.source {
-            PinSource::Object(manifest) => {
+        let ranges = match &snapshot.source {
+            SnapshotSource::Object(manifest) => {
                 // Chunks end where records do only if the object was cut as what it is read as.
                 let cut_for = match self.reader {
                     Reader::Csv => manifest.format == Format::Csv,
@@ -306,28 +319,28 @@ impl Opening<'_> {
                 }
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            PinSource::Local { path, .. } => {
+            SnapshotSource::Local { path, .. } => {
                 let csv = (self.reader == Reader::Csv).then(|| like.to_owned());
-                let (path, bytes, unit_bytes) = (path.clone(), pin.bytes, self.unit_bytes);
-                tokio::task::spawn_blocking(move || aligned(&path, bytes, unit_bytes, csv.as_deref()))
+                let (path, bytes, split_bytes) = (path.clone(), snapshot.bytes, self.split_bytes);
+                tokio::task::spawn_blocking(move || align_to_records(&path, bytes, split_bytes, csv.as_deref()))
                     .await
                     .map_err(|error| Error::bug(format!("cutting a file was interrupted: {error}")))?
-                    .map_err(|error| bad(pin, format!("cannot be read: {error}"), ""))?
+                    .map_err(|error| bad(snapshot, format!("cannot be read: {error}"), ""))?
             }
         };
-        Ok(ranges.into_iter().map(|(start, end)| Unit { file, start, end }).collect())
+        Ok(ranges.into_iter().map(|(start, end)| Split { file, start, end }).collect())
     }
 }
 
 /// Parts of which a sample is taken, besides that of the beginning.
-fn sampled(units: &[Unit], parts: usize) -> Vec<Range<u64>> {
-    let picks: &[usize] = match units.len() {
+fn sampled(splits: &[Split], parts: usize) -> Vec<Range<u64>> {
+    let picks: &[usize] = match splits.len() {
         0 | 1 => &[],
         _ if parts == 1 => &[],
         2 => &[1],
         count => &[count / 2, count - 1],
     };
-    picks.iter().filter_map(|at| units.get(*at)).map(|unit| unit.start..unit.end).collect()
+    picks.iter().filter_map(|at| splits.get(*at)).map(|split| split.start..split.end).collect()
 }
 
 /// The bytes of the complete records that a sample begins with. Those of a CSV
@@ -373,7 +386,7 @@ fn text_columns(names: &[&str]) -> Schema {
 fn estimate(schema: &Schema, opened: &[Opened]) -> Statistics {
     let rows: usize = opened.iter().map(|file| file.sampled_rows).sum();
     let sampled: usize = opened.iter().map(|file| file.sampled_bytes).sum();
-    let total: u64 = opened.iter().flat_map(|file| &file.units).map(Unit::bytes).sum();
+    let total: u64 = opened.iter().flat_map(|file| &file.splits).map(Split::bytes).sum();
     let mut statistics = Statistics::new_unknown(schema);
     if sampled > 0 {
         let rows = rows as u128 * u128::from(total) / sampled as u128;
@@ -383,13 +396,13 @@ fn estimate(schema: &Schema, opened: &[Opened]) -> Statistics {
     statistics
 }
 
-fn long_first_record(pin: &Pin) -> Error {
+fn long_first_record(snapshot: &FileSnapshot) -> Error {
     let what = format!("its first record is longer than {} MiB", SAMPLE_BYTES_MAX >> 20);
-    bad(pin, what, "records end at newlines; a quote may never close, or it is of another format")
+    bad(snapshot, what, "records end at newlines; a quote may never close, or it is of another format")
 }
 
-pub(super) fn bad(pin: &Pin, what: String, hint: &str) -> Error {
-    Error::BadData { object: pin.name.clone(), what, hint: hint.into() }
+pub(super) fn bad(snapshot: &FileSnapshot, what: String, hint: &str) -> Error {
+    Error::BadData { object: snapshot.name.clone(), what, hint: hint.into() }
 }
 
 #[cfg(test)]

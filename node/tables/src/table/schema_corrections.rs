@@ -1,7 +1,7 @@
 //! What scans have taught of the types of columns.
 //!
 //! Types are guessed from samples. A task that meets a value that does not fit
-//! fails with [`Error::WrongGuess`], whose notes are a [`Lesson`]; the engine
+//! fails with [`Error::WrongGuess`], whose notes are a [`SchemaCorrection`]; the engine
 //! that planned keeps it, and the query is planned again with columns that are
 //! wide enough. Any reader that guesses can use it: end the scan of a slice
 //! with a `Fault` that says which columns need to be wider.
@@ -15,10 +15,10 @@ use std::sync::{Mutex, PoisonError};
 use arrow::datatypes::Schema;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_arrow::schema_codec::{schema_bytes, schema_of};
+use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_types::{Error, QuerySource, Result, wire};
 
-use super::Doubt;
+use super::TextFallback;
 use super::types::merge;
 
 /// Queries of which lessons are kept; the oldest is forgotten.
@@ -26,58 +26,60 @@ const QUERIES_MAX: usize = 256;
 
 /// Columns of one file that have to hold more than was guessed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lesson {
+pub struct SchemaCorrection {
     /// The pin's key, which stands for the file's name and content.
     pub file: String,
     columns: Vec<u8>,
     /// Why some of them are text.
-    pub doubts: Vec<Doubt>,
+    pub text_fallbacks: Vec<TextFallback>,
 }
 
-impl Lesson {
-    fn new(file: &str, columns: &Schema, doubts: Vec<Doubt>) -> Result<Self> {
-        let columns = schema_bytes(columns).map_err(|error| Error::bug(error.strip_backtrace()))?;
-        Ok(Self { file: file.to_owned(), columns, doubts })
+impl SchemaCorrection {
+    fn new(file: &str, columns: &Schema, text_fallbacks: Vec<TextFallback>) -> Result<Self> {
+        let columns = encode_schema(columns).map_err(|error| Error::bug(error.strip_backtrace()))?;
+        Ok(Self { file: file.to_owned(), columns, text_fallbacks })
     }
 
     /// A lesson as an error carries it.
-    pub(crate) fn notes(file: &str, columns: &Schema, doubts: Vec<Doubt>) -> Result<Bytes> {
-        wire::encode(&Self::new(file, columns, doubts)?)
+    pub(crate) fn notes(file: &str, columns: &Schema, text_fallbacks: Vec<TextFallback>) -> Result<Bytes> {
+        wire::encode(&Self::new(file, columns, text_fallbacks)?)
     }
 
     /// The types that the columns need at least.
     pub fn columns(&self) -> Result<Schema> {
-        let schema = schema_of(&self.columns).map_err(|error| Error::bug(error.strip_backtrace()))?;
+        let schema = decode_schema(&self.columns).map_err(|error| Error::bug(error.strip_backtrace()))?;
         Ok(schema.as_ref().clone())
     }
 }
 
 /// The lessons of the latest queries.
 #[derive(Debug, Default)]
-pub struct Lessons {
-    queries: Mutex<VecDeque<(blake3::Hash, Vec<Lesson>)>>,
+pub struct SchemaCorrections {
+    queries: Mutex<VecDeque<(blake3::Hash, Vec<SchemaCorrection>)>>,
 }
 
-impl Lessons {
+impl SchemaCorrections {
     /// Takes the notes of an error in.
     pub fn learn(&self, source: &QuerySource, notes: &[u8]) -> Result<()> {
         let query = key_of(source);
-        let lesson: Lesson = wire::decode(notes)?;
+        let correction: SchemaCorrection = wire::decode(notes)?;
         let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
         let known = queries.iter().position(|(known, _)| *known == query).and_then(|at| queries.remove(at));
-        let mut lessons = known.map(|(_, lessons)| lessons).unwrap_or_default();
-        match lessons.iter_mut().find(|known| known.file == lesson.file) {
+        let mut corrections = known.map(|(_, corrections)| corrections).unwrap_or_default();
+        match corrections.iter_mut().find(|known| known.file == correction.file) {
             Some(known) => {
-                let both = merge([("", &known.columns()?), ("", &lesson.columns()?)], true)?;
-                let mut doubts = std::mem::take(&mut known.doubts);
-                let is_new = |doubt: &Doubt| doubts.iter().all(|known| known.column != doubt.column);
-                let new: Vec<Doubt> = lesson.doubts.into_iter().filter(is_new).collect();
-                doubts.extend(new);
-                *known = Lesson::new(&lesson.file, &both, doubts)?;
+                let both = merge([("", &known.columns()?), ("", &correction.columns()?)], true)?;
+                let mut text_fallbacks = std::mem::take(&mut known.text_fallbacks);
+                let is_new = |text_fallback: &TextFallback| {
+                    text_fallbacks.iter().all(|known| known.column != text_fallback.column)
+                };
+                let new: Vec<TextFallback> = correction.text_fallbacks.into_iter().filter(is_new).collect();
+                text_fallbacks.extend(new);
+                *known = SchemaCorrection::new(&correction.file, &both, text_fallbacks)?;
             }
-            None => lessons.push(lesson),
+            None => corrections.push(correction),
         }
-        queries.push_back((query, lessons));
+        queries.push_back((query, corrections));
         if queries.len() > QUERIES_MAX {
             queries.pop_front();
         }
@@ -86,19 +88,23 @@ impl Lessons {
 
     /// Has a query that another one is made into begin with what that has learned.
     pub fn share(&self, from: &QuerySource, to: &QuerySource) {
-        let lessons = self.of(from);
+        let corrections = self.of(from);
         let to = key_of(to);
         let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
         queries.retain(|(known, _)| *known != to);
-        if !lessons.is_empty() {
-            queries.push_back((to, lessons));
+        if !corrections.is_empty() {
+            queries.push_back((to, corrections));
         }
     }
 
-    pub fn of(&self, source: &QuerySource) -> Vec<Lesson> {
+    pub fn of(&self, source: &QuerySource) -> Vec<SchemaCorrection> {
         let query = key_of(source);
         let queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
-        queries.iter().find(|(known, _)| *known == query).map(|(_, lessons)| lessons.clone()).unwrap_or_default()
+        queries
+            .iter()
+            .find(|(known, _)| *known == query)
+            .map(|(_, corrections)| corrections.clone())
+            .unwrap_or_default()
     }
 }
 
@@ -114,20 +120,21 @@ mod tests {
 
     #[test]
     fn lessons_add_up_for_their_query_alone() {
-        let lessons = Lessons::default();
+        let corrections = SchemaCorrections::default();
         let of = |data_type: DataType| {
-            Lesson::notes("file", &Schema::new(vec![Field::new("a", data_type, true)]), Vec::new()).unwrap()
+            SchemaCorrection::notes("file", &Schema::new(vec![Field::new("a", data_type, true)]), Vec::new()).unwrap()
         };
         for (more, all) in [
             (DataType::Float64, DataType::Float64),
             (DataType::Int64, DataType::Float64),
             (DataType::Utf8View, DataType::Utf8View),
         ] {
-            lessons.learn(&QuerySource::sql("one"), &of(more)).unwrap();
-            assert_eq!(lessons.of(&QuerySource::sql("one"))[0].columns().unwrap().field(0).data_type(), &all);
+            corrections.learn(&QuerySource::sql("one"), &of(more)).unwrap();
+            assert_eq!(corrections.of(&QuerySource::sql("one"))[0].columns().unwrap().field(0).data_type(), &all);
         }
-        assert!(lessons.of(&QuerySource::sql("two")).is_empty());
-        (0..QUERIES_MAX).for_each(|n| lessons.learn(&QuerySource::sql(&n.to_string()), &of(DataType::Int64)).unwrap());
-        assert!(lessons.of(&QuerySource::sql("one")).is_empty());
+        assert!(corrections.of(&QuerySource::sql("two")).is_empty());
+        (0..QUERIES_MAX)
+            .for_each(|n| corrections.learn(&QuerySource::sql(&n.to_string()), &of(DataType::Int64)).unwrap());
+        assert!(corrections.of(&QuerySource::sql("one")).is_empty());
     }
 }

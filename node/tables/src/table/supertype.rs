@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, TimeUnit};
-use shoal_arrow::type_names::name_of;
+use shoal_arrow::type_names::sql_type_name;
 use shoal_types::{Error, Result};
 
 /// Digits of the widest decimals: of 128 and of 256 bits.
@@ -42,7 +42,7 @@ pub(super) fn united<'a>(files: impl IntoIterator<Item = (&'a str, &'a Schema)>)
 }
 
 fn unlike(field: &Field, file: &str, before: &DataType, from: &str) -> Error {
-    let (name, here, there) = (field.name(), name_of(field.data_type()), name_of(before));
+    let (name, here, there) = (field.name(), sql_type_name(field.data_type()), sql_type_name(before));
     Error::invalid(
         format!("column '{name}' is {here} in {file} and {there} in {from}: no table of both"),
         format!(
@@ -84,8 +84,8 @@ pub(super) fn supertype(one: &DataType, other: &DataType) -> Option<DataType> {
             Some(Timestamp(finer(*one, *other), zone))
         }
         (Time32(one) | Time64(one), Time32(other) | Time64(other)) => Some(match finer(*one, *other) {
-            unit @ (TimeUnit::Second | TimeUnit::Millisecond) => Time32(unit),
-            unit => Time64(unit),
+            split @ (TimeUnit::Second | TimeUnit::Millisecond) => Time32(split),
+            split => Time64(split),
         }),
         (Struct(one), Struct(other)) => Some(Struct(fields_of_both(one, other)?)),
         (List(one), List(other)) => {

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use shoal_types::Error;
 
-use super::PinnedTable;
+use super::TableSnapshot;
 use crate::scan::lines_before;
-use crate::snapshot::{Pin, PinStore};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// Columns of one file and sample of which it is told.
 pub(crate) const DOUBTS_MAX: usize = 100;
 
 /// The first value for which a column became text.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Doubt {
+pub struct TextFallback {
     /// The pin's key.
     pub file: String,
     pub column: String,
@@ -28,30 +28,35 @@ pub struct Doubt {
 
 /// Says for a query that cannot be planned, as it computes with text, where
 /// that text is. Any other error stays as it is.
-pub async fn explained(
+pub async fn explain_text_fallback(
     error: Error,
     sql: &str,
-    tables: &[PinnedTable],
-    doubts: &[Doubt],
-    store: &Arc<PinStore>,
+    tables: &[TableSnapshot],
+    text_fallbacks: &[TextFallback],
+    store: &Arc<SnapshotStore>,
 ) -> Error {
     let Error::Invalid { what, .. } = &error else { return error };
     if !["VARCHAR", "Utf8", "String"].iter().any(|text| what.contains(text)) {
         return error;
     }
     let sql = sql.to_lowercase();
-    let named = |text: &str| doubts.iter().find(|doubt| names(text, &doubt.column.to_lowercase()));
+    let named =
+        |text: &str| text_fallbacks.iter().find(|text_fallback| names(text, &text_fallback.column.to_lowercase()));
     // The function that the error names is that of the column.
     let function = what.split('\'').nth(1).or_else(|| what.split(' ').next()).unwrap_or_default().to_lowercase() + "(";
     let arguments = sql.split(&function).skip(1).map(|rest| rest.split(')').next().unwrap_or_default());
-    let Some(doubt) = arguments.filter_map(named).next().or_else(|| named(&sql)) else { return error };
-    let Some(pin) = tables.iter().flat_map(|table| &table.pins).find(|pin| pin.key == doubt.file) else { return error };
-    let Doubt { column, value, was, .. } = doubt;
+    let Some(text_fallback) = arguments.filter_map(named).next().or_else(|| named(&sql)) else { return error };
+    let Some(snapshot) =
+        tables.iter().flat_map(|table| &table.snapshots).find(|snapshot| snapshot.key == text_fallback.file)
+    else {
+        return error;
+    };
+    let TextFallback { column, value, was, .. } = text_fallback;
     Error::BadData {
-        object: pin.name.clone(),
+        object: snapshot.name.clone(),
         what: format!(
             "{}: '{value}' in column '{column}' is no {was}, so the column is text",
-            place(pin, doubt, store).await
+            place(snapshot, text_fallback, store).await
         ),
         hint: remedy(column, value, was),
     }
@@ -80,10 +85,10 @@ fn names(sql: &str, column: &str) -> bool {
         .any(|(at, _)| !is_part(sql[..at].chars().next_back()) && !is_part(sql[at + column.len()..].chars().next()))
 }
 
-async fn place(pin: &Pin, doubt: &Doubt, store: &Arc<PinStore>) -> String {
-    match lines_before(store, &Arc::new(pin.clone()), doubt.from).await {
-        Some(before) => format!("line {}", before + doubt.line),
-        None => format!("line {} from byte {}", doubt.line, doubt.from),
+async fn place(snapshot: &FileSnapshot, text_fallback: &TextFallback, store: &Arc<SnapshotStore>) -> String {
+    match lines_before(store, &Arc::new(snapshot.clone()), text_fallback.from).await {
+        Some(before) => format!("line {}", before + text_fallback.line),
+        None => format!("line {} from byte {}", text_fallback.line, text_fallback.from),
     }
 }
 

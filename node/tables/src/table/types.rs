@@ -35,7 +35,7 @@ pub(crate) fn widen(one: &DataType, other: &DataType, guessed: bool) -> Option<D
         {
             Some(Float64)
         }
-        (Date32, Timestamp(unit, None)) | (Timestamp(unit, None), Date32) => Some(Timestamp(*unit, None)),
+        (Date32, Timestamp(split, None)) | (Timestamp(split, None), Date32) => Some(Timestamp(*split, None)),
         (Timestamp(one, zone), Timestamp(other, same)) if zone == same => {
             Some(Timestamp(finer(*one, *other), zone.clone()))
         }

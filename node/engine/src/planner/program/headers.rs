@@ -7,8 +7,8 @@ use bytes::Bytes;
 use shoal_exec::programs::Feed;
 use shoal_tables::csv::{HEAD_BYTES, Head, Options, separator};
 use shoal_tables::scan::{Compression, read_prefix};
-use shoal_tables::snapshot::{Pin, PinSource, PinStore};
-use shoal_tables::table::Unit;
+use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
+use shoal_tables::table::Split;
 use shoal_types::{Error, Format, ProgramReport, Result};
 
 /// The longest header. Each task gets it with its plan.
@@ -18,37 +18,44 @@ const HEADER_BYTES_MAX: usize = 4 << 20;
 const INSPECTED_FILES_MAX: usize = 4;
 
 /// The feed with which each split that does not begin its file gets the header first.
-pub(super) async fn repeat_headers(pins: &[Pin], tasks: &[Vec<Unit>], store: &Arc<PinStore>) -> Result<Feed> {
+pub(super) async fn repeat_headers(
+    snapshots: &[FileSnapshot],
+    tasks: &[Vec<Split>],
+    store: &Arc<SnapshotStore>,
+) -> Result<Feed> {
     let (mut headers, mut of_file) = (Vec::<Bytes>::new(), BTreeMap::new());
     for file in split_files(tasks) {
-        let header = header(&pins[file], store).await?;
+        let header = header(&snapshots[file], store).await?;
         let index = headers.iter().position(|known| *known == header).unwrap_or_else(|| {
             headers.push(header);
             headers.len() - 1
         });
         of_file.insert(file, index as u32);
     }
-    let of_split = |split: &Unit| of_file.get(&split.file).copied().filter(|_| split.start > 0);
+    let of_split = |split: &Split| of_file.get(&split.file).copied().filter(|_| split.start > 0);
     Ok(Feed::Lines { headers, header_of: tasks.iter().map(|splits| splits.iter().map(of_split).collect()).collect() })
 }
 
 /// Warns if a CSV file with a header is split.
 pub(super) async fn warn_of_headers(
-    pins: &[Pin],
-    tasks: &[Vec<Unit>],
-    store: &Arc<PinStore>,
+    snapshots: &[FileSnapshot],
+    tasks: &[Vec<Split>],
+    store: &Arc<SnapshotStore>,
     report: &mut ProgramReport,
 ) -> Result<()> {
-    for pin in
-        split_files(tasks).into_iter().map(|file| &pins[file]).filter(|pin| is_csv(pin)).take(INSPECTED_FILES_MAX)
+    for snapshot in split_files(tasks)
+        .into_iter()
+        .map(|file| &snapshots[file])
+        .filter(|snapshot| is_csv(snapshot))
+        .take(INSPECTED_FILES_MAX)
     {
-        let text = prefix(pin, store, HEAD_BYTES).await?;
+        let text = prefix(snapshot, store, HEAD_BYTES).await?;
         let lines = &text[..memchr::memrchr(b'\n', &text).map_or(text.len(), |last| last + 1)];
-        let head = Head::of(lines, separator(&pin.name, &text, false), &Options::default());
+        let head = Head::of(lines, separator(&snapshot.name, &text, false), &Options::default());
         if head.is_ok_and(|head| head.has_header) {
             report.warn(&format!(
                 "only the first part of a split file has its header; --header gives it to each: '{}' seems to have one",
-                pin.name
+                snapshot.name
             ));
             break;
         }
@@ -57,14 +64,14 @@ pub(super) async fn warn_of_headers(
 }
 
 /// Whether a file is CSV, in which a record may have several lines.
-pub(super) fn is_csv(pin: &Pin) -> bool {
-    match &pin.source {
-        PinSource::Object(manifest) => manifest.format == Format::Csv,
-        PinSource::Local { .. } => Format::of_name(&pin.name) == Format::Csv,
+pub(super) fn is_csv(snapshot: &FileSnapshot) -> bool {
+    match &snapshot.source {
+        SnapshotSource::Object(manifest) => manifest.format == Format::Csv,
+        SnapshotSource::Local { .. } => Format::of_name(&snapshot.name) == Format::Csv,
     }
 }
 
-fn split_files(tasks: &[Vec<Unit>]) -> Vec<usize> {
+fn split_files(tasks: &[Vec<Split>]) -> Vec<usize> {
     let mut files: Vec<usize> =
         tasks.iter().flatten().filter(|split| split.start > 0).map(|split| split.file).collect();
     files.dedup();
@@ -72,11 +79,12 @@ fn split_files(tasks: &[Vec<Unit>]) -> Vec<usize> {
 }
 
 /// The first line of a file. Of a CSV it is the first record, with the comments above it.
-async fn header(pin: &Pin, store: &Arc<PinStore>) -> Result<Bytes> {
+async fn header(snapshot: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<Bytes> {
     for bytes in [HEAD_BYTES, HEADER_BYTES_MAX] {
-        let text = prefix(pin, store, bytes).await?;
+        let text = prefix(snapshot, store, bytes).await?;
         let told = Options { header: Some(true), ..Options::default() };
-        let head = is_csv(pin).then(|| Head::of(&text, separator(&pin.name, &text, false), &told).ok()).flatten();
+        let head =
+            is_csv(snapshot).then(|| Head::of(&text, separator(&snapshot.name, &text, false), &told).ok()).flatten();
         // A record may end before its newline does: at a carriage return.
         let last = head.map_or(0, |head| (head.dialect.skipped_bytes as usize).saturating_sub(1));
         let newline = text.get(last..).and_then(|rest| memchr::memchr(b'\n', rest));
@@ -85,12 +93,12 @@ async fn header(pin: &Pin, store: &Arc<PinStore>) -> Result<Bytes> {
         }
     }
     Err(Error::invalid(
-        format!("the header of '{}' is longer than {} MiB", pin.name, HEADER_BYTES_MAX >> 20),
+        format!("the header of '{}' is longer than {} MiB", snapshot.name, HEADER_BYTES_MAX >> 20),
         "a quote in it may never close; --whole-files gives the file to one process",
     ))
 }
 
 /// The first bytes of a file, as they are stored.
-pub(super) async fn prefix(pin: &Pin, store: &Arc<PinStore>, bytes: usize) -> Result<Vec<u8>> {
-    read_prefix(store, store.pin(&pin.key)?, 0..pin.bytes, Compression::None, bytes).await
+pub(super) async fn prefix(snapshot: &FileSnapshot, store: &Arc<SnapshotStore>, bytes: usize) -> Result<Vec<u8>> {
+    read_prefix(store, store.snapshot(&snapshot.key)?, 0..snapshot.bytes, Compression::None, bytes).await
 }

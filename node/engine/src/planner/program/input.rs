@@ -8,15 +8,15 @@ use arrow::ipc::reader::StreamReader;
 use datafusion::common::Statistics;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::error::{only_here, planning as planning_error};
+use shoal_arrow::error::{planning_error, refuse_remote_tables};
 use shoal_arrow::object_pieces::pieces_schema;
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, Feed, OutputNames, Template};
 use shoal_ports::Planning;
 use shoal_tables::csv::Dialect;
 use shoal_tables::json::NewMembers;
 use shoal_tables::scan::{Compression, Encoding, Reader, RecordScan, RecordScanExec, ScanFile, Slice};
-use shoal_tables::snapshot::{ByteSource, Pin, PinStore};
-use shoal_tables::table::{TABLE_FILES_MAX, Unit};
+use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
+use shoal_tables::table::{Split, TABLE_FILES_MAX};
 use shoal_types::{Error, ProgramInput, ProgramReport, Result};
 
 use super::Request;
@@ -29,8 +29,8 @@ const LINE_BYTES_MAX: usize = 127 << 10;
 
 /// The input of the map step.
 pub(super) struct MapInput {
-    pub(super) pins: Vec<Pin>,
-    pub(super) store: Arc<PinStore>,
+    pub(super) snapshots: Vec<FileSnapshot>,
+    pub(super) store: Arc<SnapshotStore>,
     pub(super) leaf: Arc<dyn ExecutionPlan>,
     pub(super) feed: Feed,
     /// What the output of mappers is called where nothing reduces it.
@@ -46,12 +46,12 @@ impl MapInput {
         task_bytes_max: u64,
         planning: &Arc<dyn Planning>,
     ) -> Result<Self> {
-        let pins = match &request.job.input {
+        let snapshots = match &request.job.input {
             ProgramInput::Lines(patterns) | ProgramInput::Objects(patterns) => pin_files(patterns, planning).await?,
             ProgramInput::Each(_) | ProgramInput::Batches(_) | ProgramInput::Query(_) => Vec::new(),
         };
-        let store = Arc::new(PinStore::new(pins.iter().cloned(), ByteSource::Planning(Arc::clone(planning))));
-        let mut planner = InputPlanner { request, existing, pins, store, report: ProgramReport::default() };
+        let store = Arc::new(SnapshotStore::new(snapshots.iter().cloned(), ByteSource::Planning(Arc::clone(planning))));
+        let mut planner = InputPlanner { request, existing, snapshots, store, report: ProgramReport::default() };
         let (leaf, feed, names) = match &request.job.input {
             ProgramInput::Lines(_) => planner.lines(task_bytes_max).await?,
             ProgramInput::Objects(patterns) => planner.objects(patterns)?,
@@ -59,15 +59,15 @@ impl MapInput {
             ProgramInput::Batches(table) => (batches(table)?, Feed::Rows, OutputNames::Parts("parquet".into())),
             ProgramInput::Query(_) => return Err(Error::bug("a query is planned as one")),
         };
-        Ok(Self { pins: planner.pins, store: planner.store, leaf, feed, names, report: planner.report })
+        Ok(Self { snapshots: planner.snapshots, store: planner.store, leaf, feed, names, report: planner.report })
     }
 }
 
 struct InputPlanner<'a> {
     request: Request<'a>,
     existing: &'a ExistingOutput,
-    pins: Vec<Pin>,
-    store: Arc<PinStore>,
+    snapshots: Vec<FileSnapshot>,
+    store: Arc<SnapshotStore>,
     report: ProgramReport,
 }
 
@@ -76,8 +76,12 @@ type Mapping = (Arc<dyn ExecutionPlan>, Feed, OutputNames);
 impl InputPlanner<'_> {
     async fn lines(&mut self, task_bytes_max: u64) -> Result<Mapping> {
         let Request { job, options } = self.request;
-        let splitter =
-            Splitter { pins: &self.pins, store: &self.store, task_bytes_max, respects_quotes: options.repeats_header };
+        let splitter = Splitter {
+            snapshots: &self.snapshots,
+            store: &self.store,
+            task_bytes_max,
+            respects_quotes: options.repeats_header,
+        };
         // One process may then fail, be skipped or leave files, whatever the others of its task do.
         let is_named_by_split = job.output.is_some()
             && job.reduce.is_none()
@@ -89,17 +93,17 @@ impl InputPlanner<'_> {
             (splitter.balanced_tasks().await?, OutputNames::Parts(self.request.ending().to_owned()))
         };
         let feed = if options.repeats_header {
-            repeat_headers(&self.pins, &tasks, &self.store).await?
+            repeat_headers(&self.snapshots, &tasks, &self.store).await?
         } else {
-            warn_of_headers(&self.pins, &tasks, &self.store, &mut self.report).await?;
+            warn_of_headers(&self.snapshots, &tasks, &self.store, &mut self.report).await?;
             Feed::Lines { headers: Vec::new(), header_of: Vec::new() }
         };
         Ok((self.scan(&tasks, true)?, feed, names))
     }
 
     /// The tasks for the splits that have no output yet, and a name for the output of each split.
-    fn missing_splits(&mut self, splits: Vec<Unit>) -> Result<(Vec<Vec<Unit>>, OutputNames)> {
-        let ids: Vec<String> = splits.iter().map(|split| split_id(&self.pins[split.file], split)).collect();
+    fn missing_splits(&mut self, splits: Vec<Split>) -> Result<(Vec<Vec<Split>>, OutputNames)> {
+        let ids: Vec<String> = splits.iter().map(|split| split_id(&self.snapshots[split.file], split)).collect();
         let done = self.existing.splits(&ids.iter().cloned().collect())?;
         let missing = (0..splits.len()).filter(|index| !done.contains(ids[*index].as_str())).collect();
         let tasks = self.tasks_of(missing, splits.len());
@@ -111,10 +115,10 @@ impl InputPlanner<'_> {
 
     fn objects(&mut self, patterns: &[String]) -> Result<Mapping> {
         let (names, mut taken, mut missing) = (names_below(patterns), BTreeSet::new(), Vec::new());
-        for (file, pin) in self.pins.iter().enumerate() {
-            let name = names.of(&pin.name, 0, 0);
+        for (file, snapshot) in self.snapshots.iter().enumerate() {
+            let name = names.of(&snapshot.name, 0, 0);
             if !self.existing.contains(&name) {
-                missing.push(Unit { file, start: 0, end: pin.bytes });
+                missing.push(Split { file, start: 0, end: snapshot.bytes });
             }
             if let Some(name) = taken.replace(name) {
                 return Err(Error::invalid(
@@ -123,7 +127,7 @@ impl InputPlanner<'_> {
                 ));
             }
         }
-        let tasks = self.tasks_of(missing, self.pins.len());
+        let tasks = self.tasks_of(missing, self.snapshots.len());
         Ok((self.scan(&tasks, false)?, Feed::Objects, names))
     }
 
@@ -143,20 +147,20 @@ impl InputPlanner<'_> {
         group_by_count(missing)
     }
 
-    fn scan(&self, tasks: &[Vec<Unit>], is_lines: bool) -> Result<Arc<dyn ExecutionPlan>> {
-        let file = |pin: &Pin| ScanFile {
-            key: pin.key.clone(),
+    fn scan(&self, tasks: &[Vec<Split>], is_lines: bool) -> Result<Arc<dyn ExecutionPlan>> {
+        let file = |snapshot: &FileSnapshot| ScanFile {
+            key: snapshot.key.clone(),
             columns: Vec::new(),
             dialect: Dialect::new(b'\t'),
-            compression: if is_lines { Compression::of_name(&pin.name).0 } else { Compression::None },
+            compression: if is_lines { Compression::of_name(&snapshot.name).0 } else { Compression::None },
             encoding: Encoding::Utf8,
             path_values: Vec::new(),
         };
-        let slice = |unit: &Unit| Slice { file: unit.file as u32, start: unit.start, end: unit.end };
+        let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };
         let scan = RecordScan {
             reader: Reader::Pieces { is_lines },
-            files: self.pins.iter().map(file).collect(),
-            partitions: tasks.iter().map(|units| units.iter().map(slice).collect()).collect(),
+            files: self.snapshots.iter().map(file).collect(),
+            partitions: tasks.iter().map(|splits| splits.iter().map(slice).collect()).collect(),
             projection: vec![0, 1],
             limit: None,
             told: Vec::new(),
@@ -200,26 +204,26 @@ fn batches(table: &[u8]) -> Result<Arc<dyn ExecutionPlan>> {
 }
 
 /// The objects that names, folders and patterns stand for, each once.
-async fn pin_files(patterns: &[String], planning: &Arc<dyn Planning>) -> Result<Vec<Pin>> {
-    only_here(patterns.iter().map(String::as_str))?;
-    let (mut pins, mut names) = (Vec::new(), BTreeSet::new());
+async fn pin_files(patterns: &[String], planning: &Arc<dyn Planning>) -> Result<Vec<FileSnapshot>> {
+    refuse_remote_tables(patterns.iter().map(String::as_str))?;
+    let (mut snapshots, mut names) = (Vec::new(), BTreeSet::new());
     for pattern in patterns {
         for file in planning.resolve(pattern.clone()).await? {
             if names.insert(file.name.clone()) {
-                pins.push(Pin::new(file)?);
+                snapshots.push(FileSnapshot::new(file)?);
             }
         }
     }
-    if pins.is_empty() {
+    if snapshots.is_empty() {
         return Err(Error::invalid("a program without input", "name some: --input 'logs/**'"));
     }
-    if pins.len() > TABLE_FILES_MAX {
+    if snapshots.len() > TABLE_FILES_MAX {
         return Err(Error::invalid(
-            format!("the input has {} objects; a job reads at most {TABLE_FILES_MAX}", pins.len()),
+            format!("the input has {} objects; a job reads at most {TABLE_FILES_MAX}", snapshots.len()),
             "name fewer of them, or put them together into larger ones",
         ));
     }
-    Ok(pins)
+    Ok(snapshots)
 }
 
 /// What objects that are given whole are called in the output.

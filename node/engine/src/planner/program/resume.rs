@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use shoal_ports::Planning;
-use shoal_tables::snapshot::Pin;
-use shoal_tables::table::Unit;
+use shoal_tables::snapshot::FileSnapshot;
+use shoal_tables::table::Split;
 use shoal_types::{Error, Result};
 
 use super::Request;
@@ -81,8 +81,9 @@ impl ExistingOutput {
 }
 
 /// Identifies a range of one version of a file.
-pub(super) fn split_id(pin: &Pin, split: &Unit) -> String {
-    blake3::hash(format!("{} {} {}", pin.key, split.start, split.end).as_bytes()).to_hex()[..SPLIT_ID_DIGITS].to_owned()
+pub(super) fn split_id(snapshot: &FileSnapshot, split: &Split) -> String {
+    blake3::hash(format!("{} {} {}", snapshot.key, split.start, split.end).as_bytes()).to_hex()[..SPLIT_ID_DIGITS]
+        .to_owned()
 }
 
 /// The name of a split's output: `part-00003-5d41402abc4b.txt`.

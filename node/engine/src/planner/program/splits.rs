@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use shoal_tables::scan::{Compression, MAGIC_BYTES};
-use shoal_tables::snapshot::{Pin, PinSource, PinStore};
-use shoal_tables::table::{Unit, aligned};
+use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
+use shoal_tables::table::{Split, align_to_records};
 use shoal_types::{Error, Format, Result};
 
 use super::headers::{is_csv, prefix};
@@ -27,8 +27,8 @@ const TASKS_MAX: usize = 1024;
 
 /// Cuts files at the ends of lines.
 pub(super) struct Splitter<'a> {
-    pub(super) pins: &'a [Pin],
-    pub(super) store: &'a Arc<PinStore>,
+    pub(super) snapshots: &'a [FileSnapshot],
+    pub(super) store: &'a Arc<SnapshotStore>,
     /// The bytes that a task reads at most, while there are few tasks.
     pub(super) task_bytes_max: u64,
     /// Whether a newline within the quotes of a local CSV file ends no line. This reads the whole file.
@@ -37,22 +37,22 @@ pub(super) struct Splitter<'a> {
 
 impl Splitter<'_> {
     /// Tasks of about the same cost.
-    pub(super) async fn balanced_tasks(&self) -> Result<Vec<Vec<Unit>>> {
-        let total = self.pins.iter().map(|pin| pin.bytes + START_BYTES).sum::<u64>();
+    pub(super) async fn balanced_tasks(&self) -> Result<Vec<Vec<Split>>> {
+        let total = self.snapshots.iter().map(|snapshot| snapshot.bytes + START_BYTES).sum::<u64>();
         let target = self.target(total, MAP_BYTES_MIN);
-        let mut units = Vec::new();
-        for file in 0..self.pins.len() {
-            units.extend(self.cut(file, target).await?);
+        let mut splits = Vec::new();
+        for file in 0..self.snapshots.len() {
+            splits.extend(self.cut(file, target).await?);
         }
-        Ok(group_by_cost(&units, target))
+        Ok(group_by_cost(&splits, target))
     }
 
     /// Splits that depend on their own file alone, so that they are the same when a job resumes
     /// with other files changed or added.
-    pub(super) async fn stable_splits(&self) -> Result<Vec<Unit>> {
+    pub(super) async fn stable_splits(&self) -> Result<Vec<Split>> {
         let mut splits = Vec::new();
-        for (file, pin) in self.pins.iter().enumerate() {
-            let target = self.target(pin.bytes, STABLE_SPLIT_BYTES_MIN);
+        for (file, snapshot) in self.snapshots.iter().enumerate() {
+            let target = self.target(snapshot.bytes, STABLE_SPLIT_BYTES_MIN);
             splits.extend(group_by_cost(&self.cut(file, target).await?, target).concat());
         }
         Ok(splits)
@@ -64,55 +64,55 @@ impl Splitter<'_> {
     }
 
     /// The parts of a file that begin and end where lines do. A compressed file is one part.
-    async fn cut(&self, file: usize, target: u64) -> Result<Vec<Unit>> {
-        let pin = &self.pins[file];
-        let may_be_cut = match &pin.source {
-            PinSource::Object(manifest) => {
+    async fn cut(&self, file: usize, target: u64) -> Result<Vec<Split>> {
+        let snapshot = &self.snapshots[file];
+        let may_be_cut = match &snapshot.source {
+            SnapshotSource::Object(manifest) => {
                 matches!(manifest.format, Format::Csv | Format::Json | Format::Text) && manifest.chunks.len() > 1
             }
-            PinSource::Local { .. } => pin.bytes > target,
+            SnapshotSource::Local { .. } => snapshot.bytes > target,
         };
         if !may_be_cut
-            || Compression::of_name(&pin.name).0 != Compression::None
-            || Compression::of_magic(&prefix(pin, self.store, MAGIC_BYTES).await?).is_some()
+            || Compression::of_name(&snapshot.name).0 != Compression::None
+            || Compression::of_magic(&prefix(snapshot, self.store, MAGIC_BYTES).await?).is_some()
         {
-            return Ok(vec![Unit { file, start: 0, end: pin.bytes }]);
+            return Ok(vec![Split { file, start: 0, end: snapshot.bytes }]);
         }
-        let ranges = match &pin.source {
-            PinSource::Object(manifest) => {
+        let ranges = match &snapshot.source {
+            SnapshotSource::Object(manifest) => {
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            PinSource::Local { path, .. } => {
-                let (path, bytes) = (path.clone(), pin.bytes);
-                let csv = (self.respects_quotes && is_csv(pin)).then(|| pin.name.clone());
-                tokio::task::spawn_blocking(move || aligned(&path, bytes, target, csv.as_deref()))
+            SnapshotSource::Local { path, .. } => {
+                let (path, bytes) = (path.clone(), snapshot.bytes);
+                let csv = (self.respects_quotes && is_csv(snapshot)).then(|| snapshot.name.clone());
+                tokio::task::spawn_blocking(move || align_to_records(&path, bytes, target, csv.as_deref()))
                     .await
                     .map_err(|error| Error::bug(format!("cutting a file was interrupted: {error}")))?
-                    .map_err(|error| Error::invalid(format!("cannot read '{}': {error}", pin.name), ""))?
+                    .map_err(|error| Error::invalid(format!("cannot read '{}': {error}", snapshot.name), ""))?
             }
         };
-        Ok(ranges.into_iter().map(|(start, end)| Unit { file, start, end }).collect())
+        Ok(ranges.into_iter().map(|(start, end)| Split { file, start, end }).collect())
     }
 }
 
 /// Puts adjacent units into one task while they cost less than reading `target` bytes.
 /// Parts of an object that touch become one.
-fn group_by_cost(units: &[Unit], target: u64) -> Vec<Vec<Unit>> {
-    let mut tasks: Vec<Vec<Unit>> = Vec::new();
+fn group_by_cost(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
+    let mut tasks: Vec<Vec<Split>> = Vec::new();
     let mut filled = 0;
-    for unit in units {
-        let cost = unit.bytes() + if unit.start == 0 { START_BYTES } else { 0 };
+    for split in splits {
+        let cost = split.bytes() + if split.start == 0 { START_BYTES } else { 0 };
         match tasks.last_mut() {
             Some(task) if filled + cost <= target => {
                 filled += cost;
                 match task.last_mut() {
-                    Some(last) if last.file == unit.file && last.end == unit.start => last.end = unit.end,
-                    _ => task.push(*unit),
+                    Some(last) if last.file == split.file && last.end == split.start => last.end = split.end,
+                    _ => task.push(*split),
                 }
             }
             _ => {
                 filled = cost;
-                tasks.push(vec![*unit]);
+                tasks.push(vec![*split]);
             }
         }
     }
@@ -138,11 +138,11 @@ mod tests {
 
     #[test]
     fn small_objects_share_a_task_and_parts_of_one_are_read_as_one() {
-        let unit = |file, start, end| Unit { file, start, end };
-        let units = [unit(0, 0, 4), unit(0, 4, 8), unit(1, 0, 2), unit(2, 0, 1)];
+        let split = |file, start, end| Split { file, start, end };
+        let splits = [split(0, 0, 4), split(0, 4, 8), split(1, 0, 2), split(2, 0, 1)];
         let target = 2 * START_BYTES + 10;
-        assert_eq!(group_by_cost(&units, target), [vec![unit(0, 0, 8), unit(1, 0, 2)], vec![unit(2, 0, 1)]]);
-        assert_eq!(group_by_cost(&units[2..], START_BYTES).len(), 2);
+        assert_eq!(group_by_cost(&splits, target), [vec![split(0, 0, 8), split(1, 0, 2)], vec![split(2, 0, 1)]]);
+        assert_eq!(group_by_cost(&splits[2..], START_BYTES).len(), 2);
     }
 
     #[test]

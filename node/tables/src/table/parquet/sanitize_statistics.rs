@@ -39,9 +39,9 @@ use parquet::file::statistics::Statistics;
 /// Reads Parquet files by DataFusion's reader, which believes all statistics
 /// that it is shown.
 #[derive(Debug)]
-pub(crate) struct BelievedReaders(CachedParquetFileReaderFactory);
+pub(crate) struct SanitizingReaderFactory(CachedParquetFileReaderFactory);
 
-impl BelievedReaders {
+impl SanitizingReaderFactory {
     /// Readers of the plan's pinned files, with the footers that others have read.
     pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
         let footers = env.cache_manager.get_file_metadata_cache();
@@ -49,7 +49,7 @@ impl BelievedReaders {
     }
 }
 
-impl ParquetFileReaderFactory for BelievedReaders {
+impl ParquetFileReaderFactory for SanitizingReaderFactory {
     fn create_reader(
         &self,
         partition: usize,
@@ -57,13 +57,13 @@ impl ParquetFileReaderFactory for BelievedReaders {
         footer_bytes_guess: Option<usize>,
         metrics: &ExecutionPlanMetricsSet,
     ) -> DfResult<Box<dyn AsyncFileReader + Send>> {
-        Ok(Box::new(BelievedReader(self.0.create_reader(partition, file, footer_bytes_guess, metrics)?)))
+        Ok(Box::new(SanitizingReader(self.0.create_reader(partition, file, footer_bytes_guess, metrics)?)))
     }
 }
 
-struct BelievedReader(Box<dyn AsyncFileReader + Send>);
+struct SanitizingReader(Box<dyn AsyncFileReader + Send>);
 
-impl AsyncFileReader for BelievedReader {
+impl AsyncFileReader for SanitizingReader {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, ParquetResult<Bytes>> {
         self.0.get_bytes(range)
     }
@@ -82,7 +82,7 @@ impl AsyncFileReader for BelievedReader {
 
 /// A plan that was decoded, whose Parquet scans believe no more than those of
 /// the planner did: how files are read is no part of a plan's encoding.
-pub fn with_believed_statistics(
+pub fn with_sanitized_statistics(
     plan: Arc<dyn ExecutionPlan>,
     context: &TaskContext,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
@@ -94,7 +94,7 @@ pub fn with_believed_statistics(
         let Some(source) = config.file_source().downcast_ref::<ParquetSource>() else {
             return Ok(Transformed::no(node));
         };
-        let readers = BelievedReaders::new(&context.runtime_env(), &config.object_store_url)?;
+        let readers = SanitizingReaderFactory::new(&context.runtime_env(), &config.object_store_url)?;
         let source = source.clone().with_parquet_file_reader_factory(Arc::new(readers));
         let config = FileScanConfigBuilder::from(config.clone()).with_source(Arc::new(source)).build();
         Ok(Transformed::yes(DataSourceExec::from_data_source(config) as Arc<dyn ExecutionPlan>))
@@ -118,20 +118,20 @@ pub(super) fn believed(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<Parq
             doubted.insert((at, column_at));
         }
     }
-    let pages = builder.take_page_index().map(|all| Arc::new(BelievedPages { all, doubted }) as _);
+    let pages = builder.take_page_index().map(|all| Arc::new(SanitizedPageIndex { all, doubted }) as _);
     Ok(Arc::new(builder.set_row_groups(groups).set_page_index(pages).build()))
 }
 
 /// Where the pages of a file lie, and the least and greatest values of those
 /// whose column is not doubted.
 #[derive(Debug)]
-struct BelievedPages {
+struct SanitizedPageIndex {
     all: Arc<dyn PageIndexProvider>,
     /// Row groups and columns.
     doubted: HashSet<(usize, usize)>,
 }
 
-impl PageIndexProvider for BelievedPages {
+impl PageIndexProvider for SanitizedPageIndex {
     fn has_offset_indexes(&self) -> bool {
         self.all.has_offset_indexes()
     }
