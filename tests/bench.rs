@@ -92,3 +92,12 @@ fn small_queries_are_timed_beside_those_of_another_binary() {
         check_ratio(number(query, "ratio"), number(mesh, "p50_ms"), number(versus, "p50_ms"));
     }
 }
+
+#[test]
+fn the_first_run_of_a_query_is_timed_in_a_new_process() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = ["bench", "tpch", "--sf", "0.001", "--queries", "6", "--runs", "1", "--cold", "--json"];
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    check_above_zero(&report, &["mesh_seconds", "versus_seconds"]);
+    assert_eq!(report["queries"][0]["equal"], true, "{report}");
+}

@@ -17,6 +17,7 @@ use crate::tpch_data;
 #[command(after_help = "Examples:
   shoal bench tpch --sf 1 --versus datafusion
   shoal bench tpch --sf 1 --versus duckdb --python venv/bin/python
+  shoal bench tpch --sf 1 --versus duckdb --python venv/bin/python --cold
   shoal bench tpch --sf 10 --peers 3 --queries 1,6,18 --data /tmp/tpch --json")]
 pub(super) struct TpchArgs {
     /// The scale factor.
@@ -47,6 +48,10 @@ pub(super) struct TpchArgs {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
     runs: u16,
 
+    /// Time a first run: a new `shoal sql` process over the files for each run, with no decoded columns and no plan.
+    #[arg(long, conflicts_with_all = ["peers", "memory"])]
+    cold: bool,
+
     /// Where the generated files are kept for the next time; by default they go with the run.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -62,7 +67,8 @@ impl TpchArgs {
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         let report = outcome?;
-        if self.json { stdout::json(&report) } else { report.print("TPC-H", self.versus) }
+        let title = if self.cold { "TPC-H, a new process for each run," } else { "TPC-H" };
+        if self.json { stdout::json(&report) } else { report.print(title, self.versus) }
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
@@ -72,6 +78,9 @@ impl TpchArgs {
             files.push(generate(table, self.sf, &dir).await?);
         }
         let mut comparison = Comparison::start(mesh.client(0)?, self.versus, &self.python, &files, self.runs).await?;
+        if self.cold {
+            comparison.time_new_processes(dir);
+        }
         let mut rows = Vec::new();
         for number in 1..=22 {
             if (self.queries.is_empty() || self.queries.contains(&number))

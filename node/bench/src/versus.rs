@@ -45,6 +45,8 @@ pub(super) struct Comparison {
     other: BaselineEngine,
     /// Counted runs of each query, after one that is not counted.
     runs: u16,
+    /// The folder of the files, if each run is a new process that reads them.
+    cold_folder: Option<PathBuf>,
 }
 
 #[derive(Debug, Serialize)]
@@ -99,7 +101,12 @@ impl Comparison {
             Versus::Duckdb => BaselineEngine::Python(Box::new(PythonEngine::start("duckdb", python, files)?)),
             Versus::Polars => BaselineEngine::Python(Box::new(PythonEngine::start("polars", python, files)?)),
         };
-        Ok(Self { client, other, runs })
+        Ok(Self { client, other, runs, cold_folder: None })
+    }
+
+    /// Times a new `shoal sql` process over the files in `folder`, in the place of the mesh.
+    pub(super) fn time_new_processes(&mut self, folder: PathBuf) {
+        self.cold_folder = Some(folder);
     }
 
     /// Runs a query on both, in turn.
@@ -109,7 +116,10 @@ impl Comparison {
         for run in 0..=self.runs {
             let started = Instant::now();
             let (batches, stages, tasks) = query_on_mesh(&self.client, sql).await?;
-            let mesh_seconds = started.elapsed().as_secs_f64();
+            let mesh_seconds = match &self.cold_folder {
+                Some(folder) => seconds_in_new_process(folder, sql).await?,
+                None => started.elapsed().as_secs_f64(),
+            };
             let (versus_seconds, same) = self.other.run(sql, &batches).await?;
             equal &= same;
             shape = (stages, tasks);
@@ -167,6 +177,20 @@ async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, 
         }
     }
     Err(Failure::mesh("the answer ended before it was whole", ""))
+}
+
+/// Runs a query in a process that has decoded and planned nothing. Its start is counted.
+async fn seconds_in_new_process(folder: &Path, sql: &str) -> Result<f64, Failure> {
+    let failed = |why: String| Failure::request(format!("shoal sql failed: {why}"), "");
+    let shoal = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
+    let mut command = tokio::process::Command::new(shoal);
+    command.args(["sql", "--local", "--format", "csv", "--", sql]).current_dir(folder).kill_on_drop(true);
+    let started = Instant::now();
+    let output = command.output().await.map_err(|error| failed(error.to_string()))?;
+    if !output.status.success() {
+        return Err(failed(String::from_utf8_lossy(&output.stderr).into_owned()));
+    }
+    Ok(started.elapsed().as_secs_f64())
 }
 
 impl Report {
