@@ -1,3 +1,5 @@
+//! Decodes the frames of a query's answer, an Arrow IPC stream, into record batches.
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -11,25 +13,24 @@ use arrow::ipc::root_as_message;
 use bytes::Bytes;
 use shoal_types::{Error, Result};
 
-/// A message's metadata is at most this long: some hundred bytes per column.
+/// The largest metadata of a message. A column takes a few hundred bytes.
 pub const METADATA_BYTES_MAX: usize = 64 << 20;
 
-/// A message's body is at most this long. Most are below a frame; only a
-/// row with a very large value comes near.
+/// The largest body of a message. Most fit in a frame; only a very large value comes near the limit.
 const BODY_BYTES_MAX: usize = 4 << 30;
 
-/// The marker with which a message begins, before the length of its metadata.
+/// The marker that starts a message, before the length of its metadata.
 pub const CONTINUATION: [u8; 4] = [0xff; 4];
 pub const PREFIX_BYTES: usize = 8;
 
-/// Reads the frames of an answer as they come.
+/// Decodes the frames of an answer incrementally.
 ///
 /// A frame holds at most one message, so it completes at most one batch. The
 /// schema is known once the first message is complete, which is most often
 /// the first frame.
 #[derive(Default)]
 pub struct AnswerReader {
-    /// What has come of a message of several frames.
+    /// The bytes received so far of a message that spans frames.
     pending: Vec<u8>,
     schema: Option<SchemaRef>,
 }
@@ -39,7 +40,7 @@ impl AnswerReader {
         Self::default()
     }
 
-    /// Takes a frame; gives the batch that it completes.
+    /// Adds a frame and returns the batch that it completes, if any.
     pub fn push(&mut self, frame: Bytes) -> Result<Option<RecordBatch>> {
         let message: Buffer = if self.pending.is_empty() && is_complete(&frame)? {
             frame.into()
@@ -53,12 +54,12 @@ impl AnswerReader {
         self.read(&message).map_err(|error| bad(error.to_string()))
     }
 
-    /// The columns, once they are known.
+    /// Returns the schema, once it has arrived.
     pub fn schema(&self) -> Option<SchemaRef> {
         self.schema.clone()
     }
 
-    /// Says that no more frames come; an error when a message is incomplete.
+    /// Ends the stream. Fails if a message is incomplete.
     pub fn finish(self) -> Result<()> {
         if self.pending.is_empty() { Ok(()) } else { Err(bad("the frames end within a message".into())) }
     }
@@ -82,14 +83,14 @@ impl AnswerReader {
     }
 }
 
-/// The lengths of metadata and body of a message, once its metadata is there.
+/// Returns the lengths of a message's metadata and body, once the metadata is complete.
 pub fn lengths(bytes: &[u8]) -> Option<(usize, usize)> {
     let metadata = u32::from_le_bytes(bytes.get(4..PREFIX_BYTES)?.try_into().ok()?) as usize;
     let message = root_as_message(bytes.get(PREFIX_BYTES..PREFIX_BYTES + metadata)?).ok()?;
     Some((metadata, usize::try_from(message.bodyLength()).ok()?))
 }
 
-/// Whether the bytes are a message, whole; an error when they cannot become one.
+/// Whether the bytes are exactly one message. Fails if more bytes cannot make them one.
 fn is_complete(bytes: &[u8]) -> Result<bool> {
     let Some(prefix) = bytes.get(..PREFIX_BYTES) else { return Ok(false) };
     let (marker, length) = prefix.split_at(4);
@@ -115,7 +116,7 @@ fn bad(what: String) -> Error {
     Error::BadFrame { what: format!("an exchange frame: {what}") }
 }
 
-/// All batches of an answer, and its schema.
+/// Decodes a complete answer into its schema and batches.
 pub fn read_frames(frames: impl IntoIterator<Item = Bytes>) -> Result<(SchemaRef, Vec<RecordBatch>)> {
     let mut reader = AnswerReader::new();
     let mut batches = Vec::new();

@@ -17,8 +17,7 @@ pub const RECORD_BYTES_MAX: usize = 64 << 20;
 /// A stream of batches whose schema the reader knows.
 pub type BatchStream = BoxStream<'static, DfResult<RecordBatch>>;
 
-/// Whether values of the type share a dictionary, which streams of several
-/// producers cannot.
+/// Whether a type contains a dictionary. Streams from several producers cannot share one.
 pub fn has_dictionary(data_type: &DataType) -> bool {
     match data_type {
         DataType::Dictionary(_, _) | DataType::RunEndEncoded(_, _) => true,

@@ -1,4 +1,4 @@
-//! Bloom filters of join keys, which drop rows without a partner early.
+//! Bloom filters over join keys, which drop unmatched rows early.
 
 use std::sync::Arc;
 
@@ -11,22 +11,22 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 
-/// No filter is made of more keys. It has 16 MiB then.
+/// The most keys in a filter, which then takes 16 MiB.
 pub const BLOOM_KEYS_MAX: usize = 4 << 20;
 
-/// With one hash function, at most one in so many other keys passes.
+/// With one hash function, the false-positive rate is at most one in this many.
 const BITS_PER_KEY: usize = 32;
 
-/// A smaller filter would be no faster: this one fits the first cache of a core.
+/// The smallest filter. It fits a core's L1 cache, so a smaller one would be no faster.
 const BITS_MIN: usize = 1 << 18;
 
-/// A filter that dropped too little is tried again after at most so many batches.
+/// The most batches that an unselective filter skips before it is tried again.
 const PAUSE_BATCHES_MAX: usize = 64;
 
-/// A set that has all keys that it was made of, and a few others.
+/// A set of key hashes with false positives but no false negatives.
 #[derive(Debug)]
 pub struct BloomFilter {
-    /// A power of two of them.
+    /// The bits. The number of words is a power of two.
     words: Vec<u64>,
 }
 
@@ -49,7 +49,7 @@ impl BloomFilter {
     }
 }
 
-/// A hash of each row's key. NULL is a key like any other.
+/// Hashes each row's key. NULL hashes like any other value.
 pub fn key_hashes(keys: &[ArrayRef]) -> DfResult<Vec<u32>> {
     match keys {
         [key] if *key.data_type() == DataType::Int64 => Ok(number_hashes(key.as_primitive::<Int64Type>())),
@@ -62,7 +62,7 @@ pub fn key_hashes(keys: &[ArrayRef]) -> DfResult<Vec<u32>> {
     }
 }
 
-/// Runs of 512 numbers stay together, so that sorted keys look at memory nearby.
+/// Hashes integers. Runs of 512 stay adjacent, so sorted keys touch nearby memory.
 fn number_hashes<T: ArrowPrimitiveType<Native: Into<i64>>>(numbers: &PrimitiveArray<T>) -> Vec<u32> {
     let hash = |number: T::Native| {
         let number = number.into().cast_unsigned();
@@ -78,12 +78,12 @@ fn mixed(number: u64) -> u32 {
     (number.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) as u32
 }
 
-/// Drops the rows of a stream that a filter rules out, as long as that pays.
+/// Applies a Bloom filter to a stream, and backs off while it drops too few rows.
 #[derive(Debug)]
 pub struct RuntimeFilter {
     bloom: Arc<BloomFilter>,
     keys: Vec<Arc<dyn PhysicalExpr>>,
-    /// Batches of the last pause, and those that are left of it.
+    /// The length of the last pause in batches; `paused` counts those that remain.
     pause: usize,
     paused: usize,
 }
@@ -93,7 +93,7 @@ impl RuntimeFilter {
         Self { bloom, keys, pause: 0, paused: 0 }
     }
 
-    /// The rows that may have a partner; all, if that is more than half of them.
+    /// Returns the rows that may match, or the whole batch if more than half may.
     pub fn filter(&mut self, batch: RecordBatch) -> DfResult<RecordBatch> {
         if self.paused > 0 {
             self.paused -= 1;

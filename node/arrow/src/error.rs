@@ -1,4 +1,4 @@
-//! What DataFusion says went wrong, as the mesh says it.
+//! Converts between DataFusion's errors and Shoal's.
 
 mod diagnostics;
 
@@ -11,13 +11,12 @@ use shoal_types::Error;
 
 pub use diagnostics::{parser_stop, refuse_remote_tables, source_position, syntax_error};
 
-/// A mesh error on its way through DataFusion.
+/// Wraps a Shoal error so that it can pass through DataFusion.
 pub fn external(error: Error) -> DataFusionError {
     DataFusionError::External(Box::new(error))
 }
 
-/// The mesh's error for one of DataFusion's met while a query was planned:
-/// what is wrong with the query is the user's.
+/// Converts an error raised during planning. A fault in the query becomes a user error.
 pub fn planning_error(error: DataFusionError) -> Error {
     if let Some(error) = find_mesh_error(&error) {
         return error;
@@ -31,8 +30,7 @@ pub fn planning_error(error: DataFusionError) -> Error {
     }
 }
 
-/// The mesh's error for one of DataFusion's met while a task ran.
-/// `object` names what the task reads, for errors in data.
+/// Converts an error raised while a task ran. `object` names the task's input, for data errors.
 pub fn execution_error(error: DataFusionError, object: &str) -> Error {
     if let Some(error) = find_mesh_error(&error) {
         return error;
@@ -61,10 +59,10 @@ pub fn execution_error(error: DataFusionError, object: &str) -> Error {
     }
 }
 
-/// The mesh error that DataFusion carried, however deep it is wrapped.
+/// Finds a Shoal error in the chain of causes.
 pub fn find_mesh_error(error: &DataFusionError) -> Option<Error> {
     let mut next: Option<&(dyn StdError + 'static)> = Some(error);
-    // A cause of a cause of a cause: nothing real is deeper than this.
+    // No real chain of causes is deeper than this.
     const DEPTH_MAX: usize = 64;
     for _ in 0..DEPTH_MAX {
         let at = next?;
@@ -86,7 +84,7 @@ pub fn find_mesh_error(error: &DataFusionError) -> Option<Error> {
     None
 }
 
-/// What one of DataFusion's errors wraps.
+/// Returns the error that a DataFusion error wraps.
 fn inner(error: &DataFusionError) -> Option<&(dyn StdError + 'static)> {
     match error {
         DataFusionError::ArrowError(inner, _) => Some(inner.as_ref()),
@@ -101,7 +99,7 @@ fn inner(error: &DataFusionError) -> Option<&(dyn StdError + 'static)> {
     }
 }
 
-/// The innermost of DataFusion's own errors.
+/// Returns the innermost DataFusion error.
 fn root(error: &DataFusionError) -> &DataFusionError {
     let mut at = error;
     while let Some(next) = inner(at).and_then(|inner| inner.downcast_ref::<DataFusionError>()) {
@@ -117,7 +115,7 @@ fn exhausted(error: &DataFusionError) -> Option<String> {
     }
 }
 
-/// The words of an error about the data itself.
+/// Returns the message of an error caused by malformed data.
 fn data_error(error: &DataFusionError) -> Option<String> {
     match root(error) {
         DataFusionError::ParquetError(error) => Some(error.to_string()),
@@ -147,7 +145,7 @@ fn arithmetic(error: &ArrowError) -> bool {
     )
 }
 
-/// The error of a value with which something cannot be computed.
+/// Converts an arithmetic or cast error to a user error with a hint.
 fn computing(error: &ArrowError) -> Error {
     let (what, hint) = match error {
         ArrowError::DivideByZero => ("division by zero".to_owned(), "nullif(…, 0) as the divisor gives NULL instead"),

@@ -1,4 +1,4 @@
-//! The fingerprint of rows: the same for the same rows in any order.
+//! Computes a fingerprint of rows that does not depend on their order.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub fn fingerprint<'a>(batches: impl IntoIterator<Item = &'a RecordBatch>) -> Re
     Ok(summer.sum)
 }
 
-/// A fingerprint under way.
+/// Accumulates a fingerprint batch by batch.
 #[derive(Default)]
 pub struct Fingerprinter {
     rows: Option<(Vec<DataType>, RowConverter)>,
@@ -59,21 +59,21 @@ impl Fingerprinter {
     }
 }
 
-/// The column in the plainest layout of its type.
+/// Casts a column to the canonical layout of its type.
 fn plain(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     let wanted = plain_type(column.data_type());
     let column = if &wanted == column.data_type() { Arc::clone(column) } else { cast(column, &wanted)? };
     if RowConverter::supports_fields(&[SortField::new(wanted)]) {
         return Ok(column);
     }
-    // Types without an order, as maps: their text stands for them.
+    // Unordered types, such as maps, are hashed as text.
     let options = FormatOptions::default().with_null("\u{0}");
     let texts = ArrayFormatter::try_new(column.as_ref(), &options)?;
     let texts = (0..column.len()).map(|row| texts.value(row).try_to_string()).collect::<Result<Vec<_>, _>>()?;
     Ok(Arc::new(arrow::array::StringArray::from(texts)))
 }
 
-/// The type of the same values without dictionaries, views and wide offsets.
+/// Returns the equivalent type without dictionaries, views and wide offsets.
 pub fn plain_type(data_type: &DataType) -> DataType {
     let field =
         |field: &FieldRef| -> FieldRef { Arc::new(Field::new(field.name(), plain_type(field.data_type()), true)) };

@@ -7,13 +7,13 @@ use arrow::buffer::{Buffer, OffsetBuffer};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::error::ArrowError;
 
-/// Columns `object` and `data`.
+/// Returns the schema, with the columns `object` and `data`.
 pub fn pieces_schema() -> SchemaRef {
     let columns = [Field::new("object", DataType::Utf8, false), Field::new("data", DataType::Binary, false)];
     Arc::new(Schema::new(columns.to_vec()))
 }
 
-/// One piece of an object.
+/// Builds a one-row batch from a piece of an object.
 pub fn piece(schema: &SchemaRef, object: &str, data: Vec<u8>) -> Result<RecordBatch, ArrowError> {
     let offsets = OffsetBuffer::from_lengths([data.len()]);
     let data = BinaryArray::try_new(offsets, Buffer::from_vec(data), None)?;

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How a query wants a table read.
+/// The reader that a query selects for a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableKind {
-    /// By its format and name.
+    /// The table's format and name select the reader.
     ByName,
     Parquet,
     Avro,

@@ -1,4 +1,4 @@
-//! What types are called in SQL.
+//! Maps Arrow types to their SQL names.
 
 use arrow::datatypes::{DataType, IntervalUnit};
 

@@ -1,15 +1,16 @@
-//! Names without quotes, found whatever their capitals, and columns that a
-//! join has merged.
+//! Binds each name in a statement to a column, before DataFusion plans it.
 //!
-//! DataFusion makes small letters of every name without quotes, and so finds
-//! no column that a file spells with capitals. And after `JOIN … USING (k)` it
-//! takes one side's `k` for that of both, which is NULL where the other side
-//! alone has a row (apache/datafusion#22881). Both are decided here, before it
-//! plans: each name in the statement becomes the column that it means, in
-//! quotes, as its table spells it.
+//! ```text
+//! before:  SELECT price FROM t      -- the file spells it Price
+//! after:   SELECT "Price" FROM t
+//! ```
 //!
-//! What is not known here, as the columns of a table function, stays as it is
-//! written and is DataFusion's to find.
+//! DataFusion lowercases unquoted names, so it misses columns that a file spells with capitals.
+//! After `JOIN … USING (k)` it also takes `k` from one side, which is NULL where only the other
+//! side has a row (apache/datafusion#22881). The binder replaces each name by its column, quoted
+//! and spelled as in the table.
+//!
+//! Names that the binder cannot know, such as the columns of a table function, are left to DataFusion.
 
 mod asof;
 mod columns_expression;
@@ -31,10 +32,10 @@ use crate::walk::walk;
 pub(crate) use columns_expression::has_columns;
 use scope::{Column, Relation, Scope, spelled};
 
-/// The columns of the statement's tables, by the path of their names.
+/// The schemas of a statement's tables, keyed by the parts of each table's name.
 pub type ColumnsByTable = HashMap<Vec<String>, SchemaRef>;
 
-/// Puts the column that is meant in the place of each name.
+/// Replaces each name in a query by the column that it refers to.
 pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
@@ -45,13 +46,13 @@ pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable) -> Result<
 
 struct Resolver<'a> {
     tables: &'a ColumnsByTable,
-    /// What WITH has named, the innermost last.
+    /// The common table expressions in scope, innermost last.
     common: Vec<(String, Relation)>,
-    /// The rows that can be named, the innermost last.
+    /// The open scopes, innermost last.
     scopes: Vec<Scope>,
 }
 
-/// Which of a select's names an expression sees before the others.
+/// Whether a name resolves to an input column or an output column first.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum First {
     Inputs,
@@ -59,14 +60,14 @@ enum First {
 }
 
 impl Resolver<'_> {
-    /// Resolves a query, and gives the columns of its answer.
+    /// Binds a query and returns its output columns.
     fn query(&mut self, query: &mut Query) -> Result<Relation> {
         let known = self.common.len();
         let recursive = query.with.as_ref().is_some_and(|with| with.recursive);
         for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
             let name = scope::folded(&table.alias.name);
             let before = self.common.len();
-            // A recursive one may name itself, as what its first part gives.
+            // A recursive CTE may refer to itself. It has the columns of its first branch.
             if let (true, SetExpr::SetOperation { left, .. }) = (recursive, table.query.body.as_ref()) {
                 let mut first = self.body(&mut left.clone())?.0;
                 first.rename(&mut table.alias.columns);
@@ -93,7 +94,7 @@ impl Resolver<'_> {
         Ok(columns)
     }
 
-    /// The columns of a query's body, and of a plain SELECT what ORDER BY may name too.
+    /// Binds a query body. Returns its columns and, for a plain SELECT, the scope of ORDER BY.
     fn body(&mut self, body: &mut SetExpr) -> Result<(Relation, Option<Scope>)> {
         match body {
             SetExpr::Select(select) => self.select(select).map(|(columns, scope)| (columns, Some(scope))),
@@ -153,7 +154,7 @@ impl Resolver<'_> {
         Ok((columns, self.scopes.pop().unwrap_or_default()))
     }
 
-    /// Resolves a table of FROM.
+    /// Binds a table in FROM.
     fn relation(&mut self, factor: &mut TableFactor) -> Result<Relation> {
         let (mut columns, alias) = match factor {
             TableFactor::Table { name, args: None, alias, .. } => {
@@ -181,7 +182,7 @@ impl Resolver<'_> {
                     let right = self.joined(join)?;
                     self.join(&mut join.join_operator, right)?;
                 }
-                // Its tables can be named one by one.
+                // The tables of a nested join stay visible individually.
                 let last = self.scope().relations.pop();
                 return Ok(last.unwrap_or_else(Relation::unknown));
             }
@@ -200,13 +201,13 @@ impl Resolver<'_> {
     fn item(&mut self, item: &mut SelectItem) -> Result<()> {
         match item {
             SelectItem::UnnamedExpr(expr) => {
-                // The column of two tables is called as both call it.
+                // A merged join column keeps the name that both sides share.
                 let name = match expr {
                     Expr::Identifier(name) => self.scope().merged(name).map(|merged| merged.name.clone()),
                     _ => None,
                 };
                 self.expr(expr, First::Inputs)?;
-                // The field of a struct is called as it is, without what is around it.
+                // A struct field is named after the field alone, without its path.
                 if let Expr::CompoundIdentifier(parts) = &*expr
                     && self.scope().is_field(parts)
                     && let Some(name) = parts.last()
@@ -235,7 +236,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// What a select list is called by the query around it.
+    /// Returns the columns that a select list exposes to the enclosing query.
     fn outputs(&mut self, items: &[SelectItem]) -> Relation {
         let scope = self.scope();
         let mut relation = Relation::of(Vec::new());
@@ -276,13 +277,13 @@ impl Resolver<'_> {
     }
 }
 
-/// Resolves the names in one expression.
+/// A visitor that binds the names in one expression.
 struct Names<'r, 'a> {
     resolver: &'r mut Resolver<'a>,
     first: First,
-    /// Subqueries, resolved by themselves and out of the visitor's way.
+    /// Subqueries that are already bound, set aside so that the visitor skips them.
     subqueries: Vec<Query>,
-    /// Parameters of lambda functions, which no column hides.
+    /// Lambda parameters in scope. They shadow columns.
     parameters: Vec<String>,
 }
 
@@ -341,7 +342,7 @@ impl VisitorMut for Names<'_, '_> {
     }
 }
 
-/// What stands for a subquery while the expression around it is visited.
+/// Returns a placeholder for a subquery that is set aside.
 fn nothing() -> Query {
     Query {
         with: None,

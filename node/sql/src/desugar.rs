@@ -16,8 +16,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::Result;
 
-/// Puts a statement into words that DataFusion's planner takes as they are
-/// meant, or refuses what it would overlook.
+/// Rewrites a statement into syntax that DataFusion plans correctly, or refuses what it would ignore.
 pub fn desugar(statement: &mut Statement) -> Result<()> {
     function_macros::desugar(statement)?;
     clauses::desugar(statement)?;
@@ -26,7 +25,7 @@ pub fn desugar(statement: &mut Statement) -> Result<()> {
     Ok(())
 }
 
-/// A call as a statement writes it.
+/// Builds the syntax tree of a function call.
 pub(crate) fn call<const N: usize>(name: &str, args: [Expr; N]) -> Expr {
     let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
     Expr::Function(Function {

@@ -1,17 +1,16 @@
-//! The grammar: that of sqlparser's general dialect, with the operators of
-//! PostgreSQL and DuckDB.
+//! Extends sqlparser's generic dialect with the operators of PostgreSQL and DuckDB.
 //!
-//! | operators, from the tightest | |
+//! | operators, highest precedence first | meaning |
 //! |---|---|
 //! | `::` | cast |
-//! | `->` `->>` | a value within JSON |
+//! | `->` `->>` | JSON extraction |
 //! | unary `-` | |
 //! | `^` `**` | power |
 //! | `*` `/` `//` `%` | |
 //! | `+` `-` | |
-//! | `\|\|` | text put together |
+//! | `\|\|` | concatenation |
 //!
-//! `x -> x + 1` and `lambda x: x + 1` are functions, for arguments of others.
+//! `x -> x + 1` and `lambda x: x + 1` are lambdas, for use as function arguments.
 
 use std::any::TypeId;
 
@@ -23,7 +22,7 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-// The general dialect binds unary minus with 40, and `+` with 30.
+// The generic dialect gives unary minus precedence 40, and `+` 30.
 const WITHIN_JSON: u8 = 60;
 const POWER: u8 = 40;
 const PRODUCT: u8 = 38;
@@ -32,7 +31,7 @@ const CONCATENATION: u8 = 29;
 #[derive(Debug)]
 pub struct ShoalDialect;
 
-/// Answers as the general dialect does.
+/// Delegates these methods to the generic dialect.
 macro_rules! general {
     ($($name:ident)*) => { $(fn $name(&self) -> bool { GenericDialect.$name() })* };
 }
@@ -107,7 +106,7 @@ impl Dialect for ShoalDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
-        // Nobody logs in here, and many files have a column of this name.
+        // Shoal has no logins, and many files have a column named `user`.
         let is_user = matches!(&parser.peek_token_ref().token, Token::Word(word) if word.keyword == Keyword::USER);
         if is_user && parser.peek_nth_token_ref(1).token != Token::LParen {
             let name = parser.parse_identifier();
@@ -143,7 +142,7 @@ impl Dialect for ShoalDialect {
     }
 }
 
-/// `lambda x, y: x + y`.
+/// Parses `lambda x, y: x + y`.
 fn lambda(parser: &mut Parser) -> Result<Expr, ParserError> {
     parser.advance_token();
     let parameters = parser.parse_comma_separated(Parser::parse_identifier)?;
@@ -151,7 +150,7 @@ fn lambda(parser: &mut Parser) -> Result<Expr, ParserError> {
     Ok(function(parameters, parser.parse_expr()?, LambdaSyntax::LambdaKeyword))
 }
 
-/// The names before an arrow: `x`, or `(x, y)`.
+/// Returns the lambda parameters before an arrow: `x` or `(x, y)`.
 fn parameters(expr: &Expr) -> Option<Vec<Ident>> {
     let name = |expr: &Expr| match expr {
         Expr::Identifier(name) => Some(name.clone()),
@@ -173,7 +172,7 @@ fn function(parameters: Vec<Ident>, body: Expr, syntax: LambdaSyntax) -> Expr {
     })
 }
 
-/// A query of the engine's own, to be filled with parts of others.
+/// Parses a query that a rewrite has generated. A syntax error here is a bug.
 pub(crate) fn written(sql: &str) -> shoal_types::Result<Query> {
     let failed = |error| shoal_types::Error::bug(format!("{sql} does not parse: {error}"));
     let mut parser = Parser::new(&ShoalDialect).try_with_sql(sql).map_err(failed)?;
@@ -184,7 +183,7 @@ pub(crate) fn written(sql: &str) -> shoal_types::Result<Query> {
 mod tests {
     use super::*;
 
-    /// The expression with every operation in parentheses.
+    /// Formats an expression with every operation in parentheses.
     fn structure(sql: &str) -> String {
         fn of(expr: &Expr) -> String {
             match expr {

@@ -1,4 +1,25 @@
-//! From SQL text to a bound statement.
+//! Turns SQL text into a statement that DataFusion can plan.
+//!
+//! Shoal accepts much of DuckDB's and PostgreSQL's syntax. DataFusion lacks some of it and silently
+//! ignores some. This crate closes the gap on the syntax tree: it rewrites each such construct, or
+//! refuses it and names an alternative. It reads no files; the caller supplies the schemas of the
+//! tables.
+//!
+//! ```text
+//! script ─▶ statements ─▶ parse ─▶ table_refs, desugar ─▶ bind_names ─▶ DataFusion's planner
+//! ```
+//!
+//! | module | job |
+//! |---|---|
+//! | `script` | splits a script into [`statements`]; handles `COPY` and named queries |
+//! | `statement` | parses one statement into a [`ParsedStatement`] |
+//! | `dialect` | defines the grammar, [`ShoalDialect`] |
+//! | `shorthand` | expands DuckDB shorthand that the parser rejects |
+//! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
+//! | `table_refs` | finds the tables that a statement reads |
+//! | `desugar` | rewrites the functions and clauses of other dialects |
+//! | `binder` | binds each name to a column |
+//! | `walk` | walks syntax trees |
 
 mod binder;
 mod desugar;

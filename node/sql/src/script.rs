@@ -15,15 +15,14 @@ pub use named_queries::{Named, NamedQueries};
 /// One statement of a script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScriptStatement {
-    /// The statement, behind as many blank lines and columns as there are
-    /// before it: so an error names its place in the script.
+    /// The text, padded with blank lines and spaces so that errors report positions in the script.
     pub sql: String,
     /// The line on which it begins, from 1.
     pub line: usize,
 }
 
 impl ScriptStatement {
-    /// The query of `EXPLAIN ANALYZE query`, which is to be run for what it takes.
+    /// Returns the query of `EXPLAIN ANALYZE query`, which the caller runs and measures.
     pub fn analyzed(&self) -> Option<Self> {
         let words = leading_words(&self.sql, 3);
         let is = |at: usize, names: &[&str]| words.get(at).is_some_and(|(word, _)| names.contains(&word.as_str()));
@@ -33,7 +32,7 @@ impl ScriptStatement {
         let end = if is(1, &["ANALYZE", "ANALYSE"]) {
             words[if is(2, &["VERBOSE"]) { 2 } else { 1 }].1
         } else {
-            // As Postgres has it: EXPLAIN (ANALYZE, VERBOSE) query.
+            // PostgreSQL's form: EXPLAIN (ANALYZE, VERBOSE) query.
             let behind = words[0].1;
             let (options, _) = self.sql[behind..].trim_start().strip_prefix('(')?.split_once(')')?;
             let is_asked = |option: &str| {
@@ -47,30 +46,29 @@ impl ScriptStatement {
         Some(Self { sql: blank(&self.sql[..end]) + &self.sql[end..], line: self.line })
     }
 
-    /// What `COPY query TO 'file'` copies, and to where; `None` of other statements.
+    /// Parses `COPY query TO 'file'`; returns `None` for other statements.
     ///
     /// # Errors
-    /// A copy that cannot be made as it is asked for.
+    /// The COPY is malformed or has an unknown option.
     pub fn copied(&self) -> Result<Option<Copied>> {
         copy::copied(self)
     }
 
-    /// Whether it names a query for others, or takes such a name away: see [`NamedQueries`].
+    /// Whether the statement creates or drops a named query; see [`NamedQueries`].
     pub fn names_query(&self) -> bool {
         leading_words(&self.sql, 1).first().is_some_and(|(word, _)| word == "CREATE" || word == "DROP")
     }
 
-    /// The names and patterns of the tables that it reads; none where it is wrong.
+    /// Returns the names and patterns of the tables that it reads; none if it is invalid.
     pub fn tables(&self) -> Vec<String> {
         tables_of(&self.sql)
     }
 }
 
-/// The statements of a script, which semicolons separate. Text that is no SQL
-/// is a statement too, so that running it tells what is wrong.
+/// Splits a script at its semicolons. Invalid SQL becomes a statement too, so that running it reports the error.
 pub fn statements(script: &str) -> Vec<ScriptStatement> {
     let mut tokens = Vec::new();
-    // From where a text or comment has no end, the rest is one statement.
+    // After an unterminated string or comment, the rest is one statement.
     let is_whole = Tokenizer::new(&GenericDialect {}, script).tokenize_with_location_into_buf(&mut tokens).is_ok();
     let mut cursor = Cursor { text: script, at: 0, line: 1, column: 1 };
     let mut statements = Vec::new();
@@ -99,7 +97,7 @@ pub fn statements(script: &str) -> Vec<ScriptStatement> {
     statements
 }
 
-/// Whether the last statement of a script has its semicolon, and nothing is open.
+/// Whether a script ends with a semicolon, outside any string or comment.
 pub fn is_ended(script: &str) -> bool {
     let mut tokens = Vec::new();
     let is_whole = Tokenizer::new(&GenericDialect {}, script).tokenize_with_location_into_buf(&mut tokens).is_ok();
@@ -113,7 +111,7 @@ fn statement(text: &str, place: Location) -> ScriptStatement {
     ScriptStatement { sql: "\n".repeat(line - 1) + &" ".repeat(column - 1) + text, line }
 }
 
-/// Walks through a text from place to place, each behind the one before.
+/// Converts ascending line and column positions to byte offsets.
 struct Cursor<'a> {
     text: &'a str,
     at: usize,
@@ -122,7 +120,7 @@ struct Cursor<'a> {
 }
 
 impl Cursor<'_> {
-    /// The byte at which a place is.
+    /// Advances to a position and returns its byte offset.
     fn find(&mut self, place: Location) -> usize {
         for c in self.text[self.at..].chars() {
             if (self.line, self.column) >= (place.line, place.column) {
@@ -135,8 +133,7 @@ impl Cursor<'_> {
     }
 }
 
-/// The words with which a statement begins, in capitals, and the byte behind
-/// each; up to what is none, and `most` of them.
+/// Returns up to `most` leading words in uppercase, each with its end offset. Stops at the first non-word.
 pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
     let mut words = Vec::new();
     let mut at = 0;
@@ -144,7 +141,7 @@ pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
         at += blanks(&sql[at..]);
         let rest = &sql[at..];
         let length = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
-        // What goes on with a dot, a slash or a parenthesis is a name, and no keyword.
+        // A word followed by a dot, slash or parenthesis is a name, not a keyword.
         if length == 0 || rest[length..].starts_with(['.', '/', '(']) && !words.is_empty() {
             break;
         }
@@ -154,7 +151,7 @@ pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
     words
 }
 
-/// How many bytes of white space and comments a text begins with.
+/// Counts the bytes of leading white space and comments.
 fn blanks(text: &str) -> usize {
     let mut rest = text;
     loop {
@@ -169,7 +166,7 @@ fn blanks(text: &str) -> usize {
     }
 }
 
-/// As much white space, in as many lines.
+/// Replaces every character except newlines by a space.
 pub(crate) fn blank(text: &str) -> String {
     text.chars().map(|c| if c == '\n' { '\n' } else { ' ' }).collect()
 }

@@ -1,25 +1,31 @@
-//! Clauses of DuckDB that the parser does not take, written out: it stops at
-//! the place where something is left out, and that is put in.
+//! Expands DuckDB shorthand that the parser rejects.
 //!
-//! | shorthand | written out |
-//! |---|---|
-//! | `FROM t WHERE x > 1` | `FROM t SELECT * WHERE x > 1` |
-//! | `a ASOF JOIN b ON …` | `a ASOF JOIN b MATCH_CONDITION (TRUE) ON …` |
-//! | `a ASOF LEFT JOIN b ON …` | `a ASOF JOIN b MATCH_CONDITION (NULL) ON …` |
+//! The parser's error gives the position of the omitted syntax. This module inserts it and parses again.
+//!
+//! ```text
+//! before:  FROM t WHERE x > 1
+//! after:   FROM t SELECT * WHERE x > 1
+//!
+//! before:  a ASOF JOIN b ON …
+//! after:   a ASOF JOIN b MATCH_CONDITION (TRUE) ON …
+//!
+//! before:  a ASOF LEFT JOIN b ON …
+//! after:   a ASOF JOIN b MATCH_CONDITION (NULL) ON …
+//! ```
 
 use datafusion::common::DataFusionError;
 use shoal_arrow::error::parser_stop;
 
-/// Places of one query that are written out.
+/// The most expansions in one query.
 const PLACES_MAX: usize = 32;
 
-/// Clauses that may stand behind SELECT, and behind FROM alone.
+/// Clauses that may directly follow FROM in a query without SELECT.
 const BEHIND_FROM: [&str; 5] = ["WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY"];
 
-/// Parses a text, and writes out what it is short for where it cannot be.
+/// Parses `sql`, and expands shorthand wherever parsing fails.
 ///
 /// # Errors
-/// The first one, if writing out does not help.
+/// Returns a syntax error and the text that it refers to: the first error, if no expansion helps.
 pub(super) fn parsed<T>(
     sql: &str,
     parse: impl Fn(&str) -> Result<T, DataFusionError>,
@@ -38,7 +44,7 @@ pub(super) fn parsed<T>(
         }
     }
     match latest {
-        // What was put in is not what the text is short for.
+        // An error at an inserted SELECT means that the text was not shorthand.
         Some(error) if !parser_stop(&error).is_some_and(|(what, ..)| what.ends_with("found: SELECT")) => {
             Err((error, text))
         }
@@ -72,12 +78,12 @@ fn written_out(text: &str, error: &DataFusionError, is_left: &mut bool) -> Optio
     }
 }
 
-/// The text with spaces for the word that it begins with: what follows keeps its place.
+/// Replaces the leading word by spaces, so that later positions stay the same.
 fn blank(text: &str, word: &str) -> Option<String> {
     Some(" ".repeat(word.len()) + text.get(word.len()..)?)
 }
 
-/// Where a character is, in bytes.
+/// Converts a line and column to a byte offset.
 fn offset(text: &str, line: u64, column: u64) -> Option<usize> {
     let before = usize::try_from(line).ok()?.checked_sub(1)?;
     let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();

@@ -1,4 +1,4 @@
-//! Parses a statement, and tells its kind.
+//! Parses a statement and determines its kind.
 
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
@@ -22,12 +22,12 @@ pub const ONLY_QUERIES: &str = "statements only read: SELECT, WITH, VALUES, FROM
 
 /// A statement that can be planned.
 pub struct ParsedStatement {
-    /// The query, of which something is wanted.
+    /// The query that the statement runs, explains or describes.
     pub statement: Statement,
     pub kind: StatementKind,
 }
 
-/// What a statement wants of its query.
+/// The action that a statement performs on its query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StatementKind {
     Query,
@@ -35,16 +35,16 @@ pub enum StatementKind {
     Explain,
     /// DESCRIBE: names and types.
     Describe,
-    /// SUMMARIZE: figures of each column. The query as text.
+    /// SUMMARIZE: statistics of each column. Holds the query's text.
     Summarize(String),
-    /// SHOW TABLES, of which there is no query: below this prefix, with such names.
+    /// SHOW TABLES, with an optional prefix and name pattern. It has no query.
     ShowTables {
         below: Option<String>,
         like: Option<String>,
     },
 }
 
-/// The one statement in `sql`.
+/// Parses `sql`, which must hold exactly one statement.
 pub fn parse(sql: &str) -> Result<ParsedStatement> {
     if sql.len() > QUERY_BYTES_MAX {
         return Err(Error::invalid(
@@ -60,7 +60,7 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
     };
     match &words[..] {
         [("SUMMARIZE", end), ..] => of(*end, |query| {
-            // Within other statements it can have no semicolon.
+            // Drop the semicolon, because the text is embedded in other statements.
             StatementKind::Summarize(statements(&query).into_iter().next().map_or(query, |first| first.sql))
         }),
         [("DESCRIBE" | "DESC", _), ("TABLE", end), ..] | [("DESCRIBE" | "DESC", end), ..] => {
@@ -81,14 +81,13 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
     }
 }
 
-/// The names and patterns of the tables that a statement reads; none where it is wrong.
+/// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
 pub fn tables_of(sql: &str) -> Vec<String> {
     let found = parse(sql).and_then(|mut parsed| table_refs(&mut parsed.statement));
     found.map(|found| found.into_iter().flat_map(|table| table.patterns).collect()).unwrap_or_default()
 }
 
-/// What stands behind a keyword: a query, or the name of a table, which is
-/// then one of all its rows. It keeps its place.
+/// Returns the query after a keyword, at its original position. A table name becomes `FROM name`.
 fn query_behind(sql: &str, end: usize) -> String {
     const FROM: &str = "FROM";
     let rest = &sql[end..];
@@ -98,14 +97,14 @@ fn query_behind(sql: &str, end: usize) -> String {
             .is_some_and(|(word, _)| ["SELECT", "WITH", "VALUES", "FROM", "EXPLAIN"].contains(&word.as_str()));
     let mut before = blank(&sql[..end]);
     if !is_query {
-        // All keywords before it are as long at least.
+        // The blanked keywords are at least as long as FROM.
         before.truncate(before.len().saturating_sub(FROM.len()));
         before.push_str(FROM);
     }
     before + rest
 }
 
-/// The options of SHOW TABLES: `FROM prefix`, `LIKE 'pattern'`.
+/// Parses the options of SHOW TABLES: `FROM prefix`, `LIKE 'pattern'`.
 fn tables(options: &str) -> Result<ParsedStatement> {
     let (mut below, mut like) = (None, None);
     let mut rest = options.trim().trim_end_matches(';').trim();
@@ -133,7 +132,7 @@ fn tables(options: &str) -> Result<ParsedStatement> {
 
 const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; SHOW TABLES LIKE '%2026%'";
 
-/// The one query in `sql`, and whether its plan is wanted.
+/// Parses the one query in `sql`. The flag is true for EXPLAIN.
 fn parse_query(sql: &str) -> Result<(Statement, bool)> {
     let parse = |sql: &str| {
         let parser = DFParserBuilder::new(sql).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
@@ -217,7 +216,7 @@ mod tests {
         assert!(parse("SHOW TABLES WHERE x").is_err());
     }
 
-    // What stands behind a keyword that is taken away keeps its place.
+    // Removing a keyword does not shift the text after it.
     #[test]
     fn an_error_within_a_description_names_its_place() {
         let Err(Error::Invalid { what, .. }) = parse(

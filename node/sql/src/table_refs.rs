@@ -25,8 +25,7 @@ use crate::walk::walk;
 /// A table as a statement names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableRef {
-    /// The name under which the planner looks for it: one part, or two or
-    /// three that the query wrote with dots.
+    /// The name that the planner looks up: one to three dot-separated parts.
     pub path: Vec<String>,
     /// The names or globs of the files that it stands for.
     pub patterns: Vec<String>,
@@ -55,7 +54,7 @@ struct FoundTables {
     readers: HashMap<String, TableRef>,
     /// DataFusion's own table functions, such as `generate_series`.
     other_functions: HashSet<String>,
-    /// Names with capitals, by the small letters that the planner makes of them.
+    /// Names with capitals, keyed by the lowercase form that the planner uses.
     spellings: HashMap<String, String>,
 }
 
@@ -110,7 +109,7 @@ impl VisitorMut for FoundTables {
         self.readers.insert(key.clone(), table);
         *name = ObjectName::from(vec![Ident::with_quote('"', key)]);
         *args = None;
-        // So that columns can be called `lines.line`.
+        // The alias lets a query write `lines.line`.
         alias.get_or_insert_with(|| TableAlias {
             explicit: true,
             name: Ident::new(function),
@@ -121,7 +120,7 @@ impl VisitorMut for FoundTables {
     }
 }
 
-/// The names of files in `'a.csv'` or `['a.csv', 'b.csv']`.
+/// Returns the file names in `'a.csv'` or `['a.csv', 'b.csv']`.
 fn patterns(files: &Expr) -> Option<Vec<String>> {
     match files {
         Expr::Value(value) => match &value.value {

@@ -1,5 +1,12 @@
-//! What the parser takes and DataFusion leaves out without a word: put in
-//! other words that it has, or refused by name.
+//! Rewrites or refuses clauses that the parser accepts and DataFusion silently ignores.
+//!
+//! ```text
+//! before:  SELECT a, b FROM t ORDER BY ALL FETCH FIRST 5 ROWS ONLY
+//! after:   SELECT a, b FROM t ORDER BY 1, 2 LIMIT 5
+//!
+//! before:  SELECT * FROM t TABLESAMPLE (1 PERCENT)
+//! error:   TABLESAMPLE is not supported
+//! ```
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -16,10 +23,10 @@ use crate::binder::has_columns;
 use crate::dialect::written;
 use crate::walk::walk;
 
-/// Makes sure that all of a query counts.
+/// Ensures that every clause of a query takes effect.
 ///
 /// # Errors
-/// Each part that would not is refused by name.
+/// Names the first clause that DataFusion would ignore.
 pub(super) fn understood(statement: &mut Statement) -> Result<()> {
     walk(statement, &mut Dialect)
 }
@@ -38,7 +45,7 @@ impl VisitorMut for Dialect {
         {
             match columns(&query.body) {
                 Some(count) => order.kind = by_numbers(count, options),
-                // DataFusion counts those of a SELECT alone.
+                // DataFusion expands ORDER BY ALL only for a plain SELECT.
                 None if matches!(query.body.as_ref(), SetExpr::Select(_)) => {}
                 None => around(query)?,
             }
@@ -51,7 +58,7 @@ impl VisitorMut for Dialect {
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         if matches!(select.flavor, SelectFlavor::FromFirstNoSelect) {
-            // FROM t alone is all of t.
+            // A bare `FROM t` selects all columns.
             select.projection = vec![SelectItem::Wildcard(Default::default())];
             select.flavor = SelectFlavor::FromFirst;
         }
@@ -97,7 +104,7 @@ impl VisitorMut for Dialect {
     }
 }
 
-/// How many columns a query gives, if no star is among them.
+/// Counts the output columns of a query; `None` if it has a wildcard.
 fn columns(body: &SetExpr) -> Option<usize> {
     let is_one = |item: &SelectItem| match item {
         SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => !has_columns(expr),
@@ -114,15 +121,14 @@ fn columns(body: &SetExpr) -> Option<usize> {
     }
 }
 
-/// `ORDER BY 1, 2, …`.
+/// Builds `ORDER BY 1, 2, …`.
 fn by_numbers(count: usize, options: OrderByOptions) -> OrderByKind {
     let number = |at: usize| Expr::value(Value::Number(at.to_string(), false));
     let one = |at| OrderByExpr { expr: number(at), options: options.clone(), with_fill: None };
     OrderByKind::Expressions((1..=count).map(one).collect())
 }
 
-/// Puts a SELECT around UNION and the like, of which DataFusion does not know
-/// the columns to order by.
+/// Wraps a set operation in a SELECT, so that DataFusion can order by all its columns.
 fn around(query: &mut Query) -> ControlFlow<Error> {
     let mut around = match written("SELECT * FROM (SELECT 1) AS \"__rows\"") {
         Ok(around) => around,
@@ -144,7 +150,7 @@ fn refuse(is_there: bool, what: &str, hint: &str) -> ControlFlow<Error> {
     }
 }
 
-/// How rows are ordered by all columns, if they are; the parser takes ALL for one of that name.
+/// Returns the options of `ORDER BY ALL`, if present. The parser reads ALL as a column name.
 fn by_all(order: &mut OrderByKind) -> Option<OrderByOptions> {
     if let OrderByKind::Expressions(exprs) = order
         && let [only] = &exprs[..]
@@ -158,7 +164,7 @@ fn by_all(order: &mut OrderByKind) -> Option<OrderByOptions> {
     }
 }
 
-/// `FETCH FIRST 5 ROWS ONLY` is the standard's `LIMIT 5`.
+/// Rewrites `FETCH FIRST 5 ROWS ONLY` as `LIMIT 5`.
 fn limit(query: &mut Query, fetch: Fetch) -> ControlFlow<Error> {
     refuse(fetch.with_ties, "FETCH … WITH TIES", "use rank() OVER (ORDER BY …) <= n in a subquery")?;
     refuse(fetch.percent, "FETCH … PERCENT", "use ntile(100) OVER (ORDER BY …) <= n in a subquery")?;
@@ -172,7 +178,7 @@ fn limit(query: &mut Query, fetch: Fetch) -> ControlFlow<Error> {
     ControlFlow::Continue(())
 }
 
-/// `GROUP BY a, b WITH ROLLUP` is the standard's `GROUP BY ROLLUP (a, b)`.
+/// Rewrites `GROUP BY a, b WITH ROLLUP` as `GROUP BY ROLLUP (a, b)`.
 fn group_with(group_by: &mut GroupByExpr) -> ControlFlow<Error> {
     const HINT: &str = "say GROUP BY ROLLUP (a, b), CUBE (a, b) or GROUPING SETS ((a), (b))";
     let (exprs, modifiers) = match group_by {
@@ -190,7 +196,7 @@ fn group_with(group_by: &mut GroupByExpr) -> ControlFlow<Error> {
     ControlFlow::Continue(())
 }
 
-/// A clause that only counts for functions of several rows.
+/// Returns a clause of the call that only aggregate and window functions support.
 fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
     let (is_distinct, is_ordered) = match &function.args {
         FunctionArguments::List(list) => (list.duplicate_treatment.is_some(), !list.clauses.is_empty()),
@@ -207,7 +213,7 @@ fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
     }
 }
 
-/// Names of functions that give a value for each row.
+/// The names of all scalar functions.
 static SCALAR: LazyLock<HashSet<String>> = LazyLock::new(|| {
     let functions = datafusion::functions::all_default_functions().into_iter();
     let functions = functions.chain(datafusion::functions_nested::all_default_nested_functions());
@@ -227,7 +233,7 @@ mod tests {
         understood(&mut statement).map(|()| statement.to_string())
     }
 
-    // Each was left out, and the answer was another one's.
+    // DataFusion ignores each of these clauses, which gives a wrong result.
     #[test]
     fn what_would_be_left_out_is_refused_by_name() {
         for (sql, name) in [

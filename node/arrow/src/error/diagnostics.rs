@@ -1,4 +1,4 @@
-//! What is wrong with a query, in the words of who wrote it.
+//! Rewrites DataFusion's error messages in the terms of the user's query.
 //!
 //! DataFusion's messages name its own types and expressions, and some print
 //! whole structures. Common messages are replaced by our own, with a remedy;
@@ -11,11 +11,10 @@ use shoal_types::Error;
 
 const LOOK: &str = "see what a table holds with: SELECT * FROM '…' LIMIT 5";
 
-/// Columns that a message names.
+/// The most columns that a message lists.
 const COLUMNS_MAX: usize = 20;
 
-/// The error of a query that cannot be planned. `root` is the innermost of
-/// the causes of `error`, which may know the place.
+/// Converts a planning error. `root` is the innermost cause; `error` may carry the source position.
 pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
     let at = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| {
         let start = Location::new(span.start.line, span.start.column);
@@ -34,7 +33,7 @@ pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
     Error::invalid(format!("{what}{at}"), hint)
 }
 
-/// The place in the query as messages name it; nothing where it is not known.
+/// Formats a source position for a message; empty if the position is unknown.
 pub fn source_position(span: Span) -> String {
     match (span.start.line, span.start.column) {
         (0, _) => String::new(),
@@ -42,7 +41,7 @@ pub fn source_position(span: Span) -> String {
     }
 }
 
-/// The error of a text that is no statement.
+/// Converts a parser error to a user error with a position and a hint.
 pub fn syntax_error(error: &DataFusionError, sql: &str) -> Error {
     let message = parser_message(error);
     let Some((what, line, column)) = placed(&message) else { return Error::invalid(message, "") };
@@ -58,7 +57,7 @@ pub fn syntax_error(error: &DataFusionError, sql: &str) -> Error {
     Error::invalid(format!("{what}{at}"), "a comma, a keyword or a closing sign may be missing before it")
 }
 
-/// What the parser wants and finds, and the line and column at which it stops.
+/// Returns the parser's message, and the line and column where it stopped.
 pub fn parser_stop(error: &DataFusionError) -> Option<(String, u64, u64)> {
     placed(&parser_message(error)).map(|(what, line, column)| (what.to_owned(), line, column))
 }
@@ -72,8 +71,7 @@ fn parser_message(error: &DataFusionError) -> String {
     message.trim_end_matches("\")").to_owned()
 }
 
-/// What stands in the place of a clause that only other dialects have, and at
-/// which the parser stops.
+/// Recognizes a clause of another dialect in a parser error. Returns its name and an alternative.
 fn clause_of_others(message: &str) -> Option<(&'static str, &'static str)> {
     const CLAUSES: [(&str, &str, &str); 4] = [
         (
@@ -97,14 +95,14 @@ fn clause_of_others(message: &str) -> Option<(&'static str, &'static str)> {
     Some((found.1, found.2))
 }
 
-/// The parts of "… at Line: 1, Column: 16".
+/// Splits "… at Line: 1, Column: 16" into message, line and column.
 fn placed(message: &str) -> Option<(&str, u64, u64)> {
     let (what, at) = message.rsplit_once(" at Line: ")?;
     let (line, column) = at.split_once(", Column: ")?;
     Some((what, line.trim().parse().ok()?, column.trim().parse().ok()?))
 }
 
-/// A table's name that the parser has read only to this place, as a path without quotes.
+/// Returns the unquoted file path in which the parser stopped, if any.
 fn unquoted(sql: &str, line: u64, column: u64) -> Option<&str> {
     const ENDS: [char; 4] = [',', ';', '(', ')'];
     let ends = |sign: char| sign.is_whitespace() || ENDS.contains(&sign);
@@ -120,7 +118,7 @@ fn unquoted(sql: &str, line: u64, column: u64) -> Option<&str> {
     names_table.then(|| &line[start..end])
 }
 
-/// Refuses tables that are elsewhere, as `s3://…`.
+/// Refuses table names with a URL scheme, such as `s3://…`.
 pub fn refuse_remote_tables<'n>(names: impl Iterator<Item = &'n str>) -> shoal_types::Result<()> {
     for name in names {
         let Some((scheme, path)) = name.split_once("://") else { continue };
@@ -165,7 +163,7 @@ fn shown(column: &Column) -> String {
     }
 }
 
-/// The columns' names, with their tables where two have one name.
+/// Lists column names, and qualifies those that occur twice.
 fn listed(columns: &[Column]) -> String {
     let twice = |column: &Column| columns.iter().filter(|other| other.name == column.name).count() > 1;
     let spelled = |name: &str| match name.chars().all(|sign| sign.is_alphanumeric() || sign == '_') {
@@ -183,7 +181,7 @@ fn listed(columns: &[Column]) -> String {
     names.join(", ")
 }
 
-/// The words for a message of the planner.
+/// Translates a planner message into a message and a hint.
 fn plan(message: &str) -> (String, String) {
     if let Some(column) = between(message, "column \"", "\" must appear in the GROUP BY") {
         let column = column.rsplit('.').next().unwrap_or(column);
@@ -191,7 +189,7 @@ fn plan(message: &str) -> (String, String) {
         return (what, format!("add it to GROUP BY, or take one value of each group: any_value({column})"));
     }
     if let Some(name) = between(message, "Invalid function '", "'") {
-        // The nearest of all names may be far away.
+        // DataFusion suggests the nearest name, however distant it is.
         let near = |other: &&str| levenshtein(name, other) <= name.len().div_ceil(3);
         let hint = match between(message, "Did you mean '", "'").filter(near) {
             Some(other) => format!("did you mean {other}?"),
@@ -227,7 +225,7 @@ fn plan(message: &str) -> (String, String) {
     (plain(message), LOOK.to_owned())
 }
 
-/// The value and the type of a cast that failed.
+/// Extracts the value and target type from the message of a failed cast.
 pub(super) fn uncastable(message: &str) -> Option<(String, String)> {
     let (_, rest) = message.split_once("Cannot cast string ")?;
     let (value, to) = rest.rsplit_once(" to value of ")?;
@@ -240,7 +238,7 @@ fn between<'m>(message: &'m str, before: &str, after: &str) -> Option<&'m str> {
     rest.split_once(after).map(|(found, _)| found)
 }
 
-/// A message without DataFusion's own prefixes and debug output.
+/// Strips DataFusion's prefixes and debug output from a message.
 pub(super) fn plain(message: &str) -> String {
     const GIVERS: [&str; 8] = [
         "Error during planning: ",
@@ -256,7 +254,7 @@ pub(super) fn plain(message: &str) -> String {
     while let Some(rest) = GIVERS.iter().find_map(|giver| message.strip_prefix(giver)) {
         message = rest;
     }
-    // A regular expression is drawn with a mark below what is wrong: the last line says it.
+    // A regex error draws the pattern with a marker; its last line gives the reason.
     if message.starts_with("regex parse error") {
         let why = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
         return format!("the regular expression cannot be read: {why}");
@@ -274,9 +272,9 @@ pub(super) fn plain(message: &str) -> String {
     line.trim_end_matches('.').to_owned()
 }
 
-/// A text with the names of types as SQL has them.
+/// Replaces Arrow's type names by SQL's.
 pub(super) fn sql_types(text: &str) -> String {
-    // Longer names come before those that they begin with.
+    // A name precedes its prefixes.
     const NAMES: [(&str, &str); 20] = [
         ("Utf8View", "VARCHAR"),
         ("LargeUtf8", "VARCHAR"),

@@ -1,12 +1,12 @@
-//! `ASOF JOIN`: to each row the latest one of another table that is not later.
+//! Rewrites `ASOF JOIN`, which matches each row with the nearest row of another table.
 //!
 //! ```text
-//! a ASOF JOIN b ON a.k = b.k AND a.t >= b.t
-//!   ─▶ a JOIN (SELECT *, lead(b.t) OVER (PARTITION BY b.k ORDER BY b.t) AS until FROM b) b
-//!        ON a.k = b.k AND a.t >= b.t AND (until IS NULL OR a.t < until)
+//! before:  a ASOF JOIN b ON a.k = b.k AND a.t >= b.t
+//! after:   a JOIN (SELECT *, lead(b.t) OVER (PARTITION BY b.k ORDER BY b.t) AS __until FROM b) b
+//!            ON a.k = b.k AND a.t >= b.t AND (b.__until IS NULL OR a.t < b.__until)
 //! ```
 //!
-//! A row holds until the next one of its key does, so that one at most is met.
+//! A row of `b` is valid until the next row with its key, so at most one matches.
 
 use std::ops::ControlFlow;
 
@@ -22,13 +22,13 @@ use super::scope::{self, Relation, Scope};
 use crate::dialect::written;
 use crate::walk::visit_expressions;
 
-/// The column that says until when a row holds; no star shows it.
+/// The helper column that ends a row's validity. Wildcards exclude it.
 const UNTIL: &str = "__until";
 
 const FORM: &str = "write one comparison of times and any number of keys: a ASOF JOIN b ON a.k = b.k AND a.t >= b.t";
 
 impl Resolver<'_> {
-    /// Resolves the table of a join, and puts an ordinary join in the place of an ASOF JOIN.
+    /// Binds the right table of a join, and rewrites an ASOF JOIN as an ordinary join.
     pub(super) fn joined(&mut self, join: &mut Join) -> Result<Relation> {
         let JoinOperator::AsOf { match_condition, constraint } = &join.join_operator else {
             return self.relation(&mut join.relation);
@@ -37,7 +37,7 @@ impl Resolver<'_> {
         let refused = |what: &str| Error::invalid(format!("{what}{at}"), FORM);
         let mut terms = Vec::new();
         let is_left = match match_condition {
-            // Where the query has no condition of that name: see `plan::shorthand`.
+            // `shorthand` inserts these markers when the query has no MATCH_CONDITION.
             Expr::Value(marks) if matches!(marks.value, Value::Boolean(true)) => false,
             Expr::Value(marks) if matches!(marks.value, Value::Null) => true,
             given => {
@@ -80,7 +80,7 @@ impl Resolver<'_> {
         let Some((time, op, there)) = order else {
             return Err(refused("an ASOF JOIN needs a comparison by <, <=, > or >="));
         };
-        // From the nearest on: the next one ends it.
+        // Sort so that the next row ends the validity of this one.
         let (direction, ends) = match op {
             BinaryOperator::GtEq => ("", "<"),
             BinaryOperator::Gt => ("", "<="),
@@ -113,14 +113,14 @@ impl Resolver<'_> {
     }
 }
 
-/// The condition of a query of ours.
+/// Parses an internal query and returns its WHERE condition.
 fn condition_of(sql: &str) -> Result<Expr> {
     let query = written(sql)?;
     let condition = query.body.as_select().and_then(|select| select.selection.clone());
     condition.ok_or_else(|| Error::bug(format!("no condition in {sql}")))
 }
 
-/// The parts of a condition that AND holds together.
+/// Splits a condition into its conjuncts.
 fn split(condition: &Expr, terms: &mut Vec<Expr>) {
     match condition {
         Expr::Nested(inner) => split(inner, terms),
@@ -132,7 +132,7 @@ fn split(condition: &Expr, terms: &mut Vec<Expr>) {
     }
 }
 
-/// The comparison with its sides exchanged.
+/// Returns the operator for swapped operands.
 fn mirrored(op: &BinaryOperator) -> BinaryOperator {
     match op {
         BinaryOperator::Lt => BinaryOperator::Gt,
@@ -144,7 +144,7 @@ fn mirrored(op: &BinaryOperator) -> BinaryOperator {
 }
 
 impl Scope {
-    /// Whether all columns of an expression, and one at least, are of that table.
+    /// Whether an expression refers to at least one column, and only to columns of `table`.
     fn is_of(&self, expr: &Expr, table: &Relation) -> bool {
         let (mut ours, mut others) = (0, 0);
         let _ = visit_expressions(expr, |part| {
@@ -167,7 +167,7 @@ impl Scope {
     }
 }
 
-/// Leaves our own column out of what stars show.
+/// Excludes the helper column from wildcards.
 pub(super) fn hide(items: &mut [SelectItem], scope: &Scope) {
     let leave_out = |options: &mut WildcardAdditionalOptions| {
         let ours = ObjectName::from(vec![Ident::with_quote('"', UNTIL)]);

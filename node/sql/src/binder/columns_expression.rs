@@ -1,8 +1,8 @@
-//! `COLUMNS(…)`, and stars with RENAME or ILIKE: written out column by column,
-//! as DataFusion does not know them.
+//! Expands `COLUMNS(…)` and wildcards with RENAME or ILIKE, which DataFusion lacks.
 //!
 //! ```text
-//! SELECT max(COLUMNS('^p')) FROM t  ─▶  SELECT max(t.price) AS price, max(t.product) AS product FROM t
+//! before:  SELECT max(COLUMNS('^p')) FROM t
+//! after:   SELECT max(t.price) AS price, max(t.product) AS product FROM t
 //! ```
 
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ use crate::walk::{rewrite_expressions, visit_expressions};
 
 const WANTED: &str = "COLUMNS takes a regular expression, COLUMNS('^price'), names, COLUMNS(['a', 'b']), or a star, COLUMNS(* EXCLUDE (a))";
 
-/// Whether an expression stands for one per column.
+/// Whether an expression contains `COLUMNS(…)`.
 pub(crate) fn has_columns(expr: &Expr) -> bool {
     let found = visit_expressions(expr, |part| match call(part) {
         Some(_) => ControlFlow::Break(()),
@@ -36,13 +36,13 @@ fn call(expr: &Expr) -> Option<&Function> {
     }
 }
 
-/// A column, and what the pattern has found in its name: the whole first.
+/// A selected column and the pattern's captures in its name, the whole match first.
 struct Chosen {
     column: Shown,
     found: Vec<String>,
 }
 
-/// Writes out what a select list has for several columns.
+/// Expands each select item that stands for several columns.
 pub(super) fn written_out(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<()> {
     let mut all = Vec::with_capacity(items.len());
     for item in std::mem::take(items) {
@@ -78,12 +78,12 @@ pub(super) fn written_out(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<
     Ok(())
 }
 
-/// The condition with each of its columns, all of which have to hold.
+/// Expands `COLUMNS(…)` in a condition into a conjunction over the columns.
 pub(super) fn condition(condition: &mut Expr, scope: &Scope) -> Result<()> {
     if !has_columns(condition) {
         return Ok(());
     }
-    // Parts without them stay as they are.
+    // Conjuncts without COLUMNS stay unchanged.
     if let Expr::BinaryOp { left, op: BinaryOperator::And, right } = condition {
         self::condition(left, scope)?;
         return self::condition(right, scope);
@@ -100,7 +100,7 @@ fn named(expr: Expr, name: &str) -> SelectItem {
     SelectItem::ExprWithAlias { expr, alias: Ident::with_quote('"', name) }
 }
 
-/// `SELECT unnest(home)` of a struct: its fields.
+/// Expands `unnest(home)` of a struct into its fields.
 fn fields(expr: &Expr, scope: &Scope) -> Option<Vec<SelectItem>> {
     let Expr::Function(call) = expr else { return None };
     let FunctionArguments::List(list) = &call.args else { return None };
@@ -120,7 +120,7 @@ fn fields(expr: &Expr, scope: &Scope) -> Option<Vec<SelectItem>> {
     Some(names.into_iter().map(field).collect())
 }
 
-/// The expression once for each column that its COLUMNS chooses.
+/// Copies an expression once for each column that its COLUMNS selects.
 fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
     let mut calls = Vec::new();
     let _ = visit_expressions(expr, |part| {
@@ -206,7 +206,7 @@ fn there_are(all: &[Shown]) -> String {
     format!("there are: {}", names.join(", "))
 }
 
-/// The column of that name.
+/// Finds a column by name, preferring an exact match.
 fn column<'a>(name: &Ident, all: &'a [Shown]) -> Result<&'a Shown> {
     let exact = all.iter().find(|column| column.name == name.value);
     exact.or_else(|| all.iter().find(|column| scope::matches(name, &column.name))).ok_or_else(|| {
@@ -214,7 +214,7 @@ fn column<'a>(name: &Ident, all: &'a [Shown]) -> Result<&'a Shown> {
     })
 }
 
-/// Columns that EXCLUDE or EXCEPT names.
+/// Returns the columns that EXCLUDE or EXCEPT names.
 fn left_out(options: &WildcardAdditionalOptions, all: &[Shown]) -> Result<Vec<String>> {
     let excluded = scope::excluded(options).iter().filter_map(scope::last);
     let except = options.opt_except.iter();
@@ -226,7 +226,7 @@ fn renames(options: &WildcardAdditionalOptions) -> bool {
     options.opt_rename.is_some() || options.opt_ilike.is_some()
 }
 
-/// The columns of a star with all of its options.
+/// Expands a wildcard and applies all its options.
 fn star(shown: Option<Vec<Shown>>, options: WildcardAdditionalOptions) -> Result<Vec<SelectItem>> {
     let all = known(shown)?;
     let left_out = left_out(&options, &all)?;
@@ -260,7 +260,7 @@ fn star(shown: Option<Vec<Shown>>, options: WildcardAdditionalOptions) -> Result
     }
 }
 
-/// A pattern of LIKE that ignores case.
+/// Compiles a LIKE pattern into a case-insensitive regular expression.
 fn like_pattern(like: &str) -> Result<Regex> {
     let one = |sign: char| match sign {
         '%' => ".*".to_owned(),
@@ -271,7 +271,7 @@ fn like_pattern(like: &str) -> Result<Regex> {
     Regex::new(&format!("(?is)^{pattern}$")).map_err(|error| Error::bug(error.to_string()))
 }
 
-/// An alias in which `\0` stands for the name, and `\1` for the first group of the pattern.
+/// Substitutes captures into an alias: `\0` is the whole match, `\1` the first group.
 fn filled(alias: &str, found: &[String]) -> String {
     let mut name = String::new();
     let mut signs = alias.chars().peekable();

@@ -1,4 +1,9 @@
-//! `JOIN … USING` and `NATURAL JOIN`: which column of the two is meant.
+//! Binds the merged columns of `JOIN … USING` and `NATURAL JOIN`.
+//!
+//! ```text
+//! before:  SELECT k FROM a FULL JOIN b USING (k)
+//! after:   SELECT coalesce(a.k, b.k) AS k FROM a FULL JOIN b USING (k)
+//! ```
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, ExcludeSelectItem, Expr, Ident, JoinConstraint, JoinOperator, ObjectName, ReplaceSelectElement,
@@ -10,7 +15,7 @@ use super::scope::{self, Merged, Relation, Scope};
 use super::{First, Resolver};
 use crate::desugar::call;
 
-/// Which side of a join has a value in every row.
+/// The side of a join that is present in every output row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Certain {
     Left,
@@ -18,7 +23,7 @@ enum Certain {
     Neither,
 }
 
-/// A column on both sides of a join.
+/// A join column that both sides have.
 struct Key {
     merged: Merged,
     left: Expr,
@@ -28,7 +33,7 @@ struct Key {
 }
 
 impl Resolver<'_> {
-    /// Adds the right side of a join to what can be named.
+    /// Adds the right side of a join to the scope, and binds the join condition.
     pub(super) fn join(&mut self, operator: &mut JoinOperator, right: Relation) -> Result<()> {
         use JoinOperator as J;
         let (constraint, certain) = match operator {
@@ -91,7 +96,7 @@ impl Resolver<'_> {
 }
 
 impl Scope {
-    /// The names that both sides of a natural join have, where all are known.
+    /// Returns the column names that both sides share, or `None` if some columns are unknown.
     fn common(&self, right: &Relation) -> Option<Vec<Ident>> {
         let left = self.all();
         if left.open || right.open {
@@ -102,7 +107,7 @@ impl Scope {
         Some(common.map(|name| Ident::with_quote('"', name)).collect())
     }
 
-    /// The column of this name on both sides, where there is one each.
+    /// Finds the join column of this name, if each side has exactly one.
     fn key(&self, name: &Ident, right: &Relation, certain: Certain) -> Option<Key> {
         let of = |relation: &Relation| {
             let mut found = relation.columns.iter().filter(|column| scope::matches(name, &column.name));
@@ -132,8 +137,7 @@ impl Scope {
     }
 }
 
-/// Writes `*` out where columns were merged: each of them once, in the place
-/// where the left side has it.
+/// Expands `*` so that each merged column appears once, at its position on the left side.
 pub(super) fn expand_wildcards(items: &mut Vec<SelectItem>, scope: &Scope) {
     if scope.merged.is_empty() || scope.relations.iter().any(|relation| relation.path.is_empty()) {
         return;
@@ -152,7 +156,7 @@ fn only_excludes(options: &WildcardAdditionalOptions) -> bool {
     opt_ilike.is_none() && opt_except.is_none() && opt_replace.is_none() && opt_rename.is_none() && opt_alias.is_none()
 }
 
-/// The columns of one table that `*` shows.
+/// Returns the part of `*` that comes from one table.
 fn columns_of(relation: &Relation, scope: &Scope, options: &WildcardAdditionalOptions) -> Option<SelectItem> {
     let mut left_out: Vec<String> = Vec::new();
     for name in scope::excluded(options).iter().filter_map(scope::last) {

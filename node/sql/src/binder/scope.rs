@@ -1,4 +1,9 @@
-//! What can be named at one place of a statement.
+//! Tracks the names that are visible at one point of a statement, and resolves them.
+//!
+//! ```text
+//! before:  SELECT price * n AS total, total * 0.19 AS tax FROM t
+//! after:   SELECT price * n AS total, (price * n) * 0.19 AS tax FROM t
+//! ```
 
 use arrow::datatypes::{DataType, FieldRef};
 use datafusion::sql::sqlparser::ast::{
@@ -10,9 +15,9 @@ use shoal_types::{Error, Result};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Column {
-    /// As its table spells it; empty where a query gave none.
+    /// The name as the table spells it; empty for an unnamed expression.
     pub name: String,
-    /// Known of columns of tables: a struct has fields to be named too.
+    /// The type, known only for table columns. It resolves the fields of structs.
     pub data_type: Option<DataType>,
 }
 
@@ -26,34 +31,34 @@ impl Column {
     }
 }
 
-/// A table of FROM, or what a query gives.
+/// A table in FROM, or the output of a query.
 #[derive(Debug, Clone)]
 pub(super) struct Relation {
-    /// By what its columns can be qualified.
+    /// The name that qualifies its columns.
     pub path: Vec<String>,
     pub columns: Vec<Column>,
-    /// Whether it may have columns that are not known here.
+    /// Whether it may have columns that the binder does not know.
     pub open: bool,
-    /// Whether it has a column of an ASOF JOIN, which is not among them.
+    /// Whether it has the helper column of an ASOF JOIN, which `columns` omits.
     pub has_until: bool,
 }
 
-/// A column that a star shows.
+/// A column that a wildcard expands to.
 #[derive(Debug, Clone)]
 pub(super) struct Shown {
     pub name: String,
-    /// What means it, wherever it is written.
+    /// An expression that refers to the column from any clause.
     pub meant: Expr,
 }
 
-/// A column that a join with USING made of one of each side.
+/// A column that `JOIN … USING` merges from one column of each side.
 #[derive(Debug, Clone)]
 pub(super) struct Merged {
     pub name: String,
     pub meant: Expr,
-    /// The table and column in whose place it stands among all columns.
+    /// The table and column whose position it takes in `*`.
     pub shown: (Vec<String>, String),
-    /// Those that do not stand there.
+    /// The columns that `*` omits in its favour.
     pub hidden: Vec<(Vec<String>, String)>,
 }
 
@@ -61,9 +66,9 @@ pub(super) struct Merged {
 pub(super) struct Scope {
     pub relations: Vec<Relation>,
     pub merged: Vec<Merged>,
-    /// What the select list has named, once it has.
+    /// The output columns, once the select list is bound.
     pub outputs: Vec<Column>,
-    /// What it has named until then, for the rest of it and for WHERE.
+    /// The aliases defined so far, visible to later select items and to WHERE.
     pub aliases: Vec<(String, Expr)>,
 }
 
@@ -76,7 +81,7 @@ impl Relation {
         Self { path: Vec::new(), columns: Vec::new(), open: true, has_until: false }
     }
 
-    /// Takes the names of a list like that in `t (a, b)`.
+    /// Renames the columns after an alias list, as in `t (a, b)`.
     pub(super) fn rename(&mut self, names: &mut [TableAliasColumnDef]) {
         for (at, name) in names.iter_mut().enumerate() {
             spelled(&mut name.name);
@@ -88,7 +93,7 @@ impl Relation {
         }
     }
 
-    /// Adds what a `*` stands for.
+    /// Appends the columns of a wildcard.
     pub(super) fn extend(&mut self, all: Self, options: &WildcardAdditionalOptions) {
         let mut left_out: Vec<String> = excluded(options).iter().filter_map(|name| Some(folded(last(name)?))).collect();
         if let Some(except) = &options.opt_except {
@@ -98,7 +103,7 @@ impl Relation {
         self.open |= all.open || options.opt_rename.is_some() || options.opt_ilike.is_some();
     }
 
-    /// Whether these parts qualify a column as one of this relation.
+    /// Whether `parts` name this relation.
     pub(super) fn is_called(&self, parts: &[Ident]) -> bool {
         let Some(before) = self.path.len().checked_sub(parts.len()) else { return false };
         self.path[before..].iter().zip(parts).all(|(name, part)| matches(part, name))
@@ -118,7 +123,7 @@ impl Scope {
         self.relations.iter().any(|relation| relation.open)
     }
 
-    /// All columns, as `*` gives them.
+    /// Returns the columns of `*`.
     pub(super) fn all(&self) -> Relation {
         let hidden = |path: &Vec<String>, name: &String| {
             self.merged.iter().flat_map(|merged| &merged.hidden).any(|(table, column)| table == path && column == name)
@@ -129,14 +134,14 @@ impl Scope {
         Relation { columns: columns.collect(), open: self.is_open(), ..Relation::of(Vec::new()) }
     }
 
-    /// All columns of one table.
+    /// Returns the columns of `table.*`.
     pub(super) fn all_of(&self, kind: &SelectItemQualifiedWildcardKind) -> Relation {
         let SelectItemQualifiedWildcardKind::ObjectName(name) = kind else { return Relation::unknown() };
         let parts: Vec<Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
         self.relations.iter().find(|relation| relation.is_called(&parts)).cloned().unwrap_or_else(Relation::unknown)
     }
 
-    /// Each column that a star shows, of that table or of all; `None` where some are not known.
+    /// Lists the columns of `table.*` or `*`; `None` if some are unknown.
     pub(super) fn shown(&self, table: Option<&ObjectName>) -> Option<Vec<Shown>> {
         let parts: Option<Vec<Ident>> =
             table.map(|name| name.0.iter().filter_map(|part| part.as_ident().cloned()).collect());
@@ -166,7 +171,7 @@ impl Scope {
         (!all.is_empty() && all.iter().all(|column| !column.name.is_empty())).then_some(all)
     }
 
-    /// Whether a resolved name is that of a field within a struct.
+    /// Whether a bound name refers to a struct field.
     pub(super) fn is_field(&self, parts: &[Ident]) -> bool {
         let Some((name, table)) = parts.split_last() else { return false };
         let is_column = |relation: &Relation| {
@@ -175,7 +180,7 @@ impl Scope {
         !table.is_empty() && !self.is_open() && !self.relations.iter().any(is_column)
     }
 
-    /// The names of a struct's fields, if that is what a name means.
+    /// Returns the field names of the struct column that `name` refers to.
     pub(super) fn fields_of(&self, name: &Expr) -> Option<Vec<String>> {
         let (name, table) = match name {
             Expr::Identifier(name) => (name, &[][..]),
@@ -192,7 +197,7 @@ impl Scope {
         }
     }
 
-    /// What a resolved expression is called, and its type where it is a column.
+    /// Returns the name of a bound expression, and its type if it is a column.
     pub(super) fn column_of(&self, expr: &Expr) -> Column {
         let name = match expr {
             Expr::Identifier(name) => folded(name),
@@ -203,9 +208,9 @@ impl Scope {
         same.cloned().unwrap_or(Column { name, data_type: None })
     }
 
-    /// Spells the names within `* EXCLUDE (…)` and `* REPLACE (…)`.
+    /// Corrects the case of the names in `* EXCLUDE (…)` and `* REPLACE (…)`.
     pub(super) fn spell_options(&self, options: &mut WildcardAdditionalOptions) {
-        // DataFusion takes these as they are written, in quotes or not.
+        // DataFusion matches these names exactly, quoted or not.
         let spell = |name: &mut Ident| {
             if let Ok(Some(spelling)) = pick(name, self.names()) {
                 *name = Ident::with_quote_and_span('"', name.span, spelling);
@@ -242,8 +247,7 @@ pub(super) fn last(name: &ObjectName) -> Option<&Ident> {
     name.0.last().and_then(ObjectNamePart::as_ident)
 }
 
-/// What a single name means, where that is not what is written: the nearest
-/// scope that has it decides.
+/// Resolves a simple name in the nearest scope that has it. Returns `None` if the name can stay as written.
 pub(super) fn resolve(scopes: &[Scope], outputs_first: bool, name: &Ident) -> Result<Option<Expr>> {
     let written = |spelling: &str| {
         let mut meant = name.clone();
@@ -271,14 +275,14 @@ pub(super) fn resolve(scopes: &[Scope], outputs_first: bool, name: &Ident) -> Re
     Ok(None)
 }
 
-/// What a name stands for that is of no table, but given by the select list.
+/// Resolves a name to an alias of the select list, unless a table may have such a column.
 pub(super) fn aliased(scopes: &[Scope], name: &Ident) -> Option<Expr> {
     let (_, meant) = scopes.last()?.aliases.iter().rev().find(|(alias, _)| matches(name, alias))?;
     let may_be_column = |scope: &Scope| scope.is_open() || scope.names().any(|column| matches(name, column));
     (!scopes.iter().any(may_be_column)).then(|| Expr::Nested(Box::new(meant.clone())))
 }
 
-/// Spells a name of several parts: tables, a column, and fields within it.
+/// Resolves a compound name: table, column, then struct fields.
 pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<()> {
     for scope in scopes.iter().rev() {
         for relation in &scope.relations {
@@ -302,7 +306,7 @@ pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<()> 
         if let Some(spelling) = pick(&parts[0], structs.iter().map(|column| column.name.as_str()))? {
             return spell_fields(parts, &spelling, &structs);
         }
-        // 'data/orders.csv' is called orders too.
+        // The table 'data/orders.csv' also answers to `orders`.
         let is_called = |relation: &&Relation| {
             let stem = relation.path.last().and_then(|file| stem(file));
             stem.is_some_and(|stem| matches(&parts[0], stem))
@@ -321,13 +325,13 @@ pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<()> 
     Ok(())
 }
 
-/// The name of a file without its folders and endings; `None` where it has no ending.
+/// Returns a file name without directories and extensions; `None` if it has no extension.
 fn stem(file: &str) -> Option<&str> {
     let name = file.rsplit('/').next()?;
     name.split_once('.').map(|(stem, _)| stem).filter(|stem| !stem.is_empty())
 }
 
-/// Spells a column and the fields that are named after it.
+/// Corrects the case of a column name and of the field names after it.
 fn spell_fields(parts: &mut [Ident], spelling: &str, columns: &[Column]) -> Result<()> {
     spell(&mut parts[0], spelling);
     let column = columns.iter().find(|column| column.name == spelling);
@@ -341,8 +345,7 @@ fn spell_fields(parts: &mut [Ident], spelling: &str, columns: &[Column]) -> Resu
     Ok(())
 }
 
-/// The spelling that a name means: its own, else the only one that differs
-/// in capitals alone.
+/// Picks the exact match for a name, or else the only case-insensitive match.
 fn pick<'n>(name: &Ident, among: impl Iterator<Item = &'n str>) -> Result<Option<String>> {
     let mut found: Vec<&str> = among.filter(|known| matches(name, known)).collect();
     found.sort_unstable();
@@ -359,7 +362,7 @@ fn pick<'n>(name: &Ident, among: impl Iterator<Item = &'n str>) -> Result<Option
     }
 }
 
-/// Whether the name may mean this one: with quotes only if it is the same.
+/// Whether `name` matches `known`: exactly if quoted, otherwise ignoring case.
 pub(super) fn matches(name: &Ident, known: &str) -> bool {
     match name.quote_style {
         Some(_) => name.value == known,
@@ -367,7 +370,7 @@ pub(super) fn matches(name: &Ident, known: &str) -> bool {
     }
 }
 
-/// The name as DataFusion takes it.
+/// Normalizes a name as DataFusion does: lowercase unless quoted.
 pub(super) fn folded(name: &Ident) -> String {
     match name.quote_style {
         Some(_) => name.value.clone(),
@@ -375,7 +378,7 @@ pub(super) fn folded(name: &Ident) -> String {
     }
 }
 
-/// Makes DataFusion take the name for this one.
+/// Changes `name` so that DataFusion reads it as `spelling`.
 fn spell(name: &mut Ident, spelling: &str) {
     if folded(name) != spelling {
         spelling.clone_into(&mut name.value);
@@ -383,7 +386,7 @@ fn spell(name: &mut Ident, spelling: &str) {
     }
 }
 
-/// Keeps the capitals of a name that the query gives.
+/// Quotes an alias that has capitals, so that it keeps them.
 pub(super) fn spelled(name: &mut Ident) {
     if name.quote_style.is_none() && name.value.to_lowercase() != name.value {
         name.quote_style = Some('"');

@@ -1,4 +1,9 @@
-//! Rewrites `t AT TIME ZONE z` as `at_time_zone(t, z)`. DataFusion would make a cast of it.
+//! Rewrites `AT TIME ZONE` as a function call. DataFusion would plan it as a cast.
+//!
+//! ```text
+//! before:  t AT TIME ZONE 'Europe/Berlin'
+//! after:   at_time_zone(t, 'Europe/Berlin')
+//! ```
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Expr;

@@ -1,5 +1,12 @@
-//! Clauses of other dialects that DataFusion's planner does not know: put into
-//! the words that it has, or refused with what to write instead.
+//! Rewrites clauses that DataFusion's planner lacks, or refuses them and names an alternative.
+//!
+//! ```text
+//! before:  FROM a SEMI JOIN b ON a.k = b.k
+//! after:   FROM a LEFT SEMI JOIN b ON a.k = b.k
+//!
+//! before:  SELECT TOP 5 * FROM t
+//! error:   TOP is not supported; write LIMIT 5 at the end of the query
+//! ```
 
 use std::ops::ControlFlow;
 
@@ -19,7 +26,7 @@ pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     walk(statement, &mut Clauses)
 }
 
-/// That a clause is not there, and what to write instead.
+/// Builds the error for an unsupported clause, with an alternative as its hint.
 fn missing(clause: &str, at: Span, instead: impl Into<String>) -> Error {
     Error::invalid(format!("{clause} is not supported{}", source_position(at)), instead)
 }
@@ -46,7 +53,7 @@ impl VisitorMut for Clauses {
             Expr::Collate { .. } => {
                 Err(missing("COLLATE", expr.span(), "text is compared by its code points; use lower(…) to ignore case"))
             }
-            // Files are pinned under keys of ours, which is all that it would tell.
+            // It would return the internal key of a file's snapshot, not the file's name.
             Expr::Function(function) if function.name.to_string().eq_ignore_ascii_case("input_file_name") => {
                 let instead =
                     "the table function lines('…') tells the file of each line; else query the files one by one";

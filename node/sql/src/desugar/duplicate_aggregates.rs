@@ -1,8 +1,13 @@
-//! Aggregates that differ by a cast alone: `count(x), count(try_cast(x AS INT))`.
+//! Gives distinct names to aggregates that differ only by a cast.
 //!
-//! DataFusion names an aggregate without its casts, and refuses two of one name.
-//! So the casts of each are wrapped in `coalesce` another number of times, which
-//! changes the name and no value. This can go when its names tell of casts.
+//! ```text
+//! before:  count(x), count(try_cast(x AS INT))
+//! after:   count(x), count(coalesce(try_cast(x AS INT)))
+//! ```
+//!
+//! DataFusion omits casts from an aggregate's name and refuses duplicate names. This rule wraps the
+//! casts of each duplicate in `coalesce` a different number of times, which changes the name but
+//! not the value. It can go once DataFusion's names include casts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -57,7 +62,7 @@ fn without_casts(expr: &Expr) -> String {
 
 fn wrap_casts(expr: &mut Expr) {
     rewrite_expressions(expr, |part| {
-        // Some places take nothing but a constant.
+        // Some arguments must stay constants.
         if matches!(part, Expr::Cast { expr, .. } if !matches!(**expr, Expr::Value(_))) {
             *part = super::call("coalesce", [part.clone()]);
         }

@@ -1,5 +1,9 @@
-//! Functions that people know from DuckDB, PostgreSQL and others, in the words
-//! of those that DataFusion has.
+//! Expands functions of DuckDB, PostgreSQL and others into functions that DataFusion has.
+//!
+//! ```text
+//! before:  SELECT year(t), count_if(x > 0)
+//! after:   SELECT date_part('year', t) AS "year(t)", count(*) FILTER (WHERE (x > 0)) AS "count_if(x > 0)"
+//! ```
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -18,10 +22,10 @@ use super::{interval_arithmetic, output_names, time_formats};
 use crate::dialect::ShoalDialect;
 use crate::walk::{rewrite_expressions, walk};
 
-/// What a call stands for. A number of arguments that is not here is left to
-/// DataFusion, which knows some of the names too.
+/// Each macro's call and expansion. Calls with another number of arguments are left to DataFusion,
+/// which knows some of the names too.
 const RULES: &[(&str, &str)] = &[
-    // Parts of times.
+    // Dates and times.
     ("year(t)", "date_part('year', t)"),
     ("quarter(t)", "date_part('quarter', t)"),
     ("month(t)", "date_part('month', t)"),
@@ -56,7 +60,7 @@ const RULES: &[(&str, &str)] = &[
     ("to_minutes(n)", "scaled_interval(INTERVAL '1 minute', n)"),
     ("to_seconds(n)", "scaled_interval(INTERVAL '1 second', n)"),
     ("gen_random_uuid()", "uuid()"),
-    // Texts.
+    // Strings.
     ("lcase(s)", "lower(s)"),
     ("ucase(s)", "upper(s)"),
     ("strlen(s)", "octet_length(s)"),
@@ -121,7 +125,7 @@ struct Rule {
     meaning: Expr,
 }
 
-/// By name and number of arguments.
+/// The parsed macros, keyed by name and number of arguments.
 static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
     let parsed =
         |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
@@ -134,8 +138,7 @@ static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
     RULES.iter().filter_map(rule).collect()
 });
 
-/// Puts the words that DataFusion knows in the place of each call of others.
-/// A column of an answer keeps the name that the call has given it.
+/// Expands every macro call. An output column keeps the name of the original call.
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     walk(statement, &mut Calls)
@@ -165,7 +168,7 @@ impl VisitorMut for Calls {
             return ControlFlow::Continue(());
         }
         if let Expr::BinaryOp { op: op @ BinaryOperator::DuckIntegerDivide, .. } = expr {
-            // That of whole numbers has no fraction anyway.
+            // `/` already truncates integers.
             *op = BinaryOperator::Divide;
         }
         if let Expr::Cast { data_type, .. } = expr {
@@ -204,7 +207,7 @@ fn rule(expr: &Expr) -> Option<&'static Rule> {
     BY_NAME.get(&(name.as_ident()?.value.to_lowercase(), arguments(call)?.len()))
 }
 
-/// The arguments of a call, if all are plain ones.
+/// Returns the arguments of a call, if all are unnamed expressions.
 fn arguments(call: &Function) -> Option<Vec<&Expr>> {
     let FunctionArguments::List(list) = &call.args else { return None };
     list.args
@@ -216,7 +219,7 @@ fn arguments(call: &Function) -> Option<Vec<&Expr>> {
         .collect()
 }
 
-/// Types that others have, and that are kept as one of ours.
+/// Maps the types of other dialects to the types that store them here.
 fn plain_type(data_type: &mut DataType) {
     match data_type {
         DataType::Blob(_) => *data_type = DataType::Bytea,
@@ -225,7 +228,7 @@ fn plain_type(data_type: &mut DataType) {
     }
 }
 
-/// `quantile_cont(x, [0.25, 0.75])` is a list of two.
+/// Expands `quantile_cont(x, [0.25, 0.75])` into a list of two calls.
 fn several_percentiles(expr: &Expr) -> Option<Expr> {
     const NAMES: [&str; 6] =
         ["quantile_cont", "quantile_disc", "quantile", "percentile_cont", "percentile_disc", "approx_quantile"];
@@ -245,7 +248,7 @@ fn several_percentiles(expr: &Expr) -> Option<Expr> {
     Some(Expr::Array(Array { elem: shares.elem.iter().map(one).collect(), named: shares.named }))
 }
 
-/// `datediff(day, a, b)` names its unit without quotes in other dialects.
+/// Quotes the unit in `datediff(day, a, b)`, which other dialects leave bare.
 fn unit_as_text(expr: &mut Expr) {
     if let Expr::Function(call) = expr
         && ["datediff", "date_diff", "dateadd", "date_trunc"].contains(&call.name.to_string().to_lowercase().as_str())
@@ -258,7 +261,7 @@ fn unit_as_text(expr: &mut Expr) {
     }
 }
 
-/// Weeks are counted from a Monday, and months from the first of one.
+/// Selects the origin of `time_bucket`: weeks start on a Monday, months on the first day.
 fn bucket_of_months(expr: &mut Expr) {
     if let Expr::Function(call) = expr
         && call.name.to_string().eq_ignore_ascii_case("time_bucket")
@@ -272,7 +275,7 @@ fn bucket_of_months(expr: &mut Expr) {
 
 const UNITS: [&str; 9] = ["microsecond", "millisecond", "second", "minute", "hour", "day", "week", "month", "year"];
 
-/// What a call means, with its arguments and clauses.
+/// Expands a macro with the arguments and clauses of the call.
 fn meaning(call: &Function, rule: &Rule) -> Result<Expr> {
     let given = arguments(call).unwrap_or_default();
     let mut meant = rule.meaning.clone();
@@ -293,7 +296,7 @@ fn meaning(call: &Function, rule: &Rule) -> Result<Expr> {
     })
 }
 
-/// Gives the function that is meant the clauses that the call has.
+/// Copies the call's OVER, FILTER, DISTINCT and ORDER BY to its expansion.
 fn with_clauses(call: &Function, meant: &mut Expr) -> Result<()> {
     let FunctionArguments::List(given) = &call.args else { return Ok(()) };
     let is_plain = call.filter.is_none()

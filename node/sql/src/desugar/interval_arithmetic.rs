@@ -1,16 +1,21 @@
-//! Rewrites `INTERVAL (n) DAY` and `n * INTERVAL '1 day'` as `scaled_interval(INTERVAL '1' DAY, n)`.
+//! Rewrites computed intervals as calls of `scaled_interval`.
+//!
+//! ```text
+//! before:  INTERVAL (n) DAY                        n * INTERVAL '1 day'
+//! after:   scaled_interval(INTERVAL '1' DAY, n)    scaled_interval(INTERVAL '1 day', n)
+//! ```
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Interval, Value};
 use shoal_arrow::function_names::SCALED_INTERVAL;
 
-/// Puts calls in the place of intervals that are computed.
+/// Replaces a computed interval by a function call.
 pub(super) fn desugar(expr: &mut Expr) {
     match expr {
         Expr::Interval(Interval { value, leading_field, .. }) => {
             if let Expr::Value(number) = value.as_mut()
                 && let Value::Number(digits, _) = &number.value
             {
-                // Frames of windows take texts alone.
+                // Window frames accept only string intervals.
                 number.value = Value::SingleQuotedString(digits.clone());
             } else if !matches!(value.as_ref(), Expr::Value(_)) && leading_field.is_some() {
                 let one = Box::new(Expr::value(Value::SingleQuotedString("1".to_owned())));

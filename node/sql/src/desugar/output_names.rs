@@ -1,5 +1,11 @@
-//! What the columns of an answer are called that the query gives no name: as
-//! the query writes them. DataFusion's names tell of types and of whole paths.
+//! Names each unnamed output column after its SQL text.
+//!
+//! ```text
+//! before:  SELECT SUM(x), a, a
+//! after:   SELECT SUM(x) AS "sum(x)", a, a AS "a_1"
+//! ```
+//!
+//! DataFusion's own names include types and full table paths.
 
 use datafusion::sql::sqlparser::ast::{
     Distinct, Expr, Ident, ObjectNamePart, OrderByKind, Query, Select, SelectItem, SetExpr, Value,
@@ -8,13 +14,12 @@ use datafusion::sql::sqlparser::ast::{
 use crate::binder::has_columns;
 use crate::walk::rewrite_expressions;
 
-/// Names each expression of the select list that is not a column alone; the
-/// second of two that are the same gets a number.
+/// Aliases each select item that is not a plain column. Duplicates get a numeric suffix.
 pub(super) fn named(select: &mut Select) {
     let mut known: Vec<String> = Vec::new();
     for item in &mut select.projection {
         let SelectItem::UnnamedExpr(expr) = item else { continue };
-        // One that gives several columns names them itself.
+        // An item that expands to several columns names them itself.
         if has_columns(expr)
             || matches!(expr, Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("unnest"))
         {
@@ -38,8 +43,8 @@ pub(super) fn named(select: &mut Select) {
     }
 }
 
-/// `SELECT DISTINCT upper(x) … ORDER BY upper(x)`: the column is ordered by, which
-/// DataFusion finds by its number alone.
+/// Replaces the sort key in `SELECT DISTINCT upper(x) … ORDER BY upper(x)` by its position.
+/// DataFusion finds the column only that way.
 pub(super) fn ordered(query: &mut Query) {
     let Query { body, order_by: Some(order), .. } = query else { return };
     let (SetExpr::Select(select), OrderByKind::Expressions(terms)) = (body.as_ref(), &mut order.kind) else { return };
@@ -63,7 +68,7 @@ pub(super) fn ordered(query: &mut Query) {
     }
 }
 
-/// The expression as text, with the names of functions in small letters.
+/// Formats an expression with lowercase function names.
 pub(super) fn written(expr: &Expr) -> String {
     let mut expr = expr.clone();
     rewrite_expressions(&mut expr, |part| {

@@ -1,4 +1,12 @@
-//! `PIVOT` and `UNPIVOT`, as the queries that they are short for.
+//! Rewrites `PIVOT` and `UNPIVOT` as subqueries.
+//!
+//! ```text
+//! before:  t PIVOT (sum(x) FOR kind IN ('a'))
+//! after:   (SELECT * EXCLUDE (kind, x), sum(x) FILTER (WHERE kind = 'a') AS "a" FROM t GROUP BY ALL)
+//!
+//! before:  t UNPIVOT (v FOR name IN (jan, feb))
+//! after:   (SELECT * EXCLUDE (jan, feb), 'jan' AS name, jan AS v FROM t WHERE jan IS NOT NULL UNION ALL …)
+//! ```
 
 use std::ops::ControlFlow;
 
@@ -10,7 +18,7 @@ use shoal_types::{Error, Result};
 use crate::dialect::written;
 use crate::walk::visit_expressions;
 
-/// Puts a query in the place of the table.
+/// Replaces a pivoted or unpivoted table by a subquery.
 pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
     let (sql, alias) = match table {
         TableFactor::Pivot { table, aggregate_functions, value_column, value_source, default_on_null, alias } => {
@@ -41,7 +49,7 @@ fn refused(what: &str, hint: &str) -> Error {
     Error::invalid(format!("{what} is not supported"), hint)
 }
 
-/// An aggregate for each value, and a row for each group of all other columns.
+/// Builds a query with one filtered aggregate per value, grouped by all other columns.
 fn pivot(table: &TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[ExprWithAlias]) -> Result<String> {
     let mut used = vec![by.to_string()];
     for aggregate in aggregates {
@@ -78,7 +86,7 @@ fn pivot(table: &TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &
     Ok(format!("SELECT * EXCLUDE ({}), {} FROM {table} GROUP BY ALL", used.join(", "), outputs.join(", ")))
 }
 
-/// A row for each of the columns that are named.
+/// Builds a union with one branch per listed column.
 fn unpivot(table: &TableFactor, value: &Expr, name: &Ident, columns: &[ExprWithAlias], with_nulls: bool) -> String {
     let all: Vec<String> = columns.iter().map(|column| column.expr.to_string()).collect();
     let all = all.join(", ");
@@ -91,7 +99,7 @@ fn unpivot(table: &TableFactor, value: &Expr, name: &Ident, columns: &[ExprWithA
     columns.iter().map(one).collect::<Vec<_>>().join(" UNION ALL ")
 }
 
-/// What a value or column is called.
+/// Returns a value or column name without quotes.
 fn plain(expr: &Expr) -> String {
     match expr {
         Expr::Value(value) => match &value.value {

@@ -1,10 +1,14 @@
-//! Formats of times as PostgreSQL has them, in the words that DataFusion takes:
-//! `'YYYY-MM-DD HH24:MI'` is `'%Y-%m-%d %H:%M'`.
+//! Translates PostgreSQL's time formats into the `strftime` formats that DataFusion takes.
+//!
+//! ```text
+//! before:  to_char(t, 'YYYY-MM-DD HH24:MI')
+//! after:   to_char(t, '%Y-%m-%d %H:%M')
+//! ```
 
 use datafusion::sql::sqlparser::ast::{Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
 use shoal_types::{Error, Result};
 
-/// Longer ones come before those that they begin with.
+/// Each pattern and its translation, empty if unsupported. A pattern precedes its prefixes.
 const PARTS: [(&str, &str); 30] = [
     ("YYYY", "%Y"),
     ("IYYY", "%G"),
@@ -48,7 +52,7 @@ pub(super) fn desugar(call: &mut Function) -> Result<()> {
     if let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(value)))] = &mut list.args[..]
         && let Value::SingleQuotedString(format) = &mut value.value
         && !format.contains('%')
-        // Of spans of time.
+        // These two are formats of durations.
         && !["pretty", "iso8601"].contains(&format.as_str())
         && format.chars().any(char::is_alphabetic)
     {
@@ -81,7 +85,7 @@ fn translated(function: &str, format: &str) -> Result<String> {
                 rest = &rest[1..];
             }
             Some((part, meant)) if !meant.is_empty() => {
-                // Capitals and blanks as PostgreSQL would fill in are not kept.
+                // PostgreSQL's capitalization and padding are not reproduced.
                 text.push_str(meant);
                 rest = &rest[part.len()..];
             }

@@ -1,5 +1,10 @@
-//! `(a, b) IN (SELECT x, y …)`, which DataFusion knows of single values only:
-//! as a question of whether the subquery has such a row.
+//! Rewrites a tuple `IN` subquery as `EXISTS`. DataFusion supports `IN` only for single values.
+//!
+//! ```text
+//! before:  WHERE (a, b) IN (SELECT x, y FROM t)
+//! after:   WHERE EXISTS (SELECT 1 FROM (SELECT x, y FROM t) AS __rows (__0, __1)
+//!                        WHERE __rows.__0 = a AND __rows.__1 = b)
+//! ```
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CaseWhen, Expr, Ident, Query, Select, SelectItem, SetExpr, TableAlias, TableAliasColumnDef,
@@ -9,10 +14,10 @@ use shoal_types::Result;
 
 use crate::dialect::written;
 
-/// What the rows of the subquery are called.
+/// The alias of the subquery.
 const ROWS: &str = "__rows";
 
-/// Rewrites the terms of a condition, of which only matters whether they are true.
+/// Rewrites the conjuncts of a filter, where NULL and false are equivalent.
 pub(super) fn in_condition(expr: &mut Expr) -> Result<()> {
     match expr {
         Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
@@ -30,7 +35,7 @@ pub(super) fn in_condition(expr: &mut Expr) -> Result<()> {
     }
 }
 
-/// Rewrites one of which it matters too whether it is NULL.
+/// Rewrites a tuple `IN` used as a value, where NULL differs from false.
 pub(super) fn as_value(expr: &mut Expr) -> Result<()> {
     let Expr::InSubquery { expr: tuple, subquery, negated } = expr else { return Ok(()) };
     if !is_tuple(tuple) {
@@ -80,7 +85,7 @@ fn equal(tuple: &Expr) -> Expr {
     all.unwrap_or_else(|| Expr::value(Value::Boolean(true)))
 }
 
-/// `EXISTS (SELECT 1 FROM (subquery) AS __rows (…) WHERE condition)`.
+/// Builds `EXISTS (SELECT 1 FROM (subquery) AS __rows (…) WHERE condition)`.
 fn exists(width: usize, subquery: &Query, condition: Expr, negated: bool) -> Result<Expr> {
     let mut query = written("SELECT 1")?;
     if let SetExpr::Select(select) = query.body.as_mut() {

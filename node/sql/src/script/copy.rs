@@ -1,4 +1,4 @@
-//! `COPY query TO 'file'`: a query whose answer goes into a file of whoever runs it.
+//! Parses `COPY query TO 'file'`, which writes a query's result to a file on the client.
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
@@ -8,16 +8,16 @@ use super::{Cursor, ScriptStatement, blank, leading_words};
 
 const USAGE: &str = "for example: COPY (SELECT * FROM 'a.csv') TO 'b.parquet'; COPY 'a.csv' TO 'b' (FORMAT parquet)";
 
-/// What a statement copies, and to where.
+/// The query and destination of a COPY statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Copied {
     pub query: ScriptStatement,
     pub file: String,
-    /// The format, where the statement says one.
+    /// The format, if the statement names one.
     pub format: Option<String>,
 }
 
-/// What a statement copies; `None` where it is another.
+/// Parses a COPY statement; returns `None` for other statements.
 pub(super) fn copied(statement: &ScriptStatement) -> Result<Option<Copied>> {
     let sql = &statement.sql;
     let begin = match &leading_words(sql, 1)[..] {
@@ -29,14 +29,14 @@ pub(super) fn copied(statement: &ScriptStatement) -> Result<Option<Copied>> {
     let tokens: Vec<TokenWithSpan> = tokens.map_err(|error| wrong(&error.to_string()))?;
     let tokens: Vec<&TokenWithSpan> =
         tokens.iter().filter(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF)).collect();
-    // The last TO before a name is the statement's; others are within its query.
+    // The last TO before a string belongs to COPY; earlier ones belong to the query.
     let to = tokens.windows(2).rposition(|pair| is_word(&pair[0].token, "TO") && text_of(&pair[1].token).is_some());
     let Some(to) = to else { return Err(wrong("COPY wants TO and a file's name in quotes")) };
     let end = Cursor { text: sql, at: 0, line: 1, column: 1 }.find(tokens[to].span.start);
     let source = &sql[begin..end];
     let mut query = blank(&sql[..begin]);
     if !source.trim_start().starts_with('(') {
-        // COPY is as long as FROM.
+        // FROM has the length of COPY, so positions stay the same.
         query.truncate(query.len().saturating_sub(4));
         query.push_str("FROM");
     }
@@ -48,10 +48,10 @@ pub(super) fn copied(statement: &ScriptStatement) -> Result<Option<Copied>> {
     }))
 }
 
-/// The format in the options, which are `STORED AS x` or `[WITH] (FORMAT x, HEADER)`.
+/// Reads the format from `STORED AS x` or `[WITH] (FORMAT x, HEADER)`.
 ///
 /// # Errors
-/// The name of another option.
+/// Returns the name of an unknown option.
 fn format(options: &[&TokenWithSpan]) -> std::result::Result<Option<String>, String> {
     let mut words = options.iter().map(|token| &token.token).filter(|token| {
         !matches!(token, Token::LParen | Token::RParen | Token::Comma | Token::Eq) && !is_word(token, "WITH")

@@ -1,5 +1,6 @@
-//! `CREATE TABLE name AS query`: a query that the statements behind it in a
-//! script can name like a table. Nothing is stored; it runs wherever it is named.
+//! Handles `CREATE TABLE name AS query`, which names a query for the rest of a script.
+//!
+//! Nothing is stored: the query runs in each statement that refers to it.
 
 use datafusion::sql::sqlparser::ast::{CreateTable, CreateView, ObjectType, Query, SetExpr, Statement};
 use datafusion::sql::sqlparser::parser::Parser;
@@ -15,16 +16,15 @@ const USAGE: &str = "for example: CREATE TABLE paid AS SELECT * FROM 'orders.csv
 /// The queries that a script has named so far.
 #[derive(Debug, Clone, Default)]
 pub struct NamedQueries {
-    /// The latest last. Each has in it whatever it names itself.
+    /// Names and queries, latest last. Each query includes the named queries that it uses.
     all: Vec<(String, String)>,
 }
 
 impl NamedQueries {
-    /// Takes in what a statement names, or takes away; gives the name and its
-    /// query, to be tried, or `None` where the statement is of another kind.
+    /// Applies a CREATE or DROP statement; returns `None` for other statements.
     ///
     /// # Errors
-    /// A CREATE that is of no query, or of a name that is taken.
+    /// The CREATE has no query or its name is taken, or the DROP names an unknown query.
     pub fn take(&mut self, statement: &ScriptStatement) -> Result<Option<Named>> {
         if !statement.names_query() {
             return Ok(None);
@@ -68,14 +68,14 @@ impl NamedQueries {
                 return Err(Error::invalid(format!("{name} is named already"), "say CREATE OR REPLACE TABLE"));
             }
         }
-        // One line, without comments.
+        // Formatting the query puts it on one line and drops its comments.
         let whole = self.within(&ScriptStatement { sql: text(&query), line: 1 });
         self.all.retain(|(known, _)| *known != name);
         self.all.push((name, whole.sql.trim().to_owned()));
         Ok(Some(Named::Query(ScriptStatement { sql: format!("DESCRIBE {}", whole.sql.trim()), line: statement.line })))
     }
 
-    /// The statement with the queries that it names.
+    /// Adds the named queries that a statement uses as a WITH clause.
     #[must_use]
     pub fn within(&self, statement: &ScriptStatement) -> ScriptStatement {
         if self.all.is_empty() {
@@ -105,14 +105,14 @@ impl NamedQueries {
                     _ => format!("{with} {wanted}, {tables}"),
                 }
             }
-            // A table alone is all of its rows.
+            // A bare table name means all its rows.
             _ if behind > 0
                 && !["SELECT", "FROM", "VALUES"].contains(&first)
                 && !rest.trim_start().starts_with('(') =>
             {
                 format!("{} WITH {wanted} FROM {rest}", &sql[..behind])
             }
-            // The line above has room, so that errors name the right place.
+            // Use the blank line above, so that error positions stay right.
             _ => match sql[..sql.len() - sql.trim_start().len()].rfind('\n').filter(|_| behind == 0) {
                 Some(above) => format!("{}WITH {wanted}{}", &sql[..above], &sql[above..]),
                 None => format!("{} WITH {wanted} {rest}", &sql[..behind]),
@@ -122,25 +122,25 @@ impl NamedQueries {
     }
 }
 
-/// What became of a statement that names a query.
+/// The outcome of a CREATE or DROP statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Named {
-    /// There is a new one; this tells whether it can be planned.
+    /// A query was named. Running this statement checks that it can be planned.
     Query(ScriptStatement),
     Dropped,
 }
 
-/// Words before a query that say what is wanted of it.
+/// Keywords that may precede a query.
 const ABOUT: [&str; 7] = ["EXPLAIN", "ANALYZE", "VERBOSE", "SUMMARIZE", "DESCRIBE", "DESC", "TABLE"];
 
-/// A name as the planner takes it.
+/// Strips the quotes from a name and lowercases it.
 fn plain(name: &str) -> String {
     name.trim_matches('"').to_lowercase()
 }
 
 fn text(query: &Query) -> String {
     match query.body.as_ref() {
-        // `(SELECT …)` has parentheses around it anyway.
+        // The WITH clause adds its own parentheses.
         SetExpr::Query(inner) if query.order_by.is_none() && query.limit_clause.is_none() && query.with.is_none() => {
             inner.to_string()
         }
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
     use crate::script::statements;
 
-    /// The last statement of a script, with what the others have named.
+    /// Returns the last statement of a script, with the named queries added.
     fn last(script: &str) -> Result<String> {
         let mut named = NamedQueries::default();
         let mut last = None;
@@ -162,7 +162,7 @@ mod tests {
                 last = Some(named.within(&statement).sql);
             }
         }
-        // What stands before a statement is blanks in its place.
+        // Earlier statements leave padding before this one.
         let sql = last.unwrap();
         let lines = sql.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
         Ok(lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n"))
