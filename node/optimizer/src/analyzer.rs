@@ -1,12 +1,11 @@
-//! Corrections of DataFusion: what SQL means where its answer is another.
+//! Corrects logical plans where DataFusion's result differs from standard SQL.
 //!
 //! ```text
-//! statement ─▶ DataFusion's logical plan ─▶ [`analyze`] ─▶ its optimizer
+//! statement ─▶ DataFusion's logical plan ─▶ analyze ─▶ its optimizer
 //! ```
 //!
-//! Each module mends one thing and names what lets it go. All of it works on
-//! the plan as it was written, before anything is optimized, so that a query
-//! means the same whether it is cut into stages or runs whole.
+//! Each module corrects one behaviour and names the upstream issue, if there is one. [`analyze`]
+//! runs before optimization, so a query means the same in a staged plan and in a single-task plan.
 
 mod checked_arithmetic;
 mod compare_times;
@@ -24,7 +23,7 @@ pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::LogicalPlan;
 
-/// The plan of a query, meaning what the standard says.
+/// Applies the analyzer rules to an unoptimized plan.
 pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = intersect_except_all::analyze(plan)?;
     let plan = like_patterns::analyze(plan)?;

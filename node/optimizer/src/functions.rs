@@ -1,4 +1,4 @@
-//! Scalar and aggregate functions that Shoal adds to those of DataFusion, or puts in their place.
+//! Scalar and aggregate functions that add to or replace DataFusion's.
 
 mod at_time_zone;
 mod avg;
@@ -23,7 +23,7 @@ use datafusion::execution::session_state::SessionState;
 
 use crate::analyzer::{like_pattern, similar_pattern};
 
-/// Makes the functions of ours known, for planning and for running alike.
+/// Registers Shoal's functions, for both planning and execution.
 pub fn register(state: &mut SessionState) {
     let functions = [
         at_time_zone::at_time_zone(),
@@ -39,7 +39,7 @@ pub fn register(state: &mut SessionState) {
         regexp_extract_all::all_matches(),
     ];
     for function in functions {
-        // Registering fails only where functions cannot be registered at all.
+        // Registration fails only for a read-only registry.
         let _ = state.register_udf(function);
     }
     let aggregates = [
@@ -56,7 +56,7 @@ pub fn register(state: &mut SessionState) {
     register_exact_division(state);
 }
 
-/// Makes averages and quotients of decimals exact.
+/// Registers exact averages and division for decimals.
 pub fn register_exact_division(state: &mut SessionState) {
     let _ = state.register_udf(avg::quotient());
     let _ = state.register_udaf(avg::average());

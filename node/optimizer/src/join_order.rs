@@ -1,13 +1,16 @@
-//! The order of joins.
+//! Reorders inner joins by estimated cost.
 //!
 //! ```text
-//! inner joins ─▶ region: relations, equal values, conditions ─▶ estimate: rows ─▶ search: the cheapest order
+//! before:  (lineitem ⋈ orders) ⋈ filtered customer
+//! after:   (filtered customer ⋈ orders) ⋈ lineitem
 //! ```
 //!
-//! DataFusion joins in the order in which a query names its tables. Here the
-//! order with the fewest rows in between is taken, if it is clearly cheaper
-//! than the written one. It follows from the query and its tables' footers
-//! alone, so every peer plans the same.
+//! DataFusion joins tables in the order in which the query names them. This rule picks the order
+//! with the fewest intermediate rows, if it is clearly cheaper than the written one. The choice
+//! depends only on the query and the file footers, so every peer makes the same plan.
+//!
+//! `region` flattens a tree of joins, `estimate` predicts row counts, and `search` finds the
+//! cheapest order. `groups` is a separate rule that filters the input of a joined aggregate.
 
 mod estimate;
 mod groups;
@@ -28,8 +31,7 @@ use region::{Region, is_free};
 pub struct JoinOrder;
 
 impl JoinOrder {
-    /// Among the rules of DataFusion: behind the one that pushes filters down,
-    /// before those that drop columns.
+    /// Inserts the join rules after DataFusion's filter pushdown and before its column pruning.
     pub fn insert(rules: &mut Vec<Arc<dyn OptimizerRule + Send + Sync>>) {
         let at = rules.iter().position(|rule| rule.name() == "push_down_filter").map_or(rules.len(), |at| at + 1);
         rules.splice(at..at, [Arc::new(Self) as _, Arc::new(SemiJoinBelowAggregate) as _]);
@@ -46,7 +48,7 @@ impl OptimizerRule for JoinOrder {
     }
 }
 
-/// `is_inside`: whether the plan belongs to joins whose order has been chosen.
+/// Reorders all joins in a plan. `is_inside` marks a subtree of joins that are already ordered.
 fn ordered(plan: LogicalPlan, is_inside: bool) -> DfResult<Transformed<LogicalPlan>> {
     let (mut plan, mut is_new) = (plan, false);
     if !is_inside {
@@ -74,7 +76,7 @@ fn reordered(plan: &LogicalPlan) -> DfResult<Option<LogicalPlan>> {
     Ok(None)
 }
 
-/// A semi or anti join of many joined rows, as one of the few that it looks at.
+/// Pushes a semi or anti join below inner joins, onto the one relation that it refers to.
 fn with_partners_early(plan: &LogicalPlan) -> DfResult<Option<LogicalPlan>> {
     let LogicalPlan::Join(join) = plan else { return Ok(None) };
     if !matches!(join.join_type, JoinType::LeftSemi | JoinType::LeftAnti) || join.null_aware {

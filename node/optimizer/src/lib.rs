@@ -1,4 +1,21 @@
-//! Functions, and rules over logical plans.
+//! The functions and plan rules that Shoal adds to DataFusion.
+//!
+//! Analyzer rules decide what a query means: they correct DataFusion where its result differs from
+//! standard SQL. Optimizer rules decide how fast it runs. The crate knows nothing of stages or
+//! peers.
+//!
+//! ```text
+//! logical plan ─▶ analyze ─▶ logical optimizer ─▶ physical optimizer
+//!                            (JoinOrder)          (PushFilters)
+//! ```
+//!
+//! | module | job |
+//! |---|---|
+//! | `analyzer` | corrects logical plans; see [`analyze`] |
+//! | `functions` | adds and replaces SQL functions; see [`register`] |
+//! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
+//! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
+//! | [`volatile`] | seeds `random()` and `uuid()`, so that a retried task gives the same rows |
 
 mod analyzer;
 mod functions;

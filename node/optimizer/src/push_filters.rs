@@ -1,14 +1,18 @@
-//! Filters that reach the scans they belong to.
+//! Pushes filters into scans only where that keeps the result correct.
 //!
-//! DataFusion's physical pushdown finds the side of a join to which a filter
-//! belongs by the names of columns. After `a RIGHT JOIN b` it puts
-//! `a.id IS NULL` to the scan of `b`, if that has an `id` too. Version 56 goes
-//! by position. Until then filters stay above joins here, where the logical
-//! optimizer, which knows the tables, has left them.
+//! ```text
+//! before:  FilterExec: x > 1.5                -- x is a float from Parquet
+//! after:   FilterExec: x > 1.5 OR isnan(x)
+//! ```
 //!
-//! And a scan leaves out parts of a Parquet file whose greatest value is below
-//! what a filter wants. NaN is greater than all, and stands in no statistics:
-//! so what may be met by NaN asks for it by name, which no statistics refute.
+//! A scan skips the parts of a Parquet file whose maximum is below a filter's bound. NaN is greater
+//! than every number but absent from statistics. So a comparison that NaN satisfies also tests
+//! `isnan`, which statistics cannot rule out.
+//!
+//! DataFusion's physical pushdown assigns a filter to a join side by column name. After `a RIGHT
+//! JOIN b` it pushes `a.id IS NULL` into the scan of `b`, if `b` has an `id` too. Version 56 goes
+//! by position. Until then, this rule leaves filters above joins, where the logical optimizer put
+//! them.
 
 use std::sync::Arc;
 
@@ -26,14 +30,14 @@ use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 
-/// Pushes filters down where there is one way to go.
+/// Runs DataFusion's filter pushdown on subtrees without joins or unions.
 #[derive(Debug)]
 pub struct PushFilters {
     plain: FilterPushdown,
 }
 
 impl PushFilters {
-    /// Takes the place of DataFusion's rule.
+    /// Replaces DataFusion's rule in `rules`.
     pub fn replace(rules: &mut [Arc<dyn PhysicalOptimizerRule + Send + Sync>]) {
         let plain = FilterPushdown::new();
         if let Some(rule) = rules.iter_mut().find(|rule| rule.name() == plain.name()) {
@@ -63,8 +67,7 @@ impl PhysicalOptimizerRule for PushFilters {
     }
 }
 
-/// Adds `OR isnan(x)` to the comparisons of floats that NaN meets, where the
-/// rows come from Parquet files.
+/// Adds `OR isnan(x)` to float comparisons that NaN satisfies, in filters over Parquet scans.
 fn with_nan(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let Some(filter) = node.downcast_ref::<FilterExec>() else { return Ok(Transformed::no(node)) };
@@ -88,7 +91,7 @@ fn with_nan(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Ar
     .data()
 }
 
-/// The float that a comparison finds greater than, or other than, the other side.
+/// Returns the float operand for which NaN satisfies the comparison.
 fn met_by_nan(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Option<Arc<dyn PhysicalExpr>> {
     let comparison = expr.downcast_ref::<BinaryExpr>()?;
     let (left, right) = (comparison.left(), comparison.right());

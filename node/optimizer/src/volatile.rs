@@ -1,5 +1,4 @@
-//! Functions that give another value each time, `random()` and `uuid()`,
-//! drawn from a seed instead: a task that is run again gives the same rows.
+//! Seeds `random()` and `uuid()`, so that a retried task produces the same rows.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -14,12 +13,12 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_types::{TaskId, wire};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128_with_seed};
 
-/// The seed where nothing is drawn yet: while planning.
+/// The seed during planning, when no values are drawn.
 pub const UNSEEDED: u64 = 0;
 
 const NAMES: [&str; 2] = ["random", "uuid"];
 
-/// The seed of a task: the same for each of its attempts.
+/// Returns a task's seed, which is the same for all its attempts.
 pub fn seed(task: TaskId) -> u64 {
     wire::encode(&task).map_or(UNSEEDED, |bytes| xxh3_64(&bytes))
 }
@@ -28,21 +27,21 @@ pub fn seed(task: TaskId) -> u64 {
 pub fn register(state: &mut SessionState, seed: u64) {
     for name in NAMES {
         if let Some(function) = function(name, seed) {
-            // Registering fails only where functions cannot be registered at all.
+            // Registration fails only for a read-only registry.
             let _ = state.register_udf(function);
         }
     }
 }
 
-/// Whether calls of the function must be given a seed where they run.
+/// Whether a function needs a seed at run time.
 pub fn is_volatile(name: &str) -> bool {
     NAMES.contains(&name)
 }
 
-/// The seeded function of this name.
+/// Returns the seeded function of this name.
 pub fn function(name: &str, seed: u64) -> Option<Arc<ScalarUDF>> {
     let name = NAMES.into_iter().find(|known| *known == name)?;
-    // Two functions in one query are two streams of numbers.
+    // Each function in a query gets its own sequence.
     let seed = xxh3_64_with_seed(name.as_bytes(), seed);
     let signature = Signature::nullary(Volatility::Volatile);
     Some(Arc::new(ScalarUDF::from(Seeded {
@@ -54,7 +53,7 @@ pub fn function(name: &str, seed: u64) -> Option<Arc<ScalarUDF>> {
     })))
 }
 
-/// A function without arguments whose n-th value follows from seed and n.
+/// A function without arguments whose n-th value depends only on the seed and n.
 #[derive(Debug)]
 struct Seeded {
     name: &'static str,
@@ -83,7 +82,7 @@ impl ScalarUDFImpl for Seeded {
         self.name
     }
 
-    /// Each of DataFusion's names for it, or the others would draw by chance.
+    /// Covers all of DataFusion's aliases; a missing one would stay unseeded.
     fn aliases(&self) -> &[String] {
         if self.name == "random" { &self.aliases } else { &[] }
     }
@@ -102,7 +101,7 @@ impl ScalarUDFImpl for Seeded {
         let numbers = (first..first + rows).map(|at| at.to_le_bytes());
         let values: ArrayRef = match self.name {
             "random" => {
-                // The upper 53 bits are all that a float between 0 and 1 can hold.
+                // A float between 0 and 1 holds only the upper 53 bits.
                 let unit = |bits: u64| (bits >> 11) as f64 / (1u64 << 53) as f64;
                 Arc::new(numbers.map(|at| unit(xxh3_64_with_seed(&at, self.seed))).collect::<Float64Array>())
             }
@@ -116,7 +115,7 @@ impl ScalarUDFImpl for Seeded {
     }
 }
 
-/// A version 4 UUID of these bits.
+/// Formats these bits as a version 4 UUID.
 fn uuid(bits: u128) -> String {
     let bits = (bits & !(0xf << 76) & !(0b11 << 62)) | (4 << 76) | (0b10 << 62);
     let hex = format!("{bits:032x}");

@@ -6,7 +6,7 @@
 //! tables.
 //!
 //! ```text
-//! script ─▶ statements ─▶ parse ─▶ table_refs, desugar ─▶ bind_names ─▶ DataFusion's planner
+//! script ─▶ statements ─▶ parse ─▶ desugar ─▶ table_refs ─▶ bind_names ─▶ DataFusion's planner
 //! ```
 //!
 //! | module | job |

@@ -1,11 +1,17 @@
-//! Times compared with constants, as people write them: without seconds, beyond
-//! the year 2262, and spans of time beside intervals.
+//! Adapts constants to the timestamps and durations that they are compared with.
 //!
-//! DataFusion compares a time with a text, a day or a `TIMESTAMP` in
-//! nanoseconds, of which 64 bits hold no more. So `ends = '9999-12-31'`, as
-//! tables with periods have it, would fail for a column of microseconds. Such a
-//! constant gets the column's own type. A column of nanoseconds has no such type
-//! to give, and is compared with it in microseconds.
+//! ```text
+//! before:  t > '2026-01-31 08:30'
+//! after:   t > '2026-01-31 08:30:00'
+//!
+//! before:  ends = '9999-12-31'      -- ends has nanoseconds
+//! after:   CAST(ends AS Timestamp(µs)) = Timestamp(µs) '9999-12-31'
+//! ```
+//!
+//! DataFusion compares a timestamp with a string, date or `TIMESTAMP` in nanoseconds, which
+//! overflow 64 bits after the year 2262. So `ends = '9999-12-31'`, common in tables with validity
+//! periods, would fail. Such a constant takes the column's type; a nanosecond column is cast to
+//! microseconds instead. An interval that is compared with a duration becomes a duration.
 
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
@@ -25,7 +31,7 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     })
 }
 
-/// Completes the constants of an expression that are compared with a time, or cast to one.
+/// Normalizes the constants that an expression compares with a time or casts to one.
 fn completed(expr: &mut Expr, around: &DFSchema) -> bool {
     let complete = |constants: Vec<&mut Expr>, beside: &Expr| {
         let Ok(of) = beside.get_type(around) else { return false };
@@ -43,7 +49,7 @@ fn completed(expr: &mut Expr, around: &DFSchema) -> bool {
     }
 }
 
-/// `'2026-01-31 08:30'` gets the seconds without which arrow reads no time.
+/// Appends seconds to `'2026-01-31 08:30'`, because Arrow requires them.
 fn with_seconds(constant: &mut Expr, of: &DataType) -> bool {
     let (Expr::Literal(value, _), DataType::Timestamp(..)) = (constant, of) else { return false };
     let Some(Some(text)) = value.try_as_str() else { return false };
@@ -55,8 +61,8 @@ fn with_seconds(constant: &mut Expr, of: &DataType) -> bool {
     is_short
 }
 
-/// An interval beside a span between two times becomes one too. DataFusion
-/// would compare days with days, and a span has none.
+/// Converts an interval that is compared with a duration. DataFusion would compare their day
+/// fields, and a duration has none.
 fn as_span(constant: &mut Expr, of: &DataType) -> bool {
     const DAY_NS: i128 = 86_400_000_000_000;
     let Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) = constant else { return false };
@@ -75,7 +81,7 @@ fn as_span(constant: &mut Expr, of: &DataType) -> bool {
 }
 
 fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
-    // One that is too far takes the others along: they are compared in one type.
+    // If one constant is out of range, all are cast, because they are compared in one type.
     let fit = |constants: Vec<&mut Expr>, time: &Expr| {
         let is_far = constants.iter().any(|constant| fitted(constant, time, around, true).is_some());
         for constant in constants.into_iter().filter(|_| is_far) {
@@ -94,7 +100,7 @@ fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
             let op = op.swap().unwrap_or(op);
             Transformed::yes(beyond(*right, op, *left, around))
         }
-        // One by one, each constant is compared in the unit that holds it.
+        // Separate comparisons let each constant use a unit that holds it.
         Expr::Between(Between { expr, negated, low, high }) if is_beyond(&low, &expr) || is_beyond(&high, &expr) => {
             let within = beyond(expr.as_ref().clone(), Operator::GtEq, *low, around).and(beyond(
                 *expr,
@@ -125,8 +131,8 @@ fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
     }
 }
 
-/// A time of nanoseconds compared with a constant, in microseconds where that is
-/// beyond what it can be: less of the time decides nothing then.
+/// Compares a nanosecond timestamp with a constant, in microseconds if the constant is out of
+/// range. The lost precision cannot change the result then.
 fn beyond(time: Expr, op: Operator, constant: Expr, around: &DFSchema) -> Expr {
     let (time, constant) = match in_microseconds(&constant, &time, around) {
         Some((unit, fitted)) => (cast(time, unit), fitted),
@@ -135,8 +141,7 @@ fn beyond(time: Expr, op: Operator, constant: Expr, around: &DFSchema) -> Expr {
     Expr::BinaryExpr(BinaryExpr::new(Box::new(time), op, Box::new(constant)))
 }
 
-/// The constant in microseconds, and their type, if the time has nanoseconds
-/// and these do not hold it.
+/// Returns the microsecond type and constant, if `time` has nanoseconds and the constant overflows them.
 fn in_microseconds(constant: &Expr, time: &Expr, around: &DFSchema) -> Option<(DataType, Expr)> {
     let value = ScalarValue::from(text(constant)?);
     let nanoseconds = time.get_type(around).ok()?;
@@ -149,7 +154,7 @@ fn in_microseconds(constant: &Expr, time: &Expr, around: &DFSchema) -> Option<(D
     Some((microseconds, Expr::Literal(fitted, None)))
 }
 
-/// The text of a constant that may be a time.
+/// Returns the text of a constant that may be a timestamp.
 fn text(constant: &Expr) -> Option<&str> {
     match constant {
         Expr::Literal(value, _) => value.try_as_str()?,
@@ -163,8 +168,8 @@ fn text(constant: &Expr) -> Option<&str> {
     }
 }
 
-/// The constant in the type of the time, if that holds all of it; where
-/// `only_far`, only if nanoseconds do not.
+/// Casts a constant to the type of `time`, if that loses nothing. With `only_far`, casts it only if
+/// it overflows nanoseconds.
 fn fitted(constant: &Expr, time: &Expr, around: &DFSchema, only_far: bool) -> Option<Expr> {
     let text = text(constant)?;
     let (unit, zone) = match time.get_type(around).ok()? {

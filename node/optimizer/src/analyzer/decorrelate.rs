@@ -1,19 +1,20 @@
-//! `IN`, `EXISTS` and subqueries used as values, with NULLs, with aggregates
-//! and in any place.
+//! Rewrites `IN`, `EXISTS` and scalar subqueries into forms that DataFusion decorrelates correctly.
 //!
-//! DataFusion turns each into a join that knows matches only. That is wrong
-//! or missing
+//! ```text
+//! before:  SELECT EXISTS (SELECT * FROM t WHERE t.id = o.id) FROM o
+//! after:   SELECT (SELECT count(*) FROM t WHERE t.id = o.id) > 0 FROM o
+//! ```
 //!
-//! - where NULL matters: `NOT IN` of a constant, under OR, or with a condition
-//!   on the row around it; `(x IN (…)) IS NULL` (apache/datafusion#25340, #8241);
-//! - where the subquery has a row though nothing matches, as an aggregate
-//!   without groups has (apache/datafusion#24960);
-//! - outside of WHERE and HAVING;
-//! - for a value that is looked up: `(SELECT name FROM t WHERE t.id = o.id)`.
+//! DataFusion turns each subquery into a join that only knows whether rows match. That is wrong or unsupported:
 //!
-//! So these are put into words that its joins get right: a membership as
-//! questions of existence, an existence elsewhere as a count, a looked-up
-//! value as an aggregate.
+//! - where NULL matters: `NOT IN` of a constant, under OR, or correlated; `(x IN (…)) IS NULL`
+//!   (apache/datafusion#25340, #8241);
+//! - where the subquery returns a row although nothing matches, as an ungrouped aggregate does
+//!   (apache/datafusion#24960);
+//! - outside WHERE and HAVING;
+//! - for a correlated lookup: `(SELECT name FROM t WHERE t.id = o.id)`.
+//!
+//! So `IN` becomes `EXISTS` tests, `EXISTS` outside a filter becomes a count, and a lookup becomes an aggregate.
 
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ use datafusion::logical_expr::{
 
 use crate::functions::only_value;
 
-/// The one column of a subquery, under a name that no table has.
+/// The alias of a subquery's only column, chosen not to collide with a table's.
 const MEMBER: &str = "__member";
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
@@ -76,7 +77,7 @@ fn is_subquery(expr: &Expr) -> bool {
     matches!(expr, Expr::InSubquery(_) | Expr::Exists(_) | Expr::ScalarSubquery(_) | Expr::SetComparison(_))
 }
 
-/// Whether the expression has no subquery but such as are run beforehand.
+/// Whether all subqueries in an expression are uncorrelated scalars, which run beforehand.
 fn is_joinless(expr: &Expr) -> bool {
     let joined = expr.exists(|expr| Ok(is_subquery(expr) && !is_independent(expr)));
     joined.is_ok_and(|joined| !joined)
@@ -86,7 +87,7 @@ fn is_independent(expr: &Expr) -> bool {
     matches!(expr, Expr::ScalarSubquery(query) if !is_correlated(&query.subquery))
 }
 
-/// Subqueries that are computed as columns of a node's input, where they can be joined.
+/// A projection below a node that computes its subqueries, where DataFusion can join them.
 struct Columns {
     all: Vec<Expr>,
     before: usize,
@@ -98,7 +99,7 @@ impl Columns {
         Self { before: all.len(), all }
     }
 
-    /// The expression with a column in the place of each subquery.
+    /// Moves each subquery into the projection and leaves a column reference.
     fn take(&mut self, expr: Expr) -> DfResult<Transformed<Expr>> {
         expr.transform_down(|expr| {
             if !is_subquery(&expr) || is_independent(&expr) {
@@ -140,19 +141,19 @@ fn before_sort(sort: Sort) -> DfResult<Transformed<LogicalPlan>> {
     Ok(Transformed::yes(sorted))
 }
 
-/// Where an expression stands.
+/// The context of an expression that contains subqueries.
 struct Place {
-    /// The columns of the row around its subqueries.
+    /// The columns of the outer row.
     around: DFSchema,
     /// Whether DataFusion joins IN and EXISTS here, as it does in filters.
     joins: bool,
 }
 
 impl Place {
-    /// A term of a condition, of which only matters whether it is true.
+    /// Rewrites one conjunct of a filter.
     fn condition(&self, expr: Expr) -> DfResult<Expr> {
         match as_membership(expr) {
-            // A join that knows of NULLs is there for this case.
+            // DataFusion's null-aware anti join handles this case.
             Expr::InSubquery(of) if of.negated && of.expr.any_column_refs() && is_plain(&of) => {
                 Ok(Expr::InSubquery(of))
             }
@@ -164,7 +165,7 @@ impl Place {
         }
     }
 
-    /// An expression that is true where `expr` is; false and NULL are one.
+    /// Rewrites an expression where false and NULL are equivalent.
     fn truth(&self, expr: Expr) -> DfResult<Expr> {
         match as_membership(expr) {
             Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right }) => {
@@ -185,7 +186,7 @@ impl Place {
         }
     }
 
-    /// The same value, NULL included.
+    /// Rewrites an expression where NULL must be preserved.
     fn value(&self, expr: Expr) -> DfResult<Transformed<Expr>> {
         expr.transform_down(|expr| {
             let replaced = match as_membership(expr) {
@@ -243,7 +244,7 @@ impl Place {
         Ok(if negated { !any } else { any })
     }
 
-    /// Whether the subquery has a row, of which its column fulfils the condition.
+    /// Builds a test for a subquery row that satisfies `condition`.
     fn any(&self, subquery: &Subquery, condition: Option<Expr>) -> DfResult<Expr> {
         let plan = LogicalPlan::clone(&subquery.subquery);
         let plan = match condition {
@@ -260,7 +261,7 @@ impl Place {
         counted(plan)
     }
 
-    /// The expression as a subquery of its row sees it.
+    /// Turns the columns of an expression into outer references.
     fn as_seen_within(&self, expr: Expr) -> DfResult<Expr> {
         expr.transform_up(|expr| match expr {
             Expr::Column(column) => {
@@ -274,7 +275,7 @@ impl Place {
     }
 }
 
-/// `= ANY` and `<> ALL` as the IN and NOT IN that they are.
+/// Rewrites `= ANY` as IN, and `<> ALL` as NOT IN.
 fn as_membership(expr: Expr) -> Expr {
     match expr {
         Expr::SetComparison(of) => match (of.op, &of.quantifier) {
@@ -286,12 +287,12 @@ fn as_membership(expr: Expr) -> Expr {
     }
 }
 
-/// Whether the null-aware join does it: an uncorrelated subquery of several rows.
+/// Whether the null-aware join applies: the subquery is uncorrelated and may have several rows.
 fn is_plain(of: &InSubquery) -> bool {
     !is_correlated(&of.subquery.subquery) && !gives_one_row(&of.subquery.subquery)
 }
 
-/// Whether the value that is looked for can be named within the subquery.
+/// Whether the left operand of IN can move into the subquery.
 fn can_look_in(of: &InSubquery) -> bool {
     !of.expr.contains_outer() && !of.expr.exists(|expr| Ok(is_subquery(expr))).unwrap_or(true)
 }
@@ -314,7 +315,7 @@ fn count(plan: LogicalPlan) -> DfResult<Expr> {
     Ok(scalar(counted.build()?))
 }
 
-/// Whether the plan has rows, as a count.
+/// Builds `count(*) > 0` over a plan.
 fn counted(plan: LogicalPlan) -> DfResult<Expr> {
     let plan = match is_correlated(&plan) {
         true => plan,
@@ -323,7 +324,7 @@ fn counted(plan: LogicalPlan) -> DfResult<Expr> {
     Ok(count(plan)?.gt(lit(0_i64)))
 }
 
-/// Whether there is exactly one row, whatever the tables hold.
+/// Whether a plan returns exactly one row for any input.
 fn gives_one_row(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::Aggregate(aggregate) => aggregate.group_expr.is_empty(),
@@ -338,7 +339,7 @@ fn gives_one_row(plan: &LogicalPlan) -> bool {
     }
 }
 
-/// OFFSET and LIMIT, where they are constants.
+/// Returns OFFSET and LIMIT, if they are constants.
 fn limits(limit: &Limit) -> Option<(usize, Option<usize>)> {
     match (limit.get_skip_type().ok()?, limit.get_fetch_type().ok()?) {
         (SkipType::Literal(skip), FetchType::Literal(fetch)) => Some((skip, fetch)),
@@ -346,10 +347,10 @@ fn limits(limit: &Limit) -> Option<(usize, Option<usize>)> {
     }
 }
 
-/// What of a subquery decides whether it has rows.
+/// The part of a subquery that decides whether it has rows.
 enum Needed {
     Rows(LogicalPlan),
-    /// More rows than these are skipped.
+    /// The subquery has rows if the plan has more than this many.
     After(usize, LogicalPlan),
     Nothing,
 }
@@ -368,9 +369,8 @@ fn needed(plan: LogicalPlan) -> DfResult<Needed> {
     }
 }
 
-/// A value that is looked up by the row around it, as the aggregate that
-/// DataFusion can join: the first by the subquery's order where it has
-/// LIMIT 1, else the only one.
+/// Rewrites a correlated scalar subquery as an aggregate that DataFusion can join. With LIMIT 1 it
+/// takes the first row in order; otherwise it requires a single row.
 fn looked_up(subquery: Subquery) -> DfResult<Expr> {
     let plan = subquery.subquery.as_ref();
     if plan.schema().fields().len() != 1 || is_aggregated(plan) {
@@ -408,7 +408,7 @@ fn is_aggregated(plan: &LogicalPlan) -> bool {
     }
 }
 
-/// A plan's one column, its order, and the plan that has what both need.
+/// Splits a plan into its only column, its sort keys and the input of both.
 fn ordered(plan: &LogicalPlan) -> (Expr, Vec<SortExpr>, &LogicalPlan) {
     let column = |plan: &LogicalPlan| {
         let column = plan.schema().columns().into_iter().next();

@@ -1,9 +1,15 @@
-//! `INTERSECT ALL` and `EXCEPT ALL` over rows that come several times.
+//! Makes `INTERSECT ALL` and `EXCEPT ALL` count duplicate rows.
 //!
-//! DataFusion plans both as a semi or anti join, which keeps every copy of a
-//! row or none (apache/datafusion#12955). Here the copies of a row are
-//! numbered on both sides first, and the number is joined on too: the second
-//! copy on the left finds the second one on the right.
+//! ```text
+//! before:  LeftSemi Join: a.x = b.x
+//! after:   LeftSemi Join: a.x = b.x, __copy_left = __copy_right
+//!            a, with row_number() OVER (PARTITION BY x) AS __copy_left
+//!            b, with row_number() OVER (PARTITION BY x) AS __copy_right
+//! ```
+//!
+//! DataFusion plans both as a semi or anti join, which keeps every copy of a row or none
+//! (apache/datafusion#12955). This rule numbers the copies on both sides and joins on the number
+//! too, so the second copy on the left matches the second on the right.
 
 use std::sync::Arc;
 
@@ -25,9 +31,8 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     .data()
 }
 
-/// Whether the join stands for a set operation with ALL. Without it, the left
-/// side is made distinct first; a join that is written as one never takes
-/// NULLs for equal.
+/// Whether a join implements a set operation with ALL. Without ALL the left side is distinct, and
+/// an explicit join never treats NULLs as equal.
 fn is_multiset(join: &Join) -> bool {
     matches!(join.join_type, JoinType::LeftSemi | JoinType::LeftAnti)
         && join.null_equality == NullEquality::NullEqualsNull

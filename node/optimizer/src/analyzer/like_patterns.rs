@@ -1,8 +1,12 @@
-//! `LIKE … ESCAPE` and `SIMILAR TO`, whose patterns DataFusion does not read.
+//! Translates the patterns of `LIKE … ESCAPE` and `SIMILAR TO` for DataFusion.
 //!
-//! Its LIKE knows the backslash alone as the sign that escapes
-//! (apache/datafusion#13304), and its SIMILAR TO knows none. So patterns are
-//! rewritten: here where they are constants, else row by row, by functions of ours.
+//! ```text
+//! before:  s LIKE '10!%' ESCAPE '!'     s SIMILAR TO 'a%'
+//! after:   s LIKE '10\%'                s ~ '(?s)^(?:a.*)$'
+//! ```
+//!
+//! DataFusion's LIKE escapes only with a backslash (apache/datafusion#13304), and its SIMILAR TO
+//! has no escape. This rule translates constant patterns; a function translates others row by row.
 
 use std::sync::Arc;
 
@@ -18,7 +22,7 @@ use datafusion::logical_expr::{
     binary_expr, lit,
 };
 
-/// What escapes where ESCAPE does not say.
+/// The default escape character.
 const BACKSLASH: char = '\\';
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
@@ -61,11 +65,11 @@ fn rewritten(like: Like, to: &'static Language) -> DfResult<Like> {
     Ok(Like { pattern: Box::new(pattern), escape_char: None, ..like })
 }
 
-/// A language of patterns that another one is translated into.
+/// A pattern syntax and its translation.
 #[derive(Debug)]
 struct Language {
     name: &'static str,
-    /// `None` where the pattern ends with the sign that escapes.
+    /// Returns `None` if the pattern ends with the escape character.
     translate: fn(&str, char) -> Option<String>,
 }
 
@@ -76,7 +80,7 @@ fn nothing_to_escape(pattern: &str) -> String {
     format!("the pattern '{pattern}' ends with the character that escapes the next one")
 }
 
-/// A LIKE pattern with another escape, as one with backslashes.
+/// Rewrites a LIKE pattern to escape with backslashes.
 fn like(pattern: &str, escape: char) -> Option<String> {
     let mut out = String::with_capacity(pattern.len() + 4);
     let mut signs = pattern.chars();
@@ -90,7 +94,7 @@ fn like(pattern: &str, escape: char) -> Option<String> {
     Some(out)
 }
 
-/// A pattern of SIMILAR TO as a regular expression for the whole text.
+/// Translates a SIMILAR TO pattern into an anchored regular expression.
 fn similar(pattern: &str, escape: char) -> Option<String> {
     let mut out = String::from("(?s)^(?:");
     let mut signs = pattern.chars();

@@ -1,8 +1,16 @@
-//! `+`, `-` and `*` of whole numbers that fail rather than wrap.
+//! Makes integer `+`, `-` and `*` fail on overflow instead of wrapping.
 //!
-//! DataFusion can check for overflow, but its planner never asks for it. So the
-//! check is added where a stage is decoded, and where constants are computed while
-//! planning. Single-task plans get it from `checked_arithmetic`.
+//! ```text
+//! before:  -x
+//! after:   0 - x
+//!
+//! before:  9223372036854775807 + 1
+//! error:   a result is too large for its type
+//! ```
+//!
+//! DataFusion can check for overflow, but its planner never enables the check. Shoal enables it
+//! when a stage is decoded and before constants are folded. Single-task plans get it from
+//! `checked_arithmetic`.
 
 use std::sync::Arc;
 
@@ -25,12 +33,12 @@ pub(super) fn can_wrap(op: &Operator) -> bool {
     matches!(op, Operator::Plus | Operator::Minus | Operator::Multiply)
 }
 
-/// The expression, if it is one that wraps, as one that fails; what is below
-/// it is left alone but for a chain of the same sign.
+/// Enables the overflow check on an operator and on a left-hand chain of the same operator. Other
+/// operands stay unchanged.
 pub fn fail_on_overflow(expr: Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
     let Some(binary) = expr.downcast_ref::<BinaryExpr>().filter(|binary| can_wrap(binary.op())) else { return expr };
     let mut left = Arc::clone(binary.left());
-    // Decoding builds a chain as a whole.
+    // The decoder builds a whole chain at once.
     if left.downcast_ref::<BinaryExpr>().is_some_and(|left| left.op() == binary.op()) {
         left = fail_on_overflow(left);
     }
@@ -49,7 +57,7 @@ fn failing_within(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr
         .data()
 }
 
-/// Puts `0 - x` for `-x`, which always wraps.
+/// Rewrites `-x` as `0 - x`, because negation has no overflow check.
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |expr, inputs| match expr {
         Expr::Negative(value) => match value.get_type(inputs) {
@@ -63,8 +71,7 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     })
 }
 
-/// Refuses constants that do not fit, before the optimizer computes them: it
-/// would let them wrap.
+/// Refuses constant expressions that overflow, before constant folding wraps them.
 #[derive(Debug)]
 pub struct CheckConstantOverflow;
 

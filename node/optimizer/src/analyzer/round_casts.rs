@@ -1,5 +1,11 @@
-//! `cast(2.7 AS INTEGER)` is 3: the standard leaves it open, and PostgreSQL and
-//! DuckDB round. DataFusion cuts the fraction off.
+//! Rounds fractions that a query casts to an integer.
+//!
+//! ```text
+//! before:  CAST(2.7 AS INTEGER)
+//! after:   CAST(round(2.7) AS INTEGER)
+//! ```
+//!
+//! The standard allows rounding or truncation. PostgreSQL and DuckDB round; DataFusion truncates.
 
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
@@ -9,7 +15,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 
 use super::rewrite_expressions::rewrite_expressions;
 
-/// Rounds what a query casts to a whole number.
+/// Wraps the operand of each fraction-to-integer cast in `round`.
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |mut expr, inputs| {
         let is_changed = match &mut expr {

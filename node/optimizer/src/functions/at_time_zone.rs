@@ -1,10 +1,10 @@
-//! `AT TIME ZONE`, both ways.
+//! Implements `AT TIME ZONE` in both directions.
 //!
-//! - of a time with a zone: what clocks in the other zone showed then, without a zone;
-//! - of a time without one: the moment at which clocks there showed it.
+//! - A timestamp with a zone becomes the local time in the given zone, without a zone.
+//! - A timestamp without a zone is read as local time there, and becomes an instant.
 //!
-//! DataFusion makes a cast of both, which keeps a zone on the first, so that
-//! whatever is done with it next is off by hours (apache/datafusion#25175).
+//! DataFusion plans both as a cast. That keeps a zone in the first case, so later operations are
+//! off by hours (apache/datafusion#25175).
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use datafusion::logical_expr::{
 };
 use shoal_arrow::function_names::AT_TIME_ZONE as NAME;
 
-/// The zone of times that have one and do not say which.
+/// The default zone of timestamps with a time zone.
 pub const UTC: &str = "+00:00";
 
 pub(super) fn at_time_zone() -> Arc<ScalarUDF> {
@@ -40,7 +40,7 @@ impl ScalarUDFImpl for AtTimeZone {
         NAME
     }
 
-    /// An output is called as its time is, like that of a cast.
+    /// The output is named after the timestamp argument, as with a cast.
     fn schema_name(&self, args: &[Expr]) -> DfResult<String> {
         Ok(args.first().map_or_else(|| NAME.to_owned(), |time| time.schema_name().to_string()))
     }
@@ -102,7 +102,7 @@ impl ScalarUDFImpl for AtTimeZone {
 
 fn moved<T: ArrowTimestampType>(times: &ArrayRef, zones: &StringArray, to: &DataType) -> DfResult<ArrayRef> {
     if times.data_type().is_string() {
-        // A text may name its own offset, which the cast respects.
+        // A string may include its own offset, which the cast respects.
         return Ok(cast(times, to)?);
     }
     let has_zone = matches!(times.data_type(), DataType::Timestamp(_, Some(_)));
@@ -130,13 +130,13 @@ fn moved<T: ArrowTimestampType>(times: &ArrayRef, zones: &StringArray, to: &Data
     Ok(Arc::new(moved.with_data_type(to.clone())))
 }
 
-/// When clocks of the zone show the time, in UTC: where they show it twice,
-/// the second time; where they leap over it, as if they had not yet.
+/// Converts a local time to UTC. An ambiguous time takes the later instant; a skipped time takes
+/// the offset before the transition.
 fn moment(shown: NaiveDateTime, zone: &Tz) -> Option<NaiveDateTime> {
     match zone.from_local_datetime(&shown) {
         LocalResult::Single(then) | LocalResult::Ambiguous(_, then) => Some(then.naive_utc()),
         LocalResult::None => {
-            /// No zone leaps further.
+            /// No zone's transition skips more than this.
             const LEAP_MAX: TimeDelta = TimeDelta::hours(24);
             let before = zone.offset_from_utc_datetime(&shown.checked_sub_signed(LEAP_MAX)?);
             shown.checked_sub_offset(before.fix())
@@ -164,9 +164,9 @@ mod tests {
         for (shown, expected) in [
             ("2024-07-01T12:00:00", "2024-07-01T10:00:00"),
             ("2024-01-01T12:00:00", "2024-01-01T11:00:00"),
-            // Twice that night.
+            // This time occurs twice that night.
             ("2024-10-27T02:30:00", "2024-10-27T01:30:00"),
-            // Never that night.
+            // This time is skipped that night.
             ("2024-03-31T02:30:00", "2024-03-31T01:30:00"),
         ] {
             assert_eq!(moment(at(shown), &berlin), Some(at(expected)), "{shown}");

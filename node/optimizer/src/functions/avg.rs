@@ -1,7 +1,8 @@
-//! Averages and quotients of decimals: DOUBLE, as in DuckDB, and right to the
-//! last of its digits, as in PostgreSQL. DataFusion cuts both after a few.
+//! Averages and divides decimals at full precision.
 //!
-//! Of an average the sum and the count travel, which are exact in any order.
+//! The result is a DOUBLE, as in DuckDB, and correct to its last digit, as in PostgreSQL.
+//! DataFusion truncates after a few digits. The partial state of an average is a sum and a count,
+//! which are exact in any order.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
-/// Whole numbers up to here are exact in 64 bits of a float.
+/// An `f64` represents all integers up to this one exactly.
 const EXACT_MAX: u128 = 1 << 53;
 
 pub(super) fn average() -> Arc<AggregateUDF> {
@@ -34,7 +35,7 @@ struct Average {
 }
 
 impl Average {
-    /// What DataFusion's own average of such values is asked for.
+    /// Adapts the arguments for DataFusion's own `avg`, which has another return type.
     fn plainly<'a>(&self, args: AccumulatorArgs<'a>) -> DfResult<AccumulatorArgs<'a>> {
         let of = args.expr_fields.iter().map(|field| field.data_type().clone()).collect::<Vec<_>>();
         let field = Field::new(args.return_field.name(), self.plain.return_type(&of)?, true);
@@ -187,7 +188,7 @@ impl GroupsAccumulator for Groups {
     }
 }
 
-/// Of counts and sums; NULL where nothing was counted.
+/// Divides sums by counts; NULL where the count is zero.
 fn averages(parts: &[ArrayRef]) -> DfResult<Float64Array> {
     let [counts, sums] = parts else { return exec_err!("an average has a count and a sum") };
     let counts = counts.as_primitive::<UInt64Type>();
@@ -202,7 +203,7 @@ fn averages(parts: &[ArrayRef]) -> DfResult<Float64Array> {
     Ok((0..counts.len()).map(|at| is_there(at).then(|| sums.value(at) / counts.value(at) as f64)).collect())
 }
 
-/// Decimals in 128 bits with their scale; nothing where they may not fit.
+/// Casts decimals to 128 bits and returns their scale; `None` if a value does not fit.
 fn wholes(values: &ArrayRef) -> DfResult<Option<(ArrayRef, i8)>> {
     let (DataType::Decimal32(_, scale)
     | DataType::Decimal64(_, scale)
@@ -219,7 +220,7 @@ fn wholes(values: &ArrayRef) -> DfResult<Option<(ArrayRef, i8)>> {
     Ok((narrow.null_count() == values.null_count()).then_some((narrow, *scale)))
 }
 
-/// `above / below / 10^scale`, rounded once wherever both are exact in a float.
+/// Computes `above / below / 10^scale`, with one rounding if both operands are exact as floats.
 fn ratio(above: i128, below: i128, scale: i8) -> f64 {
     let power = 10_i128.checked_pow(scale.unsigned_abs().into());
     let scaled = power.and_then(|power| match scale < 0 {
@@ -231,7 +232,7 @@ fn ratio(above: i128, below: i128, scale: i8) -> f64 {
         Some((above, below)) if above.unsigned_abs().max(below.unsigned_abs()) <= EXACT_MAX => {
             above as f64 / below as f64
         }
-        // What is behind the point is exact enough by itself.
+        // Dividing the remainder separately keeps enough precision.
         Some((above, below)) => (above / below) as f64 + (above % below) as f64 / below as f64,
     }
 }

@@ -1,5 +1,5 @@
-//! `date_diff('month', from, to)`: how often a unit of the calendar begins
-//! behind one time, up to the other. DataFusion has no such function.
+//! Implements `date_diff('month', from, to)`, which DataFusion lacks. It counts the unit boundaries
+//! after `from`, up to and including `to`.
 
 use std::sync::Arc;
 
@@ -82,7 +82,7 @@ impl ScalarUDFImpl for DateDiff {
     }
 }
 
-/// How many of the units have begun, from some time on that is the same for all.
+/// Counts the unit boundaries between a fixed origin and a time.
 fn begun(unit: &str, time_us: i64) -> Option<i64> {
     let day = time_us.div_euclid(DAY_US);
     let months =

@@ -1,4 +1,4 @@
-//! `format('{} has {:.2f}', name, price)` and `printf('%s has %.2f', name, price)`.
+//! Implements `format('{} has {:.2f}', name, price)` and `printf('%s has %.2f', name, price)`.
 
 mod spec;
 
@@ -14,7 +14,7 @@ use shoal_types::Error;
 
 use spec::{Piece, Value};
 
-/// How the places of values are marked in a text.
+/// The placeholder syntax of a format string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Marks {
     /// `{:>5}`, as in Python.
@@ -107,7 +107,7 @@ impl ScalarUDFImpl for Format {
 const HINT: &str =
     "for example format('{} {:.2f} {:,}', name, price, count) or printf('%s %.2f %d', name, price, count)";
 
-/// The values for one place, as texts and as numbers where they are some.
+/// One argument's values as strings, and also as numbers if they are numeric.
 struct Column {
     texts: ArrayRef,
     numbers: Option<ArrayRef>,

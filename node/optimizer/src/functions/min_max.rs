@@ -1,9 +1,9 @@
-//! `min` and `max` of floats: NaN is greater than all numbers, in every group.
+//! Implements `min` and `max` of floats so that NaN is greater than every number.
 //!
-//! DataFusion's grouped ones keep whichever of a number and NaN comes last
-//! (apache/datafusion#24432), and statistics of Parquet files know of no NaN.
-//! Here floats are compared as whole numbers that sort alike, by DataFusion's
-//! accumulators for these; all other types are its own.
+//! DataFusion's grouped versions keep whichever of a number and NaN comes last
+//! (apache/datafusion#24432), and Parquet statistics ignore NaN. This module maps floats to
+//! integers of the same order and passes those to DataFusion's accumulators. Other types use
+//! DataFusion's implementation unchanged.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ struct Extreme {
 
 type Half = <Float16Type as ArrowPrimitiveType>::Native;
 
-/// The whole numbers by which floats of the type are compared.
+/// Returns the integer type in which floats of this type are compared.
 fn comparable(data_type: &DataType) -> Option<DataType> {
     match data_type {
         DataType::Float16 => Some(DataType::Int16),
@@ -111,7 +111,7 @@ impl AggregateUDFImpl for Extreme {
     }
 }
 
-/// Floats in groups, as numbers that sort alike.
+/// A grouped accumulator that stores floats as integers of the same order.
 struct Floats {
     numbers: Box<dyn GroupsAccumulator>,
 }
@@ -190,8 +190,8 @@ fn to_float(numbers: &ArrayRef) -> ArrayRef {
     }
 }
 
-/// Bits of negative floats grow as these fall; turning them round makes all
-/// sort as whole numbers do, and turning them again gives them back.
+/// Inverts the magnitude bits of a negative float, so that floats sort as integers. The function is
+/// its own inverse.
 fn flipped16(bits: i16) -> i16 {
     bits ^ (((bits >> 15) as u16) >> 1) as i16
 }

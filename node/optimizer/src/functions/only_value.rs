@@ -1,4 +1,4 @@
-//! The one value of a subquery that depends on the row around it.
+//! Enforces that a correlated scalar subquery returns at most one row.
 
 use std::sync::Arc;
 
@@ -9,13 +9,12 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-/// A function that takes a value and the number of rows from which it comes,
-/// as a struct, and gives the value; of several rows it gives an error.
+/// Returns a function that unwraps a struct of value and row count. It fails if the count exceeds one.
 pub(crate) fn only_value() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(OnlyValue { signature: Signature::any(1, Volatility::Immutable) }))
 }
 
-/// What is said of a subquery that has more rows than a value can have.
+/// Builds the error for a scalar subquery with several rows.
 pub fn several_rows_error() -> Error {
     Error::invalid("a subquery used as a value gave more than one row", "add LIMIT 1, an aggregate, or use IN")
 }
@@ -50,7 +49,7 @@ impl ScalarUDFImpl for OnlyValue {
         if (0..counted.len()).any(|at| counted.is_valid(at) && rows.is_valid(at) && rows.value(at) > 1) {
             return Err(external(several_rows_error()));
         }
-        // A struct that is NULL has no row, and its fields may hold anything.
+        // A NULL struct means no row, and its fields may hold anything.
         let values = match counted.nulls() {
             None => Arc::clone(counted.column(0)),
             Some(nulls) => {

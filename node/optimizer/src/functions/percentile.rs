@@ -1,8 +1,8 @@
-//! Aggregates that need all values of a group at once: `percentile_cont`, whose
-//! fractions DataFusion cuts after six digits, and `percentile_disc` and `mode`,
-//! which it lacks.
+//! Implements the holistic aggregates `percentile_cont`, `percentile_disc` and `mode`.
 //!
-//! DataFusion collects the values in lists; the end is ours.
+//! DataFusion truncates the fractions of `percentile_cont` after six digits, and lacks the other
+//! two. Its accumulators collect each group's values in a list; this module computes the result
+//! from the list.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -40,18 +40,18 @@ pub(super) fn discrete_percentile() -> Arc<AggregateUDF> {
 struct Whole {
     name: &'static str,
     signature: Signature,
-    /// What makes a list of each group's values.
+    /// The aggregate that collects each group's values in a list.
     collects: Arc<AggregateUDF>,
 }
 
-/// What is made of a list.
+/// The statistic to compute from a list.
 #[derive(Debug, Clone, Copy)]
 enum End {
-    /// The value that has this share of the others below it.
+    /// The interpolated value with this fraction of the others below it.
     Percentile(f64),
-    /// The first value of which this share of all are no greater; or no less.
+    /// The first value in sort order whose cumulative fraction reaches `share`.
     Discrete { share: f64, is_descending: bool },
-    /// The most frequent value; of several the least.
+    /// The most frequent value; the smallest one on a tie.
     Mode,
 }
 
@@ -73,7 +73,7 @@ impl Whole {
         Ok(End::Percentile(if is_descending { 1.0 - share } else { share }))
     }
 
-    /// Whether the collecting function gives its list away; that of different values stays where it is.
+    /// Whether reading the collector's state empties it. A DISTINCT collector keeps its values.
     fn is_emptied(&self, args: &AccumulatorArgs) -> bool {
         self.name == "percentile_cont" && !args.is_distinct
     }
@@ -82,7 +82,7 @@ impl Whole {
         self.name == "percentile_disc"
     }
 
-    /// What the collecting function is asked for: to it, WITHIN GROUP would be an order of its list.
+    /// Adapts the arguments for the collector, which would take WITHIN GROUP as the order of its list.
     fn collecting<'a>(&self, args: AccumulatorArgs<'a>) -> AccumulatorArgs<'a> {
         if self.is_discrete() { AccumulatorArgs { order_bys: &[], ..args } } else { args }
     }
@@ -147,7 +147,7 @@ struct One {
     lists: Box<dyn Accumulator>,
     end: End,
     to: DataType,
-    /// Whether giving the list empties it. A window asks more than once.
+    /// Whether reading the list empties it. A window evaluates more than once.
     is_emptied: bool,
 }
 
@@ -228,7 +228,7 @@ impl GroupsAccumulator for Groups {
 }
 
 impl End {
-    /// One value for each list.
+    /// Computes the statistic of each list.
     fn of(self, lists: &ArrayRef, to: &DataType) -> DfResult<ArrayRef> {
         let Some(lists) = lists.as_list_opt::<i32>() else {
             return Ok(arrow::array::new_null_array(to, lists.len()));
@@ -266,7 +266,7 @@ impl End {
     }
 }
 
-/// Between the two values that are next to the place, in proportion.
+/// Interpolates linearly between the two values nearest to the percentile.
 fn percentile_of(values: &mut [f64], share: f64) -> Option<f64> {
     let place = share * values.len().checked_sub(1)? as f64;
     let (_, low, above) = values.select_nth_unstable_by(place.floor() as usize, f64::total_cmp);
@@ -279,7 +279,7 @@ fn percentile_of(values: &mut [f64], share: f64) -> Option<f64> {
     Some(low + (high - low) * part)
 }
 
-/// Where the value is up to which this share of those that are not NULL come.
+/// Returns the index of the discrete percentile, ignoring NULLs.
 fn discrete(list: &ArrayRef, share: f64, is_descending: bool) -> DfResult<Option<u32>> {
     let options = SortOptions { descending: is_descending, nulls_first: false };
     let order = sort_to_indices(list, Some(options), None)?;
@@ -287,7 +287,7 @@ fn discrete(list: &ArrayRef, share: f64, is_descending: bool) -> DfResult<Option
     Ok((list.null_count() < list.len()).then(|| order.value(place.saturating_sub(1))))
 }
 
-/// Where the most frequent value is that is not NULL.
+/// Returns the index of the most frequent value, ignoring NULLs.
 fn most_frequent(list: &ArrayRef) -> DfResult<Option<u32>> {
     let converter = RowConverter::new(vec![SortField::new(list.data_type().clone())])?;
     let rows = converter.convert_columns(std::slice::from_ref(list))?;

@@ -1,4 +1,4 @@
-//! `regexp_extract_all(text, pattern, group)`: what a regular expression finds, as a list.
+//! Implements `regexp_extract_all(text, pattern, group)`, which lists all matches.
 
 use std::sync::Arc;
 

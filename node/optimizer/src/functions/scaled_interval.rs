@@ -1,5 +1,5 @@
-//! Intervals of as many units as a column says: `INTERVAL (n) DAY`, and
-//! `n * INTERVAL '1 day'`. DataFusion multiplies none.
+//! Multiplies an interval by a number, which DataFusion cannot do. This serves `INTERVAL (n) DAY`
+//! and `n * INTERVAL '1 day'`.
 
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ impl ScalarUDFImpl for Scaled {
     }
 }
 
-/// Fractions of months become days, and those of days hours and less.
+/// Multiplies an interval. Fractional months carry into days, and fractional days into nanoseconds.
 fn scaled(interval: IntervalMonthDayNano, count: f64) -> IntervalMonthDayNano {
     let months = f64::from(interval.months) * count;
     let days = f64::from(interval.days) * count + months.fract() * DAYS_OF_MONTH;

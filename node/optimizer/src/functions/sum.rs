@@ -1,11 +1,11 @@
-//! `sum` that never wraps.
+//! Implements a `sum` that fails on overflow instead of wrapping.
 //!
-//! DataFusion adds whole numbers in 64 bits and decimals in 128, and a sum
-//! that does not fit comes out as another number. Here both are added in 128
-//! bits: 64-bit numbers cannot overflow them on the way, so that an error does
-//! not depend on the order of the rows, and what does not fit in the end is
-//! told. Floats, durations and intervals are DataFusion's. Of conditions, those
-//! that are true are counted: `sum(price > 10)`.
+//! DataFusion adds integers in 64 bits and decimals in 128, and both wrap. This module adds both in
+//! 128 bits and reports a result that does not fit its type. Partial sums of 64-bit integers cannot
+//! overflow, so the error does not depend on row order.
+//!
+//! Floats, durations and intervals use DataFusion's implementation. A sum of booleans counts the
+//! true ones: `sum(price > 10)`.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use datafusion::logical_expr::{
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-/// Digits that 128 bits hold for certain.
+/// The decimal digits that always fit in 128 bits.
 const DIGITS_MAX: u8 = 38;
 
 pub(super) fn sum() -> Arc<AggregateUDF> {
@@ -102,12 +102,12 @@ impl AggregateUDFImpl for Sum {
     }
 }
 
-/// Whether sums of this type are ours.
+/// Whether sums of this type accumulate in 128 bits.
 fn is_wide(to: &DataType) -> bool {
     matches!(to, DataType::Int64 | DataType::UInt64 | DataType::Decimal128(_, _))
 }
 
-/// The type in which a part of a sum travels.
+/// Returns the type of a partial sum.
 fn state_type(to: &DataType) -> DataType {
     match to {
         DataType::Decimal128(_, scale) => DataType::Decimal128(DIGITS_MAX, *scale),
@@ -126,7 +126,7 @@ fn too_large(to: &DataType) -> datafusion::common::DataFusionError {
     external(Error::invalid(format!("a sum is too large for {name}"), hint))
 }
 
-/// The sum as a value of its type, if it fits.
+/// Converts a sum to its result type, or fails if it does not fit.
 fn fitted(sum: i128, to: &DataType) -> DfResult<ScalarValue> {
     let value = match to {
         DataType::Int64 => i64::try_from(sum).ok().map(|sum| ScalarValue::Int64(Some(sum))),
@@ -143,7 +143,7 @@ fn fits(sum: i128, precision: u8, scale: i8) -> bool {
     Decimal128Type::validate_decimal_precision(sum, precision, scale).is_ok()
 }
 
-/// Values that can be added: of conditions, 1 for each that is true.
+/// Casts booleans to 0 and 1, and passes numbers through.
 fn numbers(values: &ArrayRef) -> DfResult<ArrayRef> {
     match values.data_type() {
         DataType::Boolean => Ok(cast(values, &DataType::Int64)?),
@@ -151,7 +151,7 @@ fn numbers(values: &ArrayRef) -> DfResult<ArrayRef> {
     }
 }
 
-/// Calls `add` with each value that is there.
+/// Calls `add` with each non-null value.
 fn each<T: ArrowPrimitiveType<Native: Into<i128>>>(values: &PrimitiveArray<T>, mut add: impl FnMut(usize, i128)) {
     match values.nulls().filter(|nulls| nulls.null_count() > 0) {
         None => values.values().iter().enumerate().for_each(|(at, value)| add(at, (*value).into())),
@@ -169,8 +169,8 @@ fn each_of(values: &ArrayRef, add: impl FnMut(usize, i128)) -> DfResult<()> {
     Ok(())
 }
 
-/// Adds each value to the sum of its group, where all values count; says
-/// whether a sum has wrapped. Most of a query's time with groups goes here.
+/// Adds each value to its group's sum, and returns whether a sum overflowed. This is the hot loop
+/// of grouped queries; it handles neither NULLs nor filters.
 fn add_all<T>(values: &PrimitiveArray<T>, groups: &[usize], sums: &mut [i128]) -> bool
 where
     T: ArrowPrimitiveType<Native: Into<i128>>,
@@ -184,8 +184,8 @@ where
     wrapped
 }
 
-/// Whether all groups from `known` on are among these, numbered as they came.
-/// They need not be: rows that a FILTER leaves out have groups too.
+/// Whether every group from `known` on occurs in `groups`, in order of first appearance. Some may
+/// be missing, because rows that a FILTER drops create groups too.
 fn has_new_groups(groups: &[usize], known: usize, total: usize) -> bool {
     let mut next = known;
     for group in groups {
@@ -197,7 +197,7 @@ fn has_new_groups(groups: &[usize], known: usize, total: usize) -> bool {
     next == total
 }
 
-/// One sum, also over a window that slides.
+/// Accumulates one sum, also over a sliding window.
 #[derive(Debug)]
 struct Total {
     sum: i128,
@@ -254,7 +254,7 @@ impl Accumulator for Total {
     }
 }
 
-/// A sum of the values that DataFusion keeps as different ones.
+/// Sums the distinct values that DataFusion's accumulator collects.
 #[derive(Debug)]
 struct DistinctTotal {
     values: Box<dyn Accumulator>,
@@ -289,11 +289,11 @@ impl Accumulator for DistinctTotal {
     }
 }
 
-/// The sums of many groups.
+/// Accumulates one sum per group.
 #[derive(Debug)]
 struct Totals {
     sums: Vec<i128>,
-    /// Which groups have had a value; not kept before one may have had none.
+    /// Marks the groups that have a value; `None` while all of them do.
     seen: Option<Vec<bool>>,
     to: DataType,
 }
@@ -354,7 +354,7 @@ impl GroupsAccumulator for Totals {
 
     fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
         let (sums, nulls) = self.take(emit_to);
-        // A group without a value has the sum 0, which fits everywhere.
+        // An empty group has the sum 0, which fits every type.
         let too_large = || too_large(&self.to);
         Ok(match &self.to {
             DataType::Int64 => {

@@ -1,5 +1,5 @@
-//! Functions that tell of a value what is not in it: `length` of texts, lists
-//! and maps (DataFusion's is of texts alone), and `typeof`, in the words of SQL.
+//! Implements `length` of strings, lists and maps, and `typeof` with SQL's type names. DataFusion's
+//! `length` takes only strings.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl ScalarUDFImpl for Length {
         match types {
             [text] if text.is_string() => Ok(vec![text.clone()]),
             [DataType::Dictionary(_, values)] if values.is_string() => Ok(vec![values.as_ref().clone()]),
-            // In bytes.
+            // Binary values are measured in bytes.
             [DataType::Binary | DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_)] => {
                 Ok(vec![DataType::Binary])
             }

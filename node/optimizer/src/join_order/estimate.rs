@@ -1,4 +1,4 @@
-//! How many rows a part of a plan gives, from footers and rules of thumb.
+//! Estimates the cardinality of a plan from file footers and heuristics.
 
 use arrow::datatypes::DataType;
 use datafusion::common::stats::Precision;
@@ -7,21 +7,21 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Aggregate, BinaryExpr, Expr, Filter, Join, LogicalPlan, Operator, TableScan};
 
-/// Shares of rows that a condition lets through when nothing better is known.
+/// Default selectivities, for conditions without statistics.
 const EQUAL_SHARE: f64 = 0.1;
 const RANGE_SHARE: f64 = 0.3;
 
-/// The rows of a plan, and what is known of its columns.
+/// The estimated row count and column statistics of a plan.
 #[derive(Debug, Clone)]
 pub(super) struct Estimate {
     pub rows: f64,
-    /// The rows if no filter had dropped any.
+    /// The row count before any filter.
     pub unfiltered: f64,
     /// In the order of the plan's schema.
     columns: Vec<Values>,
 }
 
-/// The values of a column, before filters.
+/// The statistics of a column, before filters.
 #[derive(Debug, Clone, Copy, Default)]
 struct Values {
     distinct: Option<f64>,
@@ -30,7 +30,7 @@ struct Values {
 }
 
 impl Estimate {
-    /// `None` if the rows of a table are not known.
+    /// Estimates a plan; `None` if a table's row count is unknown.
     pub(super) fn of(plan: &LogicalPlan) -> Option<Self> {
         match plan {
             LogicalPlan::TableScan(scan) => Self::of_scan(scan),
@@ -111,7 +111,7 @@ impl Estimate {
 
     fn of_join(join: &Join) -> Option<Self> {
         let (left, right) = (Self::of(&join.left)?, Self::of(&join.right)?);
-        // Each row of the larger side has a partner, unless a filter dropped it.
+        // Assume that each row of the larger side has a match, unless a filter dropped it.
         let of = |left: f64, right: f64, smaller: f64| {
             if join.on.is_empty() { left * right } else { left * right / smaller }
         };
@@ -136,7 +136,7 @@ impl Estimate {
         Some(Self { rows: rows.max(1.0), unfiltered: unfiltered.max(1.0), columns })
     }
 
-    /// The different values of an expression, at most.
+    /// Estimates an upper bound on the distinct values of an expression.
     pub(super) fn distinct(&self, expr: &Expr, plan: &LogicalPlan) -> f64 {
         self.values(expr, plan).distinct.unwrap_or(self.unfiltered)
     }
@@ -155,8 +155,8 @@ impl Estimate {
         at.and_then(|at| self.columns.get(at)).copied().unwrap_or_default()
     }
 
-    /// The share of rows for which all of these hold. Bounds of one column are
-    /// taken together: a month in the middle of a year is a twelfth of it.
+    /// Estimates the selectivity of a conjunction. Bounds on one column form a range, so one month
+    /// of a year selects a twelfth.
     fn share<'a>(&self, conditions: impl Iterator<Item = &'a Expr>, plan: &LogicalPlan) -> f64 {
         let mut share = 1.0;
         let mut ranges: Vec<(&Column, f64, f64)> = Vec::new();
@@ -179,7 +179,7 @@ impl Estimate {
         ranges.into_iter().fold(share, |share, (column, from, to)| share * (to - from).max(least(column)))
     }
 
-    /// A column's bound, as a share of the way from its least to its greatest value.
+    /// Reads a comparison as a bound on a column, scaled from 0 at its minimum to 1 at its maximum.
     fn bound<'a>(&self, condition: &'a Expr, plan: &LogicalPlan) -> Option<(&'a Column, Operator, f64)> {
         let Expr::BinaryExpr(BinaryExpr { left, op, right }) = condition else { return None };
         let (column, op, value) = match (left.as_ref(), right.as_ref()) {
@@ -228,7 +228,7 @@ impl Estimate {
     }
 }
 
-/// The share of pairs that a condition on several relations lets through.
+/// Estimates the selectivity of a condition on several relations.
 pub(super) fn pair_share(condition: &Expr) -> f64 {
     match condition {
         Expr::BinaryExpr(BinaryExpr { op: Operator::Eq, .. }) => EQUAL_SHARE,
@@ -237,7 +237,7 @@ pub(super) fn pair_share(condition: &Expr) -> f64 {
     }
 }
 
-/// Whether a column counts up in ones.
+/// Whether a type's values are consecutive integers.
 fn is_whole(data_type: &DataType) -> bool {
     data_type.is_integer() || matches!(data_type, DataType::Date32)
 }

@@ -1,11 +1,12 @@
-//! Groups that no row will look for are not computed.
+//! Adds a semi join below an aggregate, to skip the groups that a join would discard.
 //!
 //! ```text
-//! few ⋈ GROUP BY key of all rows   ─▶   few ⋈ GROUP BY key of the rows whose key the few have
+//! before:  few ⋈ Aggregate(key, rows)
+//! after:   few ⋈ Aggregate(key, rows ⋉ keys of few)
 //! ```
 //!
-//! A subquery about the row at hand (`price < (SELECT avg(price) … WHERE part = p)`)
-//! becomes such a join, of every part's average with the few parts that are asked for.
+//! A correlated subquery such as `price < (SELECT avg(price) … WHERE part = p)` becomes such a
+//! join. Without this rule it averages every part, although the query needs only a few.
 
 use std::sync::Arc;
 
@@ -16,11 +17,11 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
 use super::estimate::Estimate;
 
-/// Fewer rows than this are grouped as they are.
+/// The rule skips aggregates with fewer input rows than this.
 const GROUPED_ROWS_MIN: f64 = 100_000.0;
-/// The keys are worth a join if a filter leaves at most this share of them.
+/// The semi join pays off if a filter keeps at most this fraction of the keys.
 const KEYS_SHARE_MAX: f64 = 0.25;
-/// Keys of larger tables may be too many to be sent to every task.
+/// A larger table may have too many keys to broadcast to every task.
 const KEYS_ROWS_MAX: f64 = 2_000_000.0;
 
 #[derive(Debug)]
@@ -44,7 +45,7 @@ impl OptimizerRule for SemiJoinBelowAggregate {
     }
 }
 
-/// The join, with fewer groups on one side.
+/// Returns the join with a semi join below the aggregate on one side, if that applies.
 fn narrowed(join: &Join) -> DfResult<Option<Join>> {
     if join.null_aware || join.null_equality != NullEquality::NullEqualsNothing {
         return Ok(None);
@@ -52,8 +53,7 @@ fn narrowed(join: &Join) -> DfResult<Option<Join>> {
     let (of_left, of_right) = sides(join.join_type);
     for on in &join.on {
         let (Expr::Column(left), Expr::Column(right)) = on else { continue };
-        // Where each row of the join holds one of the left side, groups of the right
-        // side without a partner play no part, and the other way round.
+        // If every output row contains a left row, unmatched groups on the right do not matter, and vice versa.
         if of_left && let Some(groups) = with_keys(&join.right, right, &join.left, left)? {
             return Ok(Some(Join { right: Arc::new(groups), ..join.clone() }));
         }
@@ -64,7 +64,7 @@ fn narrowed(join: &Join) -> DfResult<Option<Join>> {
     Ok(None)
 }
 
-/// Whether each row of a join holds a row of its left side, and one of its right side.
+/// Returns, for the left and the right side, whether every output row contains a row of it.
 fn sides(join_type: JoinType) -> (bool, bool) {
     match join_type {
         JoinType::Inner => (true, true),
@@ -94,14 +94,14 @@ fn has_groups(plan: &LogicalPlan) -> bool {
     }
 }
 
-/// Few rows of one table, with every key that can be asked for.
+/// A small filtered table that holds every key that the join can look up.
 struct Keys {
     plan: Arc<LogicalPlan>,
     column: Column,
     rows: f64,
 }
 
-/// Tables from which all values of a column come, where a filter leaves few.
+/// Collects selectively filtered tables that contain all values of a column.
 fn find_keys(plan: &LogicalPlan, column: &Column, found: &mut Vec<Keys>) {
     if is_filtered_table(plan) {
         if let Some(estimate) = Estimate::of(plan)
@@ -150,7 +150,7 @@ fn find_keys(plan: &LogicalPlan, column: &Column, found: &mut Vec<Keys>) {
     }
 }
 
-/// Whether a plan is a filter over one table, which gives the same rows each time.
+/// Whether a plan is a deterministic filter over one table.
 fn is_filtered_table(plan: &LogicalPlan) -> bool {
     let is_steady = !plan.expressions().iter().any(Expr::is_volatile);
     match plan {
@@ -170,7 +170,7 @@ fn is_table(plan: &LogicalPlan) -> bool {
     }
 }
 
-/// The plan, with only the groups whose value of the column at `at` is among the keys.
+/// Restricts an aggregate to the groups whose column `at` is among the keys.
 fn grouped(plan: &LogicalPlan, at: usize, keys: &Keys) -> DfResult<Option<LogicalPlan>> {
     let input = match plan {
         LogicalPlan::SubqueryAlias(SubqueryAlias { input, .. }) | LogicalPlan::Filter(Filter { input, .. }) => {
@@ -202,7 +202,7 @@ fn grouped(plan: &LogicalPlan, at: usize, keys: &Keys) -> DfResult<Option<Logica
     input.map(|input| plan.with_new_exprs(plan.expressions(), vec![input])).transpose()
 }
 
-/// Whether these are many rows, of which none have been left out like this.
+/// Whether an aggregate's input is large and has no semi join yet.
 fn is_worth_it(plan: &LogicalPlan) -> bool {
     !has_semi_join(plan) && Estimate::of(plan).is_some_and(|estimate| estimate.rows >= GROUPED_ROWS_MIN)
 }

@@ -1,4 +1,4 @@
-//! A tree of inner joins, taken apart: relations, and what joins them.
+//! Flattens a tree of inner joins into relations and predicates, and rebuilds it in any order.
 
 use std::sync::Arc;
 
@@ -9,22 +9,22 @@ use datafusion::logical_expr::{Expr, Join, LogicalPlan, Operator, Projection};
 use super::estimate::{Estimate, pair_share};
 use super::search::{Condition, Equal, Graph, Set, Tree};
 
-/// More relations than this are left as they were written.
+/// Joins of more relations keep their written order.
 const RELATIONS_MAX: usize = 40;
-/// A column with nearly as many values as there are rows identifies them.
+/// A column counts as a key if at least this fraction of its values are distinct.
 const UNIQUE_SHARE: f64 = 0.9;
 
 #[derive(Debug)]
 pub(super) struct Region {
     relations: Vec<Arc<LogicalPlan>>,
-    /// Expressions of different relations that are all equal.
+    /// Equivalence classes: expressions of different relations that must be equal.
     equal: Vec<Vec<(usize, Expr)>>,
     conditions: Vec<(Set, Expr)>,
-    /// The order in which they were written.
+    /// The join order of the query as written.
     written: Tree,
 }
 
-/// An inner join as SQL has it, whose order says nothing.
+/// Whether a plan is an ordinary inner join, which may be reordered.
 pub(super) fn is_free(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::Join(join) => {
@@ -41,7 +41,7 @@ pub(super) fn is_free(plan: &LogicalPlan) -> bool {
 }
 
 impl Region {
-    /// `None` if there is nothing to choose from.
+    /// Flattens the joins at the root of a plan; `None` if they cannot be reordered.
     pub(super) fn of(plan: &LogicalPlan) -> Option<Self> {
         if !is_free(plan) {
             return None;
@@ -74,7 +74,7 @@ impl Region {
         }
     }
 
-    /// Whether all columns can stand beside each other.
+    /// Whether all columns fit in one schema without ambiguous names.
     fn has_clear_names(&self) -> bool {
         let all = self.relations.iter().try_fold(DFSchema::empty(), |all, relation| all.join(relation.schema()));
         all.and_then(|all| all.check_names()).is_ok()
@@ -90,11 +90,11 @@ impl Region {
             return Some(());
         }
         let relations = self.relations_of(&condition)?;
-        // A condition on one relation has been pushed into it.
+        // A condition on one relation should already have been pushed into it.
         (relations.count_ones() > 1).then(|| self.conditions.push((relations, condition)))
     }
 
-    /// Says no if two expressions of one relation would have to be equal.
+    /// Merges two equivalence classes. Returns false if that would equate two expressions of one relation.
     fn add_equal(&mut self, left: (usize, &Expr), right: (usize, &Expr)) -> bool {
         let member = |(relation, expr): (usize, &Expr)| (relation, expr.clone());
         let known = |(relation, expr): (usize, &Expr)| {
@@ -130,7 +130,7 @@ impl Region {
         expr.column_refs().into_iter().try_fold(0, |relations, column| Some(relations | 1 << of(column)?))
     }
 
-    /// What is estimated of the joins; `None` if too little is known.
+    /// Builds the join graph with its estimates; `None` if statistics are missing.
     pub(super) fn graph(&self) -> Option<Graph> {
         let estimates: Vec<Estimate> =
             self.relations.iter().map(|relation| Estimate::of(relation)).collect::<Option<_>>()?;
@@ -144,7 +144,7 @@ impl Region {
         Some(Graph { rows: estimates.iter().map(|estimate| estimate.rows).collect(), equal, conditions })
     }
 
-    /// The values of one relation's key are all there are; others refer to them.
+    /// Estimates the domain of an equivalence class. A key defines it; other columns refer to the key.
     fn estimated(&self, equal: &[(usize, Expr)], estimates: &[Estimate]) -> Equal {
         let distinct = equal.iter().map(|(at, expr)| (estimates[*at].distinct(expr, &self.relations[*at]), *at));
         let distinct: Vec<_> = distinct.collect();
@@ -159,7 +159,7 @@ impl Region {
         &self.written
     }
 
-    /// The relations, joined in this order, with these columns.
+    /// Builds the joins in this order, and projects the columns of `schema`.
     pub(super) fn joined(&self, order: &Tree, schema: &DFSchema) -> DfResult<LogicalPlan> {
         let (plan, _) = self.join(order)?;
         let columns = schema.columns().into_iter().map(Expr::Column).collect();
@@ -184,8 +184,7 @@ impl Region {
         Ok((Arc::new(LogicalPlan::Join(join)), both))
     }
 
-    /// A semi or anti join of the whole, as one of a single relation, if that
-    /// has fewer rows than the whole.
+    /// Moves a semi or anti join onto a single relation, unless that has more rows than the whole region.
     pub(super) fn with_partners(mut self, join: &Join) -> DfResult<Option<LogicalPlan>> {
         let ours = |column: &&Column| join.left.schema().has_column(column);
         let of_filter = join.filter.iter().flat_map(Expr::column_refs).filter(ours);
@@ -213,8 +212,8 @@ impl Region {
     }
 }
 
-/// Keys of several columns: their values come in pairs, so a row finds more
-/// partners than if each column were by itself.
+/// Corrects the selectivity of composite keys. Their columns are correlated, so a row has more
+/// matches than independence predicts.
 fn together(equal: &[Equal], estimates: &[Estimate]) -> Vec<Condition> {
     let mut corrections = Vec::new();
     for left in 0..estimates.len() {

@@ -1,29 +1,28 @@
-//! The cheapest order, by estimated rows alone.
+//! Searches for the cheapest join order, using only estimated row counts.
 
-/// Up to this many relations, every order is looked at.
+/// The search is exhaustive up to this many relations.
 const EXHAUSTIVE_MAX: usize = 10;
 /// The written order stays unless another one costs less than this share of it.
 const GAIN_SHARE: f64 = 0.8;
 
-/// What a look into a table costs, for each doubling of its rows: memory that
-/// is far away takes longer.
+/// The cost of a hash table probe, in rows, per doubling of the table. Larger tables miss the cache more often.
 const LOOK_ROWS: f64 = 0.02;
 
-/// Relations, as the bits of their places.
+/// A bit set of relations, by index.
 pub(super) type Set = u64;
 
-/// The order of joins: the left side is the one with fewer rows.
+/// A join order. The left side of each join has fewer rows.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Tree {
     Relation(usize),
     Join(Box<Tree>, Box<Tree>),
 }
 
-/// Values that must be equal in all of these relations.
+/// An equivalence class: a value that must be equal in all these relations.
 #[derive(Debug, Clone)]
 pub(super) struct Equal {
     pub relations: Set,
-    /// How many different values there are, in all.
+    /// The number of distinct values.
     pub domain: f64,
 }
 
@@ -31,7 +30,7 @@ pub(super) struct Equal {
 #[derive(Debug, Clone)]
 pub(super) struct Condition {
     pub relations: Set,
-    /// The share of rows that it lets through.
+    /// Its selectivity.
     pub share: f64,
 }
 
@@ -42,7 +41,7 @@ pub(super) struct Graph {
     pub conditions: Vec<Condition>,
 }
 
-/// What an order costs. One without cross joins is better than any with them.
+/// The cost of a join order. Fewer cross joins always win.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
 pub(super) struct Cost {
     cross_joins: u32,
@@ -63,7 +62,7 @@ impl Cost {
 }
 
 impl Graph {
-    /// The estimated rows of these relations joined, whatever the order.
+    /// Estimates the rows of the join of these relations, in any order.
     pub(super) fn rows_of(&self, set: Set) -> f64 {
         let all: f64 =
             self.rows.iter().enumerate().filter(|(at, _)| set & (1 << at) != 0).map(|(_, rows)| rows).product();
@@ -75,8 +74,7 @@ impl Graph {
         (all * equal.product::<f64>() * held.map(|condition| condition.share).product::<f64>()).max(1.0)
     }
 
-    /// One join costs the rows that come out, those of the smaller side, which
-    /// is kept in memory, and for each of the others a look into that.
+    /// Estimates one join's cost: its output rows, its build rows, and one probe per row of the larger side.
     fn join_cost(&self, left: (Set, f64), right: (Set, f64), rows: f64) -> Cost {
         let is_keyed = self.equal.iter().any(|equal| equal.relations & left.0 != 0 && equal.relations & right.0 != 0);
         let (small, large) = (left.1.min(right.1), left.1.max(right.1));
@@ -99,12 +97,12 @@ impl Graph {
         }
     }
 
-    /// The cheapest order, or a good one where there are too many.
+    /// Returns the cheapest order, or a greedy one if there are too many relations.
     pub(super) fn best(&self) -> Tree {
         if self.rows.len() <= EXHAUSTIVE_MAX { self.exhaustive() } else { self.greedy() }
     }
 
-    /// Every set of relations is made of its two best halves.
+    /// Finds the best split of every subset by dynamic programming.
     fn exhaustive(&self) -> Tree {
         let sets = 1_usize << self.rows.len();
         let rows: Vec<f64> = (0..sets).map(|set| self.rows_of(set as Set)).collect();
@@ -128,7 +126,7 @@ impl Graph {
         tree_of(sets - 1, &best, &rows)
     }
 
-    /// The two that give the fewest rows, again and again.
+    /// Repeatedly joins the cheapest pair.
     fn greedy(&self) -> Tree {
         let mut parts: Vec<(Set, Tree)> = (0..self.rows.len()).map(|at| (1 << at, Tree::Relation(at))).collect();
         while parts.len() > 1 {

@@ -1,25 +1,25 @@
-//! The places of a format: `{:>8.2f}` and `%8.2f`.
+//! Parses and applies format specifiers such as `{:>8.2f}` and `%8.2f`.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// The widest place; wider ones are slips of the pen.
+/// The largest field width; a larger one is taken for a typo.
 const WIDTH_MAX: usize = 10_000;
 
-/// Digits behind the point that a float can have.
+/// The most digits that a float can have after the point.
 const PRECISION_MAX: usize = 1_100;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Piece {
     Text(String),
-    /// Which of the values, from 0, and how it is written.
+    /// A placeholder: the argument's index, from 0, and its specifier.
     Value(usize, Spec),
 }
 
 pub(super) enum Value<'a> {
     Text(&'a str),
     Whole(i128),
-    /// A number, and how it is written as a text.
+    /// A float and its default text.
     Real(f64, &'a str),
 }
 
@@ -34,14 +34,14 @@ enum Side {
 pub(super) struct Spec {
     fill: Option<char>,
     side: Option<Side>,
-    /// What is written before a number that is not negative.
+    /// The sign of a non-negative number.
     plus: Option<char>,
-    /// `0x` before hexadecimal digits.
+    /// Whether to write a base prefix such as `0x`.
     prefixed: bool,
-    /// Whether zeros fill the place of a number.
+    /// Whether to pad a number with zeros.
     zeros: bool,
     width: usize,
-    /// What is written between thousands.
+    /// The thousands separator.
     thousands: Option<char>,
     precision: Option<usize>,
     kind: Option<char>,
@@ -49,7 +49,7 @@ pub(super) struct Spec {
 
 type Signs<'a> = Peekable<Chars<'a>>;
 
-/// The pieces of `'{} has {1:.2f}'`; `{{` is a brace.
+/// Parses a format such as `'{} has {1:.2f}'`; `{{` is a literal brace.
 pub(super) fn with_braces(format: &str) -> Result<Vec<Piece>, String> {
     let (mut pieces, mut text, mut next) = (Vec::new(), String::new(), 0);
     let mut signs = format.chars().peekable();
@@ -82,7 +82,7 @@ pub(super) fn with_braces(format: &str) -> Result<Vec<Piece>, String> {
     Ok(pieces)
 }
 
-/// The pieces of `'%s has %.2f'`; `%%` is a percent sign.
+/// Parses a format such as `'%s has %.2f'`; `%%` is a literal percent sign.
 pub(super) fn with_percent(format: &str) -> Result<Vec<Piece>, String> {
     let (mut pieces, mut text, mut at) = (Vec::new(), String::new(), 0);
     let mut signs = format.chars().peekable();
@@ -100,7 +100,7 @@ pub(super) fn with_percent(format: &str) -> Result<Vec<Piece>, String> {
             spec.side = Some(Side::Left);
         }
         spec.rest(&mut signs)?;
-        // Lengths of C's types.
+        // Skip C's length modifiers.
         while signs.next_if(|sign| matches!(sign, 'l' | 'h' | 'z')).is_some() {}
         spec.kind = signs.next().filter(char::is_ascii_alphabetic);
         if spec.kind.is_none() {
@@ -124,7 +124,7 @@ fn number(signs: &mut Signs<'_>) -> Option<usize> {
 }
 
 impl Spec {
-    /// Takes `*>`, or `>` alone.
+    /// Parses fill and alignment: `*>` or `>`.
     fn aligned(&mut self, signs: &mut Signs<'_>) {
         let side = |sign: Option<char>| match sign {
             Some('<') => Some(Side::Left),
@@ -143,7 +143,7 @@ impl Spec {
         }
     }
 
-    /// Takes signs, width, thousands and precision.
+    /// Parses flags, width, thousands separator and precision.
     fn rest(&mut self, signs: &mut Signs<'_>) -> Result<(), String> {
         while let Some(flag) = signs.next_if(|sign| "+ #0-,_'".contains(*sign)) {
             match flag {
@@ -166,7 +166,7 @@ impl Spec {
         }
     }
 
-    /// Adds a value to a text.
+    /// Formats a value and appends it to `to`.
     pub(super) fn write(&self, value: &Value<'_>, to: &mut String) -> Result<(), String> {
         let kind = self.kind;
         let (is_negative, prefix, digits) = match (value, kind) {
@@ -212,7 +212,7 @@ impl Spec {
         Ok(())
     }
 
-    /// The digits of a float that is not negative.
+    /// Formats a non-negative float.
     fn real(&self, number: f64, kind: Option<char>) -> Result<String, String> {
         if !number.is_finite() {
             return Ok(if number.is_nan() { "nan" } else { "inf" }.into());
@@ -244,7 +244,7 @@ impl Spec {
         })
     }
 
-    /// The digits with something between thousands, if that is wanted.
+    /// Inserts thousands separators, if the specifier has one.
     fn grouped(&self, digits: &str) -> String {
         let Some(between) = self.thousands else { return digits.to_owned() };
         let (whole, behind) =
@@ -259,7 +259,7 @@ impl Spec {
         grouped + behind
     }
 
-    /// Puts a text into its place, with a sign before what fills it with zeros.
+    /// Pads a text to the field width. The sign precedes zero padding.
     fn place(&self, sign: &str, text: &str, usual: Side, to: &mut String) {
         let missing = self.width.saturating_sub(sign.chars().count() + text.chars().count());
         if self.zeros && usual == Side::Right && self.side != Some(Side::Left) {
@@ -281,7 +281,7 @@ impl Spec {
     }
 }
 
-/// `1.50e+01`, with two digits of the power at least.
+/// Formats a float as `1.50e+01`, with at least two exponent digits.
 fn scientific(number: f64, digits: usize) -> String {
     let text = format!("{number:.digits$e}");
     let (mantissa, power) = text.split_once('e').unwrap_or((&text, "0"));
@@ -304,7 +304,7 @@ mod tests {
         Ok(text)
     }
 
-    // As DuckDB writes them.
+    // The expected strings are DuckDB's.
     #[test]
     fn values_are_written_as_their_places_say() {
         let (price, name) = (Value::Real(2.34567, "2.34567"), Value::Text("ab"));
