@@ -57,7 +57,7 @@ pub fn key_hashes(keys: &[ArrayRef]) -> DfResult<Vec<u32>> {
         _ => {
             let mut hashes = vec![0; keys.first().map_or(0, |key| key.len())];
             create_hashes(keys, &RandomState::with_seed(0), &mut hashes)?;
-            Ok(hashes.into_iter().map(mixed).collect())
+            Ok(hashes.into_iter().map(mix_bits).collect())
         }
     }
 }
@@ -66,7 +66,7 @@ pub fn key_hashes(keys: &[ArrayRef]) -> DfResult<Vec<u32>> {
 fn number_hashes<T: ArrowPrimitiveType<Native: Into<i64>>>(numbers: &PrimitiveArray<T>) -> Vec<u32> {
     let hash = |number: T::Native| {
         let number = number.into().cast_unsigned();
-        (number as u32).wrapping_add(mixed(number >> 9))
+        (number as u32).wrapping_add(mix_bits(number >> 9))
     };
     match numbers.null_count() {
         0 => numbers.values().iter().copied().map(hash).collect(),
@@ -74,7 +74,7 @@ fn number_hashes<T: ArrowPrimitiveType<Native: Into<i64>>>(numbers: &PrimitiveAr
     }
 }
 
-fn mixed(number: u64) -> u32 {
+fn mix_bits(number: u64) -> u32 {
     (number.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) as u32
 }
 

@@ -21,7 +21,7 @@ pub fn planning_error(error: DataFusionError) -> Error {
     if let Some(error) = find_mesh_error(&error) {
         return error;
     }
-    if let Some(what) = exhausted(&error) {
+    if let Some(what) = exhaustion_message(&error) {
         return Error::OutOfMemory { what };
     }
     match data_error(&error) {
@@ -35,7 +35,7 @@ pub fn execution_error(error: DataFusionError, object: &str) -> Error {
     if let Some(error) = find_mesh_error(&error) {
         return error;
     }
-    if let Some(what) = exhausted(&error) {
+    if let Some(what) = exhaustion_message(&error) {
         return Error::OutOfMemory { what };
     }
     if let Some(what) = data_error(&error) {
@@ -43,7 +43,7 @@ pub fn execution_error(error: DataFusionError, object: &str) -> Error {
         return Error::BadData { object: object.into(), what, hint };
     }
     match root(&error) {
-        DataFusionError::ArrowError(error, _) if arithmetic(error) => computing(error),
+        DataFusionError::ArrowError(error, _) if is_arithmetic_error(error) => arithmetic_error(error),
         DataFusionError::NotImplemented(what) if what.starts_with("COUNT DISTINCT with multiple") => Error::invalid(
             "count(DISTINCT …) of several columns is not supported",
             "count the rows of a subquery: SELECT count(*) FROM (SELECT DISTINCT a, b FROM …)",
@@ -108,7 +108,7 @@ fn root(error: &DataFusionError) -> &DataFusionError {
     at
 }
 
-fn exhausted(error: &DataFusionError) -> Option<String> {
+fn exhaustion_message(error: &DataFusionError) -> Option<String> {
     match root(error) {
         DataFusionError::ResourcesExhausted(what) => Some(first_line(what)),
         _ => None,
@@ -132,7 +132,7 @@ fn data_error(error: &DataFusionError) -> Option<String> {
 }
 
 /// Whether the error comes from computing with a value, as a cast does.
-fn arithmetic(error: &ArrowError) -> bool {
+fn is_arithmetic_error(error: &ArrowError) -> bool {
     matches!(
         error,
         ArrowError::CastError(_)
@@ -146,7 +146,7 @@ fn arithmetic(error: &ArrowError) -> bool {
 }
 
 /// Converts an arithmetic or cast error to a user error with a hint.
-fn computing(error: &ArrowError) -> Error {
+fn arithmetic_error(error: &ArrowError) -> Error {
     let (what, hint) = match error {
         ArrowError::DivideByZero => ("division by zero".to_owned(), "nullif(…, 0) as the divisor gives NULL instead"),
         ArrowError::ArithmeticOverflow(what) => {

@@ -60,5 +60,5 @@ pub fn register(state: &mut SessionState) {
 pub fn register_exact_division(state: &mut SessionState) {
     let _ = state.register_udf(avg::quotient());
     let _ = state.register_udaf(avg::average());
-    let _ = state.register_expr_planner(Arc::new(avg::Divisions));
+    let _ = state.register_expr_planner(Arc::new(avg::DecimalDivisionPlanner));
 }

@@ -25,7 +25,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use groups::SemiJoinBelowAggregate;
-use region::{Region, is_free};
+use region::{JoinRegion, is_reorderable};
 
 #[derive(Debug)]
 pub struct JoinOrder;
@@ -44,44 +44,44 @@ impl OptimizerRule for JoinOrder {
     }
 
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> DfResult<Transformed<LogicalPlan>> {
-        ordered(plan, false)
+        reorder_plan(plan, false)
     }
 }
 
 /// Reorders all joins in a plan. `is_inside` marks a subtree of joins that are already ordered.
-fn ordered(plan: LogicalPlan, is_inside: bool) -> DfResult<Transformed<LogicalPlan>> {
+fn reorder_plan(plan: LogicalPlan, is_inside: bool) -> DfResult<Transformed<LogicalPlan>> {
     let (mut plan, mut is_new) = (plan, false);
     if !is_inside {
-        for change in [with_partners_early, reordered] {
+        for change in [push_down_semi_join, reorder_region] {
             if let Some(better) = change(&plan)? {
                 (plan, is_new) = (better, true);
             }
         }
     }
-    let is_free_here = is_free(&plan);
+    let is_free_here = is_reorderable(&plan);
     let children = plan.map_children(|child| {
-        let is_inside = is_free_here && is_free(&child);
-        ordered(child, is_inside)
+        let is_inside = is_free_here && is_reorderable(&child);
+        reorder_plan(child, is_inside)
     })?;
     Ok(Transformed::new(children.data, children.transformed || is_new, children.tnr))
 }
 
-fn reordered(plan: &LogicalPlan) -> DfResult<Option<LogicalPlan>> {
-    let Some(region) = Region::of(plan) else { return Ok(None) };
+fn reorder_region(plan: &LogicalPlan) -> DfResult<Option<LogicalPlan>> {
+    let Some(region) = JoinRegion::of(plan) else { return Ok(None) };
     let Some(graph) = region.graph() else { return Ok(None) };
     let best = graph.best();
     if graph.cost(&best).is_clearly_below(graph.cost(region.written())) {
-        return region.joined(&best, plan.schema()).map(Some);
+        return region.build_plan(&best, plan.schema()).map(Some);
     }
     Ok(None)
 }
 
 /// Pushes a semi or anti join below inner joins, onto the one relation that it refers to.
-fn with_partners_early(plan: &LogicalPlan) -> DfResult<Option<LogicalPlan>> {
+fn push_down_semi_join(plan: &LogicalPlan) -> DfResult<Option<LogicalPlan>> {
     let LogicalPlan::Join(join) = plan else { return Ok(None) };
     if !matches!(join.join_type, JoinType::LeftSemi | JoinType::LeftAnti) || join.null_aware {
         return Ok(None);
     }
-    let Some(region) = Region::of(&join.left) else { return Ok(None) };
-    region.with_partners(join)
+    let Some(region) = JoinRegion::of(&join.left) else { return Ok(None) };
+    region.push_semi_join(join)
 }

@@ -52,7 +52,7 @@ impl PhysicalOptimizerRule for PushFilters {
             if forks(&node) {
                 return Ok(Transformed::no(node));
             }
-            let node = with_nan(node, config)?;
+            let node = add_nan_tests(node, config)?;
             Ok(Transformed::new(self.plain.optimize(node, config)?, true, TreeNodeRecursion::Jump))
         })
         .data()
@@ -68,7 +68,7 @@ impl PhysicalOptimizerRule for PushFilters {
 }
 
 /// Adds `OR isnan(x)` to float comparisons that NaN satisfies, in filters over Parquet scans.
-fn with_nan(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
+fn add_nan_tests(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let Some(filter) = node.downcast_ref::<FilterExec>() else { return Ok(Transformed::no(node)) };
         if filter.input().downcast_ref::<DataSourceExec>().is_none() {
@@ -76,7 +76,7 @@ fn with_nan(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Ar
         }
         let schema = filter.input().schema();
         let predicate = Arc::clone(filter.predicate()).transform_up(|expr| {
-            let Some(float) = met_by_nan(&expr, &schema) else { return Ok(Transformed::no(expr)) };
+            let Some(float) = nan_operand(&expr, &schema) else { return Ok(Transformed::no(expr)) };
             let options = Arc::new(config.clone());
             let is_nan = ScalarFunctionExpr::try_new(isnan(), vec![float], &schema, options)?;
             let either = BinaryExpr::new(expr, Operator::Or, Arc::new(is_nan));
@@ -92,7 +92,7 @@ fn with_nan(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Ar
 }
 
 /// Returns the float operand for which NaN satisfies the comparison.
-fn met_by_nan(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Option<Arc<dyn PhysicalExpr>> {
+fn nan_operand(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Option<Arc<dyn PhysicalExpr>> {
     let comparison = expr.downcast_ref::<BinaryExpr>()?;
     let (left, right) = (comparison.left(), comparison.right());
     let greater = match comparison.op() {

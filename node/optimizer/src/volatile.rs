@@ -44,7 +44,7 @@ pub fn function(name: &str, seed: u64) -> Option<Arc<ScalarUDF>> {
     // Each function in a query gets its own sequence.
     let seed = xxh3_64_with_seed(name.as_bytes(), seed);
     let signature = Signature::nullary(Volatility::Volatile);
-    Some(Arc::new(ScalarUDF::from(Seeded {
+    Some(Arc::new(ScalarUDF::from(SeededFunction {
         name,
         seed,
         drawn: AtomicU64::new(0),
@@ -55,7 +55,7 @@ pub fn function(name: &str, seed: u64) -> Option<Arc<ScalarUDF>> {
 
 /// A function without arguments whose n-th value depends only on the seed and n.
 #[derive(Debug)]
-struct Seeded {
+struct SeededFunction {
     name: &'static str,
     seed: u64,
     drawn: AtomicU64,
@@ -63,21 +63,21 @@ struct Seeded {
     signature: Signature,
 }
 
-impl PartialEq for Seeded {
+impl PartialEq for SeededFunction {
     fn eq(&self, other: &Self) -> bool {
         (self.name, self.seed) == (other.name, other.seed)
     }
 }
 
-impl Eq for Seeded {}
+impl Eq for SeededFunction {}
 
-impl Hash for Seeded {
+impl Hash for SeededFunction {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.name, self.seed).hash(state);
     }
 }
 
-impl ScalarUDFImpl for Seeded {
+impl ScalarUDFImpl for SeededFunction {
     fn name(&self) -> &str {
         self.name
     }

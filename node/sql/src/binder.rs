@@ -30,7 +30,7 @@ use shoal_types::Result;
 
 use crate::walk::walk;
 pub(crate) use columns_expression::has_columns;
-use scope::{Column, Relation, Scope, spelled};
+use scope::{Column, Relation, Scope, preserve_case};
 
 /// The schemas of a statement's tables, keyed by the parts of each table's name.
 pub type ColumnsByTable = HashMap<Vec<String>, SchemaRef>;
@@ -39,12 +39,12 @@ pub type ColumnsByTable = HashMap<Vec<String>, SchemaRef>;
 pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
-    let mut resolver = Resolver { tables, common: Vec::new(), scopes: Vec::new() };
+    let mut resolver = Binder { tables, common: Vec::new(), scopes: Vec::new() };
     resolver.query(query)?;
     Ok(())
 }
 
-struct Resolver<'a> {
+struct Binder<'a> {
     tables: &'a ColumnsByTable,
     /// The common table expressions in scope, innermost last.
     common: Vec<(String, Relation)>,
@@ -54,18 +54,18 @@ struct Resolver<'a> {
 
 /// Whether a name resolves to an input column or an output column first.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum First {
+enum NamePriority {
     Inputs,
     Outputs,
 }
 
-impl Resolver<'_> {
+impl Binder<'_> {
     /// Binds a query and returns its output columns.
     fn query(&mut self, query: &mut Query) -> Result<Relation> {
         let known = self.common.len();
         let recursive = query.with.as_ref().is_some_and(|with| with.recursive);
         for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
-            let name = scope::folded(&table.alias.name);
+            let name = scope::normalize_name(&table.alias.name);
             let before = self.common.len();
             // A recursive CTE may refer to itself. It has the columns of its first branch.
             if let (true, SetExpr::SetOperation { left, .. }) = (recursive, table.query.body.as_ref()) {
@@ -86,7 +86,7 @@ impl Resolver<'_> {
             scope.outputs = columns.columns.clone();
             self.scopes.push(scope);
             for term in terms {
-                self.expr(&mut term.expr, First::Outputs)?;
+                self.expr(&mut term.expr, NamePriority::Outputs)?;
             }
             self.scopes.pop();
         }
@@ -106,7 +106,7 @@ impl Resolver<'_> {
             }
             SetExpr::Values(values) => {
                 let count = values.rows.first().map_or(0, |row| row.len());
-                self.exprs(values.rows.iter_mut().flat_map(|row| &mut row.content), First::Inputs)?;
+                self.exprs(values.rows.iter_mut().flat_map(|row| &mut row.content), NamePriority::Inputs)?;
                 let columns = (1..=count).map(|at| Column::named(format!("column{at}"))).collect();
                 Ok((Relation::of(columns), None))
             }
@@ -120,36 +120,36 @@ impl Resolver<'_> {
             let first = self.relation(&mut from.relation)?;
             self.scope().relations.push(first);
             for join in &mut from.joins {
-                let right = self.joined(join)?;
+                let right = self.bind_join_table(join)?;
                 self.join(&mut join.join_operator, right)?;
             }
         }
-        columns_expression::written_out(&mut select.projection, self.scope())?;
+        columns_expression::expand_select_list(&mut select.projection, self.scope())?;
         joins::expand_wildcards(&mut select.projection, self.scope());
         asof::hide(&mut select.projection, self.scope());
         for item in &mut select.projection {
             self.item(item)?;
             if let SelectItem::ExprWithAlias { expr, alias } = item {
-                self.scope().aliases.push((scope::folded(alias), expr.clone()));
+                self.scope().aliases.push((scope::normalize_name(alias), expr.clone()));
             }
         }
         if let Some(condition) = &mut select.selection {
             columns_expression::condition(condition, self.scope())?;
         }
-        self.exprs(&mut select.selection, First::Inputs)?;
+        self.exprs(&mut select.selection, NamePriority::Inputs)?;
         self.scope().aliases.clear();
         let columns = self.outputs(&select.projection);
         self.scope().outputs = columns.columns.clone();
         if let GroupByExpr::Expressions(terms, _) = &mut select.group_by {
-            self.exprs(terms, First::Inputs)?;
+            self.exprs(terms, NamePriority::Inputs)?;
         }
-        self.exprs(&mut select.having, First::Inputs)?;
-        self.exprs(&mut select.qualify, First::Inputs)?;
+        self.exprs(&mut select.having, NamePriority::Inputs)?;
+        self.exprs(&mut select.qualify, NamePriority::Inputs)?;
         if let Some(Distinct::On(terms)) = &mut select.distinct {
-            self.exprs(terms, First::Outputs)?;
+            self.exprs(terms, NamePriority::Outputs)?;
         }
         for window in &mut select.named_window {
-            self.visit(window, First::Inputs)?;
+            self.visit(window, NamePriority::Inputs)?;
         }
         Ok((columns, self.scopes.pop().unwrap_or_default()))
     }
@@ -158,7 +158,8 @@ impl Resolver<'_> {
     fn relation(&mut self, factor: &mut TableFactor) -> Result<Relation> {
         let (mut columns, alias) = match factor {
             TableFactor::Table { name, args: None, alias, .. } => {
-                let path: Vec<String> = name.0.iter().filter_map(|part| part.as_ident()).map(scope::folded).collect();
+                let path: Vec<String> =
+                    name.0.iter().filter_map(|part| part.as_ident()).map(scope::normalize_name).collect();
                 let common = self.common.iter().rev().find(|(known, _)| path.len() == 1 && *known == path[0]);
                 let mut columns = match (common, self.tables.get(&path)) {
                     (Some((_, columns)), _) => columns.clone(),
@@ -179,7 +180,7 @@ impl Resolver<'_> {
                 let first = self.relation(&mut table_with_joins.relation)?;
                 self.scope().relations.push(first);
                 for join in &mut table_with_joins.joins {
-                    let right = self.joined(join)?;
+                    let right = self.bind_join_table(join)?;
                     self.join(&mut join.join_operator, right)?;
                 }
                 // The tables of a nested join stay visible individually.
@@ -193,7 +194,7 @@ impl Resolver<'_> {
         };
         if let Some(alias) = alias {
             columns.rename(&mut alias.columns);
-            columns.path = vec![scope::folded(&alias.name)];
+            columns.path = vec![scope::normalize_name(&alias.name)];
         }
         Ok(columns)
     }
@@ -206,7 +207,7 @@ impl Resolver<'_> {
                     Expr::Identifier(name) => self.scope().merged(name).map(|merged| merged.name.clone()),
                     _ => None,
                 };
-                self.expr(expr, First::Inputs)?;
+                self.expr(expr, NamePriority::Inputs)?;
                 // A struct field is named after the field alone, without its path.
                 if let Expr::CompoundIdentifier(parts) = &*expr
                     && self.scope().is_field(parts)
@@ -225,13 +226,13 @@ impl Resolver<'_> {
                 Ok(())
             }
             SelectItem::ExprWithAlias { expr, alias } => {
-                spelled(alias);
-                self.expr(expr, First::Inputs)
+                preserve_case(alias);
+                self.expr(expr, NamePriority::Inputs)
             }
-            SelectItem::ExprWithAliases { expr, .. } => self.expr(expr, First::Inputs),
+            SelectItem::ExprWithAliases { expr, .. } => self.expr(expr, NamePriority::Inputs),
             SelectItem::QualifiedWildcard(_, options) | SelectItem::Wildcard(options) => {
                 self.scope().spell_options(options);
-                self.visit(&mut options.opt_replace, First::Inputs)
+                self.visit(&mut options.opt_replace, NamePriority::Inputs)
             }
         }
     }
@@ -245,7 +246,7 @@ impl Resolver<'_> {
                 SelectItem::UnnamedExpr(expr) => relation.columns.push(scope.column_of(expr)),
                 SelectItem::ExprWithAlias { expr, alias } => {
                     let column = scope.column_of(expr);
-                    relation.columns.push(Column { name: scope::folded(alias), ..column });
+                    relation.columns.push(Column { name: scope::normalize_name(alias), ..column });
                 }
                 SelectItem::ExprWithAliases { .. } => relation.open = true,
                 SelectItem::QualifiedWildcard(kind, options) => relation.extend(scope.all_of(kind), options),
@@ -263,53 +264,52 @@ impl Resolver<'_> {
         &mut self.scopes[last]
     }
 
-    fn exprs<'e>(&mut self, exprs: impl IntoIterator<Item = &'e mut Expr>, first: First) -> Result<()> {
+    fn exprs<'e>(&mut self, exprs: impl IntoIterator<Item = &'e mut Expr>, first: NamePriority) -> Result<()> {
         exprs.into_iter().try_for_each(|expr| self.expr(expr, first))
     }
 
-    fn expr(&mut self, expr: &mut Expr, first: First) -> Result<()> {
+    fn expr(&mut self, expr: &mut Expr, first: NamePriority) -> Result<()> {
         self.visit(expr, first)
     }
 
-    fn visit(&mut self, part: &mut impl VisitMut, first: First) -> Result<()> {
-        let mut names = Names { resolver: self, first, subqueries: Vec::new(), parameters: Vec::new() };
+    fn visit(&mut self, part: &mut impl VisitMut, first: NamePriority) -> Result<()> {
+        let mut names = NameVisitor { resolver: self, first, subqueries: Vec::new(), parameters: Vec::new() };
         walk(part, &mut names)
     }
 }
 
 /// A visitor that binds the names in one expression.
-struct Names<'r, 'a> {
-    resolver: &'r mut Resolver<'a>,
-    first: First,
+struct NameVisitor<'r, 'a> {
+    resolver: &'r mut Binder<'a>,
+    first: NamePriority,
     /// Subqueries that are already bound, set aside so that the visitor skips them.
     subqueries: Vec<Query>,
     /// Lambda parameters in scope. They shadow columns.
     parameters: Vec<String>,
 }
 
-impl VisitorMut for Names<'_, '_> {
+impl VisitorMut for NameVisitor<'_, '_> {
     type Break = shoal_types::Error;
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
         let resolved = match expr {
             Expr::Subquery(query) | Expr::Exists { subquery: query, .. } | Expr::InSubquery { subquery: query, .. } => {
-                let mut taken = std::mem::replace(query.as_mut(), nothing());
+                let mut taken = std::mem::replace(query.as_mut(), placeholder_query());
                 let resolved = self.resolver.query(&mut taken);
                 self.subqueries.push(taken);
                 resolved.map(|_| ())
             }
             Expr::Lambda(lambda) => {
-                self.parameters.extend(lambda.params.iter().map(|parameter| scope::folded(&parameter.name)));
+                self.parameters.extend(lambda.params.iter().map(|parameter| scope::normalize_name(&parameter.name)));
                 Ok(())
             }
-            Expr::Identifier(name) if self.parameters.contains(&scope::folded(name)) => Ok(()),
-            Expr::Identifier(name) => {
-                scope::resolve(&self.resolver.scopes, self.first == First::Outputs, name).map(|meant| {
+            Expr::Identifier(name) if self.parameters.contains(&scope::normalize_name(name)) => Ok(()),
+            Expr::Identifier(name) => scope::resolve(&self.resolver.scopes, self.first == NamePriority::Outputs, name)
+                .map(|meant| {
                     if let Some(meant) = meant {
                         *expr = meant;
                     }
-                })
-            }
+                }),
             Expr::CompoundIdentifier(parts) => scope::resolve_path(&self.resolver.scopes, parts),
             _ => Ok(()),
         };
@@ -327,8 +327,8 @@ impl VisitorMut for Names<'_, '_> {
                 }
             }
             // `SELECT price * n AS total, total * 0.19 AS tax`.
-            Expr::Identifier(name) if !self.parameters.contains(&scope::folded(name)) => {
-                if let Some(meant) = scope::aliased(&self.resolver.scopes, name) {
+            Expr::Identifier(name) if !self.parameters.contains(&scope::normalize_name(name)) => {
+                if let Some(meant) = scope::resolve_alias(&self.resolver.scopes, name) {
                     *expr = meant;
                 }
             }
@@ -343,7 +343,7 @@ impl VisitorMut for Names<'_, '_> {
 }
 
 /// Returns a placeholder for a subquery that is set aside.
-fn nothing() -> Query {
+fn placeholder_query() -> Query {
     Query {
         with: None,
         body: Box::new(SetExpr::Values(datafusion::sql::sqlparser::ast::Values {

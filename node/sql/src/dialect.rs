@@ -173,7 +173,7 @@ fn function(parameters: Vec<Ident>, body: Expr, syntax: LambdaSyntax) -> Expr {
 }
 
 /// Parses a query that a rewrite has generated. A syntax error here is a bug.
-pub(crate) fn written(sql: &str) -> shoal_types::Result<Query> {
+pub(crate) fn parse_generated_query(sql: &str) -> shoal_types::Result<Query> {
     let failed = |error| shoal_types::Error::bug(format!("{sql} does not parse: {error}"));
     let mut parser = Parser::new(&ShoalDialect).try_with_sql(sql).map_err(failed)?;
     Ok(*parser.parse_query().map_err(failed)?)

@@ -20,13 +20,13 @@ use shoal_arrow::error::parser_stop;
 const PLACES_MAX: usize = 32;
 
 /// Clauses that may directly follow FROM in a query without SELECT.
-const BEHIND_FROM: [&str; 5] = ["WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY"];
+const CLAUSES_AFTER_FROM: [&str; 5] = ["WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY"];
 
 /// Parses `sql`, and expands shorthand wherever parsing fails.
 ///
 /// # Errors
 /// Returns a syntax error and the text that it refers to: the first error, if no expansion helps.
-pub(super) fn parsed<T>(
+pub(super) fn parse_with_shorthand<T>(
     sql: &str,
     parse: impl Fn(&str) -> Result<T, DataFusionError>,
 ) -> Result<T, (DataFusionError, String)> {
@@ -37,7 +37,7 @@ pub(super) fn parsed<T>(
     let (mut text, mut is_left) = (sql.to_owned(), false);
     let mut latest = None;
     for _ in 0..PLACES_MAX {
-        let Some(longer) = written_out(&text, latest.as_ref().unwrap_or(&first), &mut is_left) else { break };
+        let Some(longer) = expand_shorthand(&text, latest.as_ref().unwrap_or(&first), &mut is_left) else { break };
         match parse(&longer) {
             Ok(parsed) => return Ok(parsed),
             Err(error) => (text, latest) = (longer, Some(error)),
@@ -52,7 +52,7 @@ pub(super) fn parsed<T>(
     }
 }
 
-fn written_out(text: &str, error: &DataFusionError, is_left: &mut bool) -> Option<String> {
+fn expand_shorthand(text: &str, error: &DataFusionError, is_left: &mut bool) -> Option<String> {
     let (what, line, column) = parser_stop(error)?;
     let (wanted, found) = what.strip_prefix("Expected: ")?.split_once(", found: ")?;
     let at = offset(text, line, column)?;
@@ -71,7 +71,7 @@ fn written_out(text: &str, error: &DataFusionError, is_left: &mut bool) -> Optio
             let marks = if std::mem::take(is_left) { "NULL" } else { "TRUE" };
             Some(format!("{before}MATCH_CONDITION ({marks}) {behind}"))
         }
-        _ if BEHIND_FROM.iter().any(|clause| found.eq_ignore_ascii_case(clause)) => {
+        _ if CLAUSES_AFTER_FROM.iter().any(|clause| found.eq_ignore_ascii_case(clause)) => {
             Some(format!("{before}SELECT * {behind}"))
         }
         _ => None,
@@ -100,7 +100,9 @@ mod tests {
 
     fn check(sql: &str) -> Result<String, String> {
         let parse = |sql: &str| DFParserBuilder::new(sql).with_dialect(&ShoalDialect).build()?.parse_statements();
-        parsed(sql, parse).map(|all| all[0].to_string()).map_err(|(error, _)| parser_stop(&error).unwrap().0)
+        parse_with_shorthand(sql, parse)
+            .map(|all| all[0].to_string())
+            .map_err(|(error, _)| parser_stop(&error).unwrap().0)
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
     let words = leading_words(sql, 4);
     let words: Vec<(&str, usize)> = words.iter().map(|(word, end)| (word.as_str(), *end)).collect();
     let of = |end: usize, kind: fn(String) -> StatementKind| {
-        let query = query_behind(sql, end);
+        let query = query_after(sql, end);
         Ok(ParsedStatement { statement: parse_query(&query)?.0, kind: kind(query) })
     };
     match &words[..] {
@@ -88,7 +88,7 @@ pub fn tables_of(sql: &str) -> Vec<String> {
 }
 
 /// Returns the query after a keyword, at its original position. A table name becomes `FROM name`.
-fn query_behind(sql: &str, end: usize) -> String {
+fn query_after(sql: &str, end: usize) -> String {
     const FROM: &str = "FROM";
     let rest = &sql[end..];
     let is_query = rest.trim_start().starts_with('(')
@@ -138,7 +138,8 @@ fn parse_query(sql: &str) -> Result<(Statement, bool)> {
         let parser = DFParserBuilder::new(sql).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
         parser.build()?.parse_statements()
     };
-    let mut statements = shorthand::parsed(sql, parse).map_err(|(error, text)| syntax_error(&error, &text))?;
+    let mut statements =
+        shorthand::parse_with_shorthand(sql, parse).map_err(|(error, text)| syntax_error(&error, &text))?;
     let Some(statement) = statements.pop_front() else {
         return Err(Error::invalid("there is no query", "for example: SELECT count(*) FROM 'trips/*.parquet'"));
     };
@@ -160,7 +161,7 @@ fn parse_query(sql: &str) -> Result<(Statement, bool)> {
 fn query(mut statement: Statement) -> Result<Statement> {
     match &mut statement {
         Statement::Statement(inner) if matches!(inner.as_ref(), SqlStatement::Query(_)) => {
-            unsupported::understood(inner)?;
+            unsupported::rewrite_or_refuse(inner)?;
             Ok(statement)
         }
         other => {

@@ -20,20 +20,20 @@ use datafusion::sql::sqlparser::ast::{
 use shoal_types::{Error, Result};
 
 use crate::binder::has_columns;
-use crate::dialect::written;
+use crate::dialect::parse_generated_query;
 use crate::walk::walk;
 
 /// Ensures that every clause of a query takes effect.
 ///
 /// # Errors
 /// Names the first clause that DataFusion would ignore.
-pub(super) fn understood(statement: &mut Statement) -> Result<()> {
-    walk(statement, &mut Dialect)
+pub(super) fn rewrite_or_refuse(statement: &mut Statement) -> Result<()> {
+    walk(statement, &mut IgnoredClauses)
 }
 
-struct Dialect;
+struct IgnoredClauses;
 
-impl VisitorMut for Dialect {
+impl VisitorMut for IgnoredClauses {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
@@ -47,7 +47,7 @@ impl VisitorMut for Dialect {
                 Some(count) => order.kind = by_numbers(count, options),
                 // DataFusion expands ORDER BY ALL only for a plain SELECT.
                 None if matches!(query.body.as_ref(), SetExpr::Select(_)) => {}
-                None => around(query)?,
+                None => wrap_in_select(query)?,
             }
         }
         refuse(!query.locks.is_empty(), "FOR UPDATE", "queries lock nothing: leave it out")?;
@@ -129,8 +129,8 @@ fn by_numbers(count: usize, options: OrderByOptions) -> OrderByKind {
 }
 
 /// Wraps a set operation in a SELECT, so that DataFusion can order by all its columns.
-fn around(query: &mut Query) -> ControlFlow<Error> {
-    let mut around = match written("SELECT * FROM (SELECT 1) AS \"__rows\"") {
+fn wrap_in_select(query: &mut Query) -> ControlFlow<Error> {
+    let mut around = match parse_generated_query("SELECT * FROM (SELECT 1) AS \"__rows\"") {
         Ok(around) => around,
         Err(error) => return ControlFlow::Break(error),
     };
@@ -230,7 +230,7 @@ mod tests {
         let Some(DfStatement::Statement(mut statement)) = DFParser::parse_sql(sql).unwrap().pop_front() else {
             panic!("{sql}")
         };
-        understood(&mut statement).map(|()| statement.to_string())
+        rewrite_or_refuse(&mut statement).map(|()| statement.to_string())
     }
 
     // DataFusion ignores each of these clauses, which gives a wrong result.

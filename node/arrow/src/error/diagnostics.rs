@@ -44,13 +44,13 @@ pub fn source_position(span: Span) -> String {
 /// Converts a parser error to a user error with a position and a hint.
 pub fn syntax_error(error: &DataFusionError, sql: &str) -> Error {
     let message = parser_message(error);
-    let Some((what, line, column)) = placed(&message) else { return Error::invalid(message, "") };
+    let Some((what, line, column)) = split_position(&message) else { return Error::invalid(message, "") };
     let start = Location::new(line, column);
     let at = source_position(Span::new(start, start));
-    if let Some(name) = unquoted(sql, line, column) {
+    if let Some(name) = find_unquoted_path(sql, line, column) {
         return Error::invalid(format!("the name {name} needs quotes{at}"), format!("write it as '{name}'"));
     }
-    if let Some((clause, instead)) = clause_of_others(what) {
+    if let Some((clause, instead)) = foreign_clause(what) {
         return Error::invalid(format!("{clause} is not supported{at}"), instead);
     }
     let what = what.replacen("Expected: ", "expected ", 1).replacen(", found: ", ", found ", 1);
@@ -59,7 +59,7 @@ pub fn syntax_error(error: &DataFusionError, sql: &str) -> Error {
 
 /// Returns the parser's message, and the line and column where it stopped.
 pub fn parser_stop(error: &DataFusionError) -> Option<(String, u64, u64)> {
-    placed(&parser_message(error)).map(|(what, line, column)| (what.to_owned(), line, column))
+    split_position(&parser_message(error)).map(|(what, line, column)| (what.to_owned(), line, column))
 }
 
 fn parser_message(error: &DataFusionError) -> String {
@@ -72,7 +72,7 @@ fn parser_message(error: &DataFusionError) -> String {
 }
 
 /// Recognizes a clause of another dialect in a parser error. Returns its name and an alternative.
-fn clause_of_others(message: &str) -> Option<(&'static str, &'static str)> {
+fn foreign_clause(message: &str) -> Option<(&'static str, &'static str)> {
     const CLAUSES: [(&str, &str, &str); 4] = [
         (
             "found: PIVOT",
@@ -96,14 +96,14 @@ fn clause_of_others(message: &str) -> Option<(&'static str, &'static str)> {
 }
 
 /// Splits "… at Line: 1, Column: 16" into message, line and column.
-fn placed(message: &str) -> Option<(&str, u64, u64)> {
+fn split_position(message: &str) -> Option<(&str, u64, u64)> {
     let (what, at) = message.rsplit_once(" at Line: ")?;
     let (line, column) = at.split_once(", Column: ")?;
     Some((what, line.trim().parse().ok()?, column.trim().parse().ok()?))
 }
 
 /// Returns the unquoted file path in which the parser stopped, if any.
-fn unquoted(sql: &str, line: u64, column: u64) -> Option<&str> {
+fn find_unquoted_path(sql: &str, line: u64, column: u64) -> Option<&str> {
     const ENDS: [char; 4] = [',', ';', '(', ')'];
     let ends = |sign: char| sign.is_whitespace() || ENDS.contains(&sign);
     let line = sql.lines().nth(usize::try_from(line).ok()?.checked_sub(1)?)?;
@@ -141,9 +141,9 @@ fn schema(error: &SchemaError) -> (String, String) {
         SchemaError::FieldNotFound { field, valid_fields } => {
             let hint = match valid_fields.len() {
                 0 => "a text is written in single quotes: 'abc'".to_owned(),
-                _ => format!("there are: {}; a text is written in single quotes", listed(valid_fields)),
+                _ => format!("there are: {}; a text is written in single quotes", list_columns(valid_fields)),
             };
-            (format!("there is no column {}", shown(field)), hint)
+            (format!("there is no column {}", format_column(field)), hint)
         }
         SchemaError::AmbiguousReference { field } => {
             let name = field.name();
@@ -156,7 +156,7 @@ fn schema(error: &SchemaError) -> (String, String) {
     }
 }
 
-fn shown(column: &Column) -> String {
+fn format_column(column: &Column) -> String {
     match &column.relation {
         Some(table) => format!("{}.{}", table.table(), column.name()),
         None => column.name().to_owned(),
@@ -164,7 +164,7 @@ fn shown(column: &Column) -> String {
 }
 
 /// Lists column names, and qualifies those that occur twice.
-fn listed(columns: &[Column]) -> String {
+fn list_columns(columns: &[Column]) -> String {
     let twice = |column: &Column| columns.iter().filter(|other| other.name == column.name).count() > 1;
     let spelled = |name: &str| match name.chars().all(|sign| sign.is_alphanumeric() || sign == '_') {
         true => name.to_owned(),
@@ -240,7 +240,7 @@ fn between<'m>(message: &'m str, before: &str, after: &str) -> Option<&'m str> {
 
 /// Strips DataFusion's prefixes and debug output from a message.
 pub(super) fn plain(message: &str) -> String {
-    const GIVERS: [&str; 8] = [
+    const PREFIXES: [&str; 8] = [
         "Error during planning: ",
         "Execution error: ",
         "This feature is not implemented: ",
@@ -251,7 +251,7 @@ pub(super) fn plain(message: &str) -> String {
         "Invalid argument error: ",
     ];
     let mut message = message.trim();
-    while let Some(rest) = GIVERS.iter().find_map(|giver| message.strip_prefix(giver)) {
+    while let Some(rest) = PREFIXES.iter().find_map(|giver| message.strip_prefix(giver)) {
         message = rest;
     }
     // A regex error draws the pattern with a marker; its last line gives the reason.

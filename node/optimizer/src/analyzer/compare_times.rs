@@ -25,21 +25,23 @@ use super::rewrite_expressions::rewrite_expressions;
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |mut expr, inputs| {
-        let is_completed = completed(&mut expr, inputs);
-        let compared = compared(expr, inputs);
+        let is_completed = normalize_constants(&mut expr, inputs);
+        let compared = widen_comparison(expr, inputs);
         Ok(Transformed::new_transformed(compared.data, compared.transformed || is_completed))
     })
 }
 
 /// Normalizes the constants that an expression compares with a time or casts to one.
-fn completed(expr: &mut Expr, around: &DFSchema) -> bool {
+fn normalize_constants(expr: &mut Expr, around: &DFSchema) -> bool {
     let complete = |constants: Vec<&mut Expr>, beside: &Expr| {
         let Ok(of) = beside.get_type(around) else { return false };
-        constants.into_iter().fold(false, |any, constant| any | with_seconds(constant, &of) | as_span(constant, &of))
+        constants
+            .into_iter()
+            .fold(false, |any, constant| any | append_seconds(constant, &of) | interval_to_duration(constant, &of))
     };
     match expr {
-        Expr::Cast(cast) => with_seconds(&mut cast.expr, cast.field.data_type()),
-        Expr::TryCast(cast) => with_seconds(&mut cast.expr, cast.field.data_type()),
+        Expr::Cast(cast) => append_seconds(&mut cast.expr, cast.field.data_type()),
+        Expr::TryCast(cast) => append_seconds(&mut cast.expr, cast.field.data_type()),
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.supports_propagation() => {
             complete(vec![right.as_mut()], left) || complete(vec![left.as_mut()], right)
         }
@@ -50,7 +52,7 @@ fn completed(expr: &mut Expr, around: &DFSchema) -> bool {
 }
 
 /// Appends seconds to `'2026-01-31 08:30'`, because Arrow requires them.
-fn with_seconds(constant: &mut Expr, of: &DataType) -> bool {
+fn append_seconds(constant: &mut Expr, of: &DataType) -> bool {
     let (Expr::Literal(value, _), DataType::Timestamp(..)) = (constant, of) else { return false };
     let Some(Some(text)) = value.try_as_str() else { return false };
     let shape: Vec<u8> = text.bytes().map(|byte| if byte.is_ascii_digit() { b'0' } else { byte }).collect();
@@ -63,7 +65,7 @@ fn with_seconds(constant: &mut Expr, of: &DataType) -> bool {
 
 /// Converts an interval that is compared with a duration. DataFusion would compare their day
 /// fields, and a duration has none.
-fn as_span(constant: &mut Expr, of: &DataType) -> bool {
+fn interval_to_duration(constant: &mut Expr, of: &DataType) -> bool {
     const DAY_NS: i128 = 86_400_000_000_000;
     let Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) = constant else { return false };
     let DataType::Duration(unit) = of else { return false };
@@ -80,12 +82,12 @@ fn as_span(constant: &mut Expr, of: &DataType) -> bool {
     true
 }
 
-fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
+fn widen_comparison(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
     // If one constant is out of range, all are cast, because they are compared in one type.
     let fit = |constants: Vec<&mut Expr>, time: &Expr| {
-        let is_far = constants.iter().any(|constant| fitted(constant, time, around, true).is_some());
+        let is_far = constants.iter().any(|constant| cast_constant(constant, time, around, true).is_some());
         for constant in constants.into_iter().filter(|_| is_far) {
-            if let Some(fitted) = fitted(constant, time, around, false) {
+            if let Some(fitted) = cast_constant(constant, time, around, false) {
                 *constant = fitted;
             }
         }
@@ -94,15 +96,15 @@ fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
     let is_beyond = |constant: &Expr, time: &Expr| in_microseconds(constant, time, around).is_some();
     match expr {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.supports_propagation() && is_beyond(&right, &left) => {
-            Transformed::yes(beyond(*left, op, *right, around))
+            Transformed::yes(compare_in_range(*left, op, *right, around))
         }
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.supports_propagation() && is_beyond(&left, &right) => {
             let op = op.swap().unwrap_or(op);
-            Transformed::yes(beyond(*right, op, *left, around))
+            Transformed::yes(compare_in_range(*right, op, *left, around))
         }
         // Separate comparisons let each constant use a unit that holds it.
         Expr::Between(Between { expr, negated, low, high }) if is_beyond(&low, &expr) || is_beyond(&high, &expr) => {
-            let within = beyond(expr.as_ref().clone(), Operator::GtEq, *low, around).and(beyond(
+            let within = compare_in_range(expr.as_ref().clone(), Operator::GtEq, *low, around).and(compare_in_range(
                 *expr,
                 Operator::LtEq,
                 *high,
@@ -111,7 +113,7 @@ fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
             Transformed::yes(if negated { !within } else { within })
         }
         Expr::InList(InList { expr, list, negated }) if list.iter().any(|constant| is_beyond(constant, &expr)) => {
-            let equal = |constant| beyond(expr.as_ref().clone(), Operator::Eq, constant, around);
+            let equal = |constant| compare_in_range(expr.as_ref().clone(), Operator::Eq, constant, around);
             let any = disjunction(list.into_iter().map(equal)).unwrap_or(Expr::Literal(false.into(), None));
             Transformed::yes(if negated { !any } else { any })
         }
@@ -133,7 +135,7 @@ fn compared(expr: Expr, around: &DFSchema) -> Transformed<Expr> {
 
 /// Compares a nanosecond timestamp with a constant, in microseconds if the constant is out of
 /// range. The lost precision cannot change the result then.
-fn beyond(time: Expr, op: Operator, constant: Expr, around: &DFSchema) -> Expr {
+fn compare_in_range(time: Expr, op: Operator, constant: Expr, around: &DFSchema) -> Expr {
     let (time, constant) = match in_microseconds(&constant, &time, around) {
         Some((unit, fitted)) => (cast(time, unit), fitted),
         None => (time, constant),
@@ -170,7 +172,7 @@ fn text(constant: &Expr) -> Option<&str> {
 
 /// Casts a constant to the type of `time`, if that loses nothing. With `only_far`, casts it only if
 /// it overflows nanoseconds.
-fn fitted(constant: &Expr, time: &Expr, around: &DFSchema, only_far: bool) -> Option<Expr> {
+fn cast_constant(constant: &Expr, time: &Expr, around: &DFSchema, only_far: bool) -> Option<Expr> {
     let text = text(constant)?;
     let (unit, zone) = match time.get_type(around).ok()? {
         DataType::Timestamp(unit, zone) if unit != TimeUnit::Nanosecond => (unit, zone),

@@ -53,16 +53,16 @@ fn node(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
     node.inputs().into_iter().for_each(|input| around.merge(input.schema()));
     match node {
         LogicalPlan::Filter(filter) => {
-            let place = Place { around, joins: true };
+            let place = SubqueryContext { around, joins: true };
             let terms = split_conjunction_owned(filter.predicate);
             let terms = terms.into_iter().map(|term| place.condition(term)).collect::<DfResult<Vec<_>>>()?;
             let predicate = conjunction(terms).unwrap_or_else(|| lit(true));
             Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(predicate, filter.input)?)))
         }
-        LogicalPlan::Aggregate(aggregate) => below(aggregate),
-        LogicalPlan::Sort(sort) if !sort.expr.iter().all(|term| is_joinless(&term.expr)) => before_sort(sort),
+        LogicalPlan::Aggregate(aggregate) => project_below_aggregate(aggregate),
+        LogicalPlan::Sort(sort) if !sort.expr.iter().all(|term| is_joinless(&term.expr)) => project_below_sort(sort),
         node => {
-            let place = Place { around, joins: false };
+            let place = SubqueryContext { around, joins: false };
             let names = NamePreserver::new(&node);
             node.map_expressions(|expr| {
                 let name = names.save(&expr);
@@ -88,12 +88,12 @@ fn is_independent(expr: &Expr) -> bool {
 }
 
 /// A projection below a node that computes its subqueries, where DataFusion can join them.
-struct Columns {
+struct SubqueryProjection {
     all: Vec<Expr>,
     before: usize,
 }
 
-impl Columns {
+impl SubqueryProjection {
     fn of(input: &LogicalPlan) -> Self {
         let all: Vec<Expr> = input.schema().columns().into_iter().map(Expr::Column).collect();
         Self { before: all.len(), all }
@@ -112,8 +112,8 @@ impl Columns {
     }
 }
 
-fn below(aggregate: Aggregate) -> DfResult<Transformed<LogicalPlan>> {
-    let mut columns = Columns::of(&aggregate.input);
+fn project_below_aggregate(aggregate: Aggregate) -> DfResult<Transformed<LogicalPlan>> {
+    let mut columns = SubqueryProjection::of(&aggregate.input);
     let node = LogicalPlan::Aggregate(aggregate);
     let names = NamePreserver::new(&node);
     let node = node.map_expressions(|expr| {
@@ -129,8 +129,8 @@ fn below(aggregate: Aggregate) -> DfResult<Transformed<LogicalPlan>> {
     Ok(Transformed::yes(LogicalPlan::Aggregate(aggregate)))
 }
 
-fn before_sort(sort: Sort) -> DfResult<Transformed<LogicalPlan>> {
-    let mut columns = Columns::of(&sort.input);
+fn project_below_sort(sort: Sort) -> DfResult<Transformed<LogicalPlan>> {
+    let mut columns = SubqueryProjection::of(&sort.input);
     let mut terms = Vec::with_capacity(sort.expr.len());
     for term in sort.expr {
         terms.push(SortExpr { expr: columns.take(term.expr)?.data, ..term });
@@ -142,14 +142,14 @@ fn before_sort(sort: Sort) -> DfResult<Transformed<LogicalPlan>> {
 }
 
 /// The context of an expression that contains subqueries.
-struct Place {
+struct SubqueryContext {
     /// The columns of the outer row.
     around: DFSchema,
     /// Whether DataFusion joins IN and EXISTS here, as it does in filters.
     joins: bool,
 }
 
-impl Place {
+impl SubqueryContext {
     /// Rewrites one conjunct of a filter.
     fn condition(&self, expr: Expr) -> DfResult<Expr> {
         match as_membership(expr) {
@@ -178,7 +178,7 @@ impl Place {
                     return self.membership(of);
                 }
                 let member = Expr::Column(Column::new_unqualified(MEMBER));
-                let wanted = self.as_seen_within(*of.expr)?;
+                let wanted = self.to_outer_references(*of.expr)?;
                 let may_match = member.clone().eq(wanted.clone()).or(member.is_null()).or(wanted.is_null());
                 Ok(!self.any(&of.subquery, Some(may_match))?)
             }
@@ -192,7 +192,7 @@ impl Place {
             let replaced = match as_membership(expr) {
                 Expr::InSubquery(of) if can_look_in(&of) => self.membership(of)?,
                 Expr::Exists(Exists { subquery, negated }) => self.existence(subquery, negated)?,
-                Expr::ScalarSubquery(subquery) if is_correlated(&subquery.subquery) => looked_up(subquery)?,
+                Expr::ScalarSubquery(subquery) if is_correlated(&subquery.subquery) => aggregate_lookup(subquery)?,
                 other => return Ok(Transformed::no(other)),
             };
             Ok(Transformed::new(replaced, true, TreeNodeRecursion::Jump))
@@ -209,7 +209,7 @@ impl Place {
         let is_there = if self.joins && expr.any_column_refs() {
             Expr::InSubquery(InSubquery::new(expr.clone(), subquery.clone(), false))
         } else {
-            self.any(&subquery, Some(member.clone().eq(self.as_seen_within(expr.as_ref().clone())?)))?
+            self.any(&subquery, Some(member.clone().eq(self.to_outer_references(expr.as_ref().clone())?)))?
         };
         let has_null = self.any(&subquery, Some(member.is_null()))?;
         let has_rows = self.any(&subquery, None)?;
@@ -218,10 +218,10 @@ impl Place {
     }
 
     fn existence(&self, subquery: Subquery, negated: bool) -> DfResult<Expr> {
-        let plan = match needed(Arc::unwrap_or_clone(subquery.subquery))? {
-            Needed::Nothing => return Ok(lit(negated)),
-            Needed::Rows(plan) => plan,
-            Needed::After(skipped, plan) => {
+        let plan = match simplify_for_exists(Arc::unwrap_or_clone(subquery.subquery))? {
+            ExistenceTest::Nothing => return Ok(lit(negated)),
+            ExistenceTest::Rows(plan) => plan,
+            ExistenceTest::After(skipped, plan) => {
                 let enough = count(plan)?.gt(lit(i64::try_from(skipped).unwrap_or(i64::MAX)));
                 return Ok(if negated { !enough } else { enough });
             }
@@ -240,7 +240,7 @@ impl Place {
         if self.joins {
             return Ok(Expr::Exists(Exists::new(as_subquery(plan), negated)));
         }
-        let any = counted(plan)?;
+        let any = count_is_positive(plan)?;
         Ok(if negated { !any } else { any })
     }
 
@@ -258,11 +258,11 @@ impl Place {
         if self.joins && is_correlated(&plan) {
             return Ok(Expr::Exists(Exists::new(as_subquery(plan), false)));
         }
-        counted(plan)
+        count_is_positive(plan)
     }
 
     /// Turns the columns of an expression into outer references.
-    fn as_seen_within(&self, expr: Expr) -> DfResult<Expr> {
+    fn to_outer_references(&self, expr: Expr) -> DfResult<Expr> {
         expr.transform_up(|expr| match expr {
             Expr::Column(column) => {
                 let (qualifier, field) = self.around.qualified_field_from_column(&column)?;
@@ -316,7 +316,7 @@ fn count(plan: LogicalPlan) -> DfResult<Expr> {
 }
 
 /// Builds `count(*) > 0` over a plan.
-fn counted(plan: LogicalPlan) -> DfResult<Expr> {
+fn count_is_positive(plan: LogicalPlan) -> DfResult<Expr> {
     let plan = match is_correlated(&plan) {
         true => plan,
         false => LogicalPlanBuilder::from(plan).limit(0, Some(1))?.build()?,
@@ -348,30 +348,30 @@ fn limits(limit: &Limit) -> Option<(usize, Option<usize>)> {
 }
 
 /// The part of a subquery that decides whether it has rows.
-enum Needed {
+enum ExistenceTest {
     Rows(LogicalPlan),
     /// The subquery has rows if the plan has more than this many.
     After(usize, LogicalPlan),
     Nothing,
 }
 
-fn needed(plan: LogicalPlan) -> DfResult<Needed> {
+fn simplify_for_exists(plan: LogicalPlan) -> DfResult<ExistenceTest> {
     match plan {
-        LogicalPlan::Projection(projection) => needed(Arc::unwrap_or_clone(projection.input)),
-        LogicalPlan::Sort(sort) if sort.fetch.is_none() => needed(Arc::unwrap_or_clone(sort.input)),
+        LogicalPlan::Projection(projection) => simplify_for_exists(Arc::unwrap_or_clone(projection.input)),
+        LogicalPlan::Sort(sort) if sort.fetch.is_none() => simplify_for_exists(Arc::unwrap_or_clone(sort.input)),
         LogicalPlan::Limit(limit) if is_correlated(&limit.input) => match limits(&limit) {
-            Some((_, Some(0))) => Ok(Needed::Nothing),
-            Some((0, _)) => needed(Arc::unwrap_or_clone(limit.input)),
-            Some((skip, _)) => Ok(Needed::After(skip, Arc::unwrap_or_clone(limit.input))),
-            None => Ok(Needed::Rows(LogicalPlan::Limit(limit))),
+            Some((_, Some(0))) => Ok(ExistenceTest::Nothing),
+            Some((0, _)) => simplify_for_exists(Arc::unwrap_or_clone(limit.input)),
+            Some((skip, _)) => Ok(ExistenceTest::After(skip, Arc::unwrap_or_clone(limit.input))),
+            None => Ok(ExistenceTest::Rows(LogicalPlan::Limit(limit))),
         },
-        other => Ok(Needed::Rows(other)),
+        other => Ok(ExistenceTest::Rows(other)),
     }
 }
 
 /// Rewrites a correlated scalar subquery as an aggregate that DataFusion can join. With LIMIT 1 it
 /// takes the first row in order; otherwise it requires a single row.
-fn looked_up(subquery: Subquery) -> DfResult<Expr> {
+fn aggregate_lookup(subquery: Subquery) -> DfResult<Expr> {
     let plan = subquery.subquery.as_ref();
     if plan.schema().fields().len() != 1 || is_aggregated(plan) {
         return Ok(Expr::ScalarSubquery(subquery));
@@ -381,7 +381,7 @@ fn looked_up(subquery: Subquery) -> DfResult<Expr> {
         LogicalPlan::Limit(_) => return Ok(Expr::ScalarSubquery(subquery)),
         plan => (plan, false),
     };
-    let (value, order, input) = ordered(plan);
+    let (value, order, input) = split_sort(plan);
     let input = LogicalPlanBuilder::from(input.clone());
     let nothing = Vec::<Expr>::new();
     if first {
@@ -409,7 +409,7 @@ fn is_aggregated(plan: &LogicalPlan) -> bool {
 }
 
 /// Splits a plan into its only column, its sort keys and the input of both.
-fn ordered(plan: &LogicalPlan) -> (Expr, Vec<SortExpr>, &LogicalPlan) {
+fn split_sort(plan: &LogicalPlan) -> (Expr, Vec<SortExpr>, &LogicalPlan) {
     let column = |plan: &LogicalPlan| {
         let column = plan.schema().columns().into_iter().next();
         column.map_or_else(|| lit(ScalarValue::Null), Expr::Column)

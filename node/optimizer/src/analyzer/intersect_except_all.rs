@@ -25,7 +25,7 @@ const COPY: [&str; 2] = ["__copy_left", "__copy_right"];
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     plan.transform_up_with_subqueries(|node| match node {
-        LogicalPlan::Join(join) if is_multiset(&join) => Ok(Transformed::yes(numbered(join)?)),
+        LogicalPlan::Join(join) if is_multiset(&join) => Ok(Transformed::yes(number_duplicates(join)?)),
         other => Ok(Transformed::no(other)),
     })
     .data()
@@ -40,7 +40,7 @@ fn is_multiset(join: &Join) -> bool {
         && !matches!(join.left.as_ref(), LogicalPlan::Distinct(_))
 }
 
-fn numbered(join: Join) -> DfResult<LogicalPlan> {
+fn number_duplicates(join: Join) -> DfResult<LogicalPlan> {
     let columns: Vec<Expr> = join.left.schema().columns().into_iter().map(Expr::Column).collect();
     let [left, right] = [(join.left, COPY[0]), (join.right, COPY[1])].map(|(side, copy)| {
         let all = side.schema().columns().into_iter().map(Expr::Column).collect();

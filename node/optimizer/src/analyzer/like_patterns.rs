@@ -39,10 +39,10 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 fn desugar(expr: Expr) -> DfResult<Transformed<Expr>> {
     match expr {
         Expr::Like(like) if like.escape_char.is_some_and(|escape| escape != BACKSLASH) => {
-            Ok(Transformed::yes(Expr::Like(rewritten(like, &LIKE)?)))
+            Ok(Transformed::yes(Expr::Like(translate_like(like, &LIKE)?)))
         }
         Expr::SimilarTo(like) => {
-            let like = rewritten(like, &SIMILAR)?;
+            let like = translate_like(like, &SIMILAR)?;
             let matches = if like.negated { Operator::RegexNotMatch } else { Operator::RegexMatch };
             Ok(Transformed::yes(binary_expr(*like.expr, matches, *like.pattern)))
         }
@@ -50,7 +50,7 @@ fn desugar(expr: Expr) -> DfResult<Transformed<Expr>> {
     }
 }
 
-fn rewritten(like: Like, to: &'static Language) -> DfResult<Like> {
+fn translate_like(like: Like, to: &'static PatternSyntax) -> DfResult<Like> {
     let escape = like.escape_char.unwrap_or(BACKSLASH);
     let pattern = match *like.pattern {
         Expr::Literal(value, metadata) => match value.try_as_str() {
@@ -67,14 +67,14 @@ fn rewritten(like: Like, to: &'static Language) -> DfResult<Like> {
 
 /// A pattern syntax and its translation.
 #[derive(Debug)]
-struct Language {
+struct PatternSyntax {
     name: &'static str,
     /// Returns `None` if the pattern ends with the escape character.
     translate: fn(&str, char) -> Option<String>,
 }
 
-static LIKE: Language = Language { name: "like_pattern", translate: like };
-static SIMILAR: Language = Language { name: "similar_pattern", translate: similar };
+static LIKE: PatternSyntax = PatternSyntax { name: "like_pattern", translate: like };
+static SIMILAR: PatternSyntax = PatternSyntax { name: "similar_pattern", translate: similar };
 
 fn nothing_to_escape(pattern: &str) -> String {
     format!("the pattern '{pattern}' ends with the character that escapes the next one")
@@ -131,33 +131,33 @@ pub(crate) fn similar_pattern() -> Arc<ScalarUDF> {
     function(&SIMILAR)
 }
 
-fn function(to: &'static Language) -> Arc<ScalarUDF> {
+fn function(to: &'static PatternSyntax) -> Arc<ScalarUDF> {
     let signature = Signature::string(2, Volatility::Immutable);
-    Arc::new(ScalarUDF::from(Translate { to, signature }))
+    Arc::new(ScalarUDF::from(TranslatePattern { to, signature }))
 }
 
 /// Translates a column of patterns: `like_pattern(pattern, escape)`.
 #[derive(Debug)]
-struct Translate {
-    to: &'static Language,
+struct TranslatePattern {
+    to: &'static PatternSyntax,
     signature: Signature,
 }
 
-impl PartialEq for Translate {
+impl PartialEq for TranslatePattern {
     fn eq(&self, other: &Self) -> bool {
         self.to.name == other.to.name
     }
 }
 
-impl Eq for Translate {}
+impl Eq for TranslatePattern {}
 
-impl std::hash::Hash for Translate {
+impl std::hash::Hash for TranslatePattern {
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         self.to.name.hash(state);
     }
 }
 
-impl ScalarUDFImpl for Translate {
+impl ScalarUDFImpl for TranslatePattern {
     fn name(&self) -> &str {
         self.to.name
     }

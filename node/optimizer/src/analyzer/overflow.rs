@@ -45,7 +45,7 @@ pub fn fail_on_overflow(expr: Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
     Arc::new(BinaryExpr::new(left, *binary.op(), Arc::clone(binary.right())).with_fail_on_overflow(true))
 }
 
-fn failing_within(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr>> {
+fn enable_overflow_checks(expr: &Arc<dyn PhysicalExpr>) -> DfResult<Arc<dyn PhysicalExpr>> {
     Arc::clone(expr)
         .transform_up(|expr| match expr.downcast_ref::<BinaryExpr>() {
             Some(binary) if can_wrap(binary.op()) => {
@@ -84,7 +84,7 @@ impl AnalyzerRule for CheckConstantOverflow {
                     if !arithmetic || !is_constant(expr) {
                         return Ok(TreeNodeRecursion::Continue);
                     }
-                    match computed(expr) {
+                    match evaluate_constant(expr) {
                         Err(error) if is_overflow(&error) => Err(error),
                         _ => Ok(TreeNodeRecursion::Jump),
                     }
@@ -107,12 +107,12 @@ fn is_constant(expr: &Expr) -> bool {
     other.is_ok_and(|other| !other)
 }
 
-fn computed(expr: &Expr) -> DfResult<()> {
+fn evaluate_constant(expr: &Expr) -> DfResult<()> {
     let expr =
         create_physical_expr(expr, &DFSchema::empty(), &ExecutionProps::new(), &PhysicalPlanningContext::default())?;
     let options = RecordBatchOptions::new().with_row_count(Some(1));
     let row = RecordBatch::try_new_with_options(Arc::new(Schema::empty()), Vec::new(), &options)?;
-    failing_within(&expr)?.evaluate(&row)?;
+    enable_overflow_checks(&expr)?.evaluate(&row)?;
     Ok(())
 }
 

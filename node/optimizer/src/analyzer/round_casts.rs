@@ -19,15 +19,15 @@ use super::rewrite_expressions::rewrite_expressions;
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     rewrite_expressions(plan, |mut expr, inputs| {
         let is_changed = match &mut expr {
-            Expr::Cast(cast) => rounded(&mut cast.expr, cast.field.data_type(), inputs),
-            Expr::TryCast(cast) => rounded(&mut cast.expr, cast.field.data_type(), inputs),
+            Expr::Cast(cast) => round_operand(&mut cast.expr, cast.field.data_type(), inputs),
+            Expr::TryCast(cast) => round_operand(&mut cast.expr, cast.field.data_type(), inputs),
             _ => false,
         };
         Ok(Transformed::new_transformed(expr, is_changed))
     })
 }
 
-fn rounded(value: &mut Box<Expr>, to: &DataType, around: &DFSchema) -> bool {
+fn round_operand(value: &mut Box<Expr>, to: &DataType, around: &DFSchema) -> bool {
     let has_fraction = match value.get_type(around) {
         Ok(DataType::Decimal128(_, scale) | DataType::Decimal256(_, scale)) => scale > 0,
         Ok(of) => of.is_floating(),

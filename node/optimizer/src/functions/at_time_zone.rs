@@ -70,7 +70,7 @@ impl ScalarUDFImpl for AtTimeZone {
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> DfResult<FieldRef> {
         let Some(time) = args.arg_fields.first() else { return plan_err!("AT TIME ZONE takes a time and a zone") };
         let zone = args.scalar_arguments.get(1).copied().flatten().and_then(|zone| zone.try_as_str().flatten());
-        let zone = zone.map(|name| parsed(name).map(|_| name)).transpose()?;
+        let zone = zone.map(|name| parse_zone(name).map(|_| name)).transpose()?;
         let moment = |unit| DataType::Timestamp(unit, Some(zone.unwrap_or(UTC).into()));
         let data_type = match time.data_type() {
             DataType::Timestamp(unit, Some(_)) => DataType::Timestamp(*unit, None),
@@ -115,7 +115,7 @@ fn moved<T: ArrowTimestampType>(times: &ArrayRef, zones: &StringArray, to: &Data
         let (name, time) = (zones.value(at), times.value(at));
         let zone = match known {
             Some((last, zone)) if last == name => zone,
-            _ => known.insert((name, parsed(name)?)).1,
+            _ => known.insert((name, parse_zone(name)?)).1,
         };
         let moved = match has_zone {
             true => as_datetime_with_timezone::<T>(time, zone).map(|there| there.naive_local()),
@@ -144,7 +144,7 @@ fn moment(shown: NaiveDateTime, zone: &Tz) -> Option<NaiveDateTime> {
     }
 }
 
-fn parsed(name: &str) -> Result<Tz, DataFusionError> {
+fn parse_zone(name: &str) -> Result<Tz, DataFusionError> {
     name.parse().map_err(|_| {
         exec_datafusion_err!("there is no time zone '{name}'; zones are named as 'Europe/Berlin', 'UTC' or '+02:00'")
     })
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn clocks_that_are_changed_show_each_time_once() {
-        let berlin = parsed("Europe/Berlin").unwrap();
+        let berlin = parse_zone("Europe/Berlin").unwrap();
         for (shown, expected) in [
             ("2024-07-01T12:00:00", "2024-07-01T10:00:00"),
             ("2024-01-01T12:00:00", "2024-01-01T11:00:00"),
@@ -171,6 +171,6 @@ mod tests {
         ] {
             assert_eq!(moment(at(shown), &berlin), Some(at(expected)), "{shown}");
         }
-        assert!(parsed("Mars/Olympus").is_err());
+        assert!(parse_zone("Mars/Olympus").is_err());
     }
 }

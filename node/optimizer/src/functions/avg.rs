@@ -36,7 +36,7 @@ struct Average {
 
 impl Average {
     /// Adapts the arguments for DataFusion's own `avg`, which has another return type.
-    fn plainly<'a>(&self, args: AccumulatorArgs<'a>) -> DfResult<AccumulatorArgs<'a>> {
+    fn builtin_args<'a>(&self, args: AccumulatorArgs<'a>) -> DfResult<AccumulatorArgs<'a>> {
         let of = args.expr_fields.iter().map(|field| field.data_type().clone()).collect::<Vec<_>>();
         let field = Field::new(args.return_field.name(), self.plain.return_type(&of)?, true);
         Ok(AccumulatorArgs { return_field: Arc::new(field), ..args })
@@ -69,9 +69,10 @@ impl AggregateUDFImpl for Average {
 
     fn accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
         match is_of_decimals(&args) {
-            true => {
-                Ok(Box::new(One { is_distinct: args.is_distinct, parts: self.plain.accumulator(self.plainly(args)?)? }))
-            }
+            true => Ok(Box::new(DecimalAvgAccumulator {
+                is_distinct: args.is_distinct,
+                parts: self.plain.accumulator(self.builtin_args(args)?)?,
+            })),
             false => self.plain.accumulator(args),
         }
     }
@@ -86,7 +87,9 @@ impl AggregateUDFImpl for Average {
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
         match is_of_decimals(&args) {
-            true => Ok(Box::new(Groups { parts: self.plain.create_groups_accumulator(self.plainly(args)?)? })),
+            true => Ok(Box::new(DecimalAvgGroupsAccumulator {
+                parts: self.plain.create_groups_accumulator(self.builtin_args(args)?)?,
+            })),
             false => self.plain.create_groups_accumulator(args),
         }
     }
@@ -97,12 +100,12 @@ impl AggregateUDFImpl for Average {
 }
 
 #[derive(Debug)]
-struct One {
+struct DecimalAvgAccumulator {
     is_distinct: bool,
     parts: Box<dyn Accumulator>,
 }
 
-impl Accumulator for One {
+impl Accumulator for DecimalAvgAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
         self.parts.update_batch(values)
     }
@@ -122,7 +125,7 @@ impl Accumulator for One {
             let values = values.values();
             let mut total = 0.0;
             let mut exact = Some(0_i128);
-            let Some((wholes, scale)) = wholes(values)? else {
+            let Some((wholes, scale)) = to_decimal128(values)? else {
                 let values = cast(values, &DataType::Float64)?;
                 let values = values.as_primitive::<arrow::datatypes::Float64Type>();
                 values.iter().flatten().for_each(|value| total += value);
@@ -152,11 +155,11 @@ impl Accumulator for One {
     }
 }
 
-struct Groups {
+struct DecimalAvgGroupsAccumulator {
     parts: Box<dyn GroupsAccumulator>,
 }
 
-impl GroupsAccumulator for Groups {
+impl GroupsAccumulator for DecimalAvgGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -193,7 +196,7 @@ fn averages(parts: &[ArrayRef]) -> DfResult<Float64Array> {
     let [counts, sums] = parts else { return exec_err!("an average has a count and a sum") };
     let counts = counts.as_primitive::<UInt64Type>();
     let is_there = |at: usize| sums.is_valid(at) && counts.is_valid(at) && counts.value(at) > 0;
-    if let Some((sums, scale)) = wholes(sums)? {
+    if let Some((sums, scale)) = to_decimal128(sums)? {
         let sums = sums.as_primitive::<Decimal128Type>();
         let one = |at: usize| is_there(at).then(|| ratio(sums.value(at), counts.value(at).into(), scale));
         return Ok((0..counts.len()).map(one).collect());
@@ -204,7 +207,7 @@ fn averages(parts: &[ArrayRef]) -> DfResult<Float64Array> {
 }
 
 /// Casts decimals to 128 bits and returns their scale; `None` if a value does not fit.
-fn wholes(values: &ArrayRef) -> DfResult<Option<(ArrayRef, i8)>> {
+fn to_decimal128(values: &ArrayRef) -> DfResult<Option<(ArrayRef, i8)>> {
     let (DataType::Decimal32(_, scale)
     | DataType::Decimal64(_, scale)
     | DataType::Decimal128(_, scale)
@@ -239,9 +242,9 @@ fn ratio(above: i128, below: i128, scale: i8) -> f64 {
 
 /// Plans `a / b` where one is a decimal.
 #[derive(Debug)]
-pub(super) struct Divisions;
+pub(super) struct DecimalDivisionPlanner;
 
-impl ExprPlanner for Divisions {
+impl ExprPlanner for DecimalDivisionPlanner {
     fn plan_binary_op(&self, expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
         if expr.op != BinaryOperator::Divide {
             return Ok(PlannerResult::Original(expr));
@@ -301,7 +304,7 @@ impl ScalarUDFImpl for Quotient {
         let constant = args.args.iter().all(|arg| matches!(arg, ColumnarValue::Scalar(_)));
         let rows = if constant { 1 } else { args.number_rows };
         let (above, below) = (above.to_array(rows)?, below.to_array(rows)?);
-        let quotients: Float64Array = match (wholes(&above)?, wholes(&below)?) {
+        let quotients: Float64Array = match (to_decimal128(&above)?, to_decimal128(&below)?) {
             (Some((above, above_scale)), Some((below, below_scale))) => {
                 let (above, below) = (above.as_primitive::<Decimal128Type>(), below.as_primitive::<Decimal128Type>());
                 let one = |at: usize| {

@@ -67,7 +67,7 @@ impl ScalarUDFImpl for DateDiff {
             if units.is_null(at) || from.is_null(at) || to.is_null(at) {
                 return Ok(None);
             }
-            match (begun(units.value(at), from.value(at)), begun(units.value(at), to.value(at))) {
+            match (count_boundaries(units.value(at), from.value(at)), count_boundaries(units.value(at), to.value(at))) {
                 (Some(from), Some(to)) => Ok(Some(to - from)),
                 _ => {
                     exec_err!("date_diff knows no unit '{}': day, week, month, quarter, year, hour, …", units.value(at))
@@ -83,7 +83,7 @@ impl ScalarUDFImpl for DateDiff {
 }
 
 /// Counts the unit boundaries between a fixed origin and a time.
-fn begun(unit: &str, time_us: i64) -> Option<i64> {
+fn count_boundaries(unit: &str, time_us: i64) -> Option<i64> {
     let day = time_us.div_euclid(DAY_US);
     let months =
         || timestamp_us_to_datetime(time_us).map(|time| i64::from(time.year()) * 12 + i64::from(time.month0()));
@@ -121,8 +121,12 @@ mod tests {
             ("quarter", "1969-12-31T00:00:00", "1970-04-01T00:00:00", 2),
             ("HOUR", "1969-12-31T23:59:59", "1970-01-01T00:00:00", 1),
         ] {
-            assert_eq!(begun(unit, at(to)).unwrap() - begun(unit, at(from)).unwrap(), expected, "{unit}");
+            assert_eq!(
+                count_boundaries(unit, at(to)).unwrap() - count_boundaries(unit, at(from)).unwrap(),
+                expected,
+                "{unit}"
+            );
         }
-        assert_eq!(begun("fortnight", 0), None);
+        assert_eq!(count_boundaries("fortnight", 0), None);
     }
 }

@@ -16,7 +16,7 @@ use spec::{Piece, Value};
 
 /// The placeholder syntax of a format string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Marks {
+enum PlaceholderSyntax {
     /// `{:>5}`, as in Python.
     Braces,
     /// `%5s`, as in C.
@@ -24,28 +24,28 @@ enum Marks {
 }
 
 pub(super) fn format() -> Arc<ScalarUDF> {
-    function(Marks::Braces)
+    function(PlaceholderSyntax::Braces)
 }
 
 pub(super) fn printf() -> Arc<ScalarUDF> {
-    function(Marks::Percent)
+    function(PlaceholderSyntax::Percent)
 }
 
-fn function(marks: Marks) -> Arc<ScalarUDF> {
+fn function(marks: PlaceholderSyntax) -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(Format { marks, signature: Signature::variadic_any(Volatility::Immutable) }))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Format {
-    marks: Marks,
+    marks: PlaceholderSyntax,
     signature: Signature,
 }
 
 impl ScalarUDFImpl for Format {
     fn name(&self) -> &'static str {
         match self.marks {
-            Marks::Braces => "format",
-            Marks::Percent => "printf",
+            PlaceholderSyntax::Braces => "format",
+            PlaceholderSyntax::Percent => "printf",
         }
     }
 
@@ -77,8 +77,8 @@ impl ScalarUDFImpl for Format {
             let told = |what: String| external(Error::invalid(format!("{}('{format}', …): {what}", self.name()), HINT));
             if known.as_ref().is_none_or(|(before, _)| *before != format) {
                 let pieces = match self.marks {
-                    Marks::Braces => spec::with_braces(format),
-                    Marks::Percent => spec::with_percent(format),
+                    PlaceholderSyntax::Braces => spec::with_braces(format),
+                    PlaceholderSyntax::Percent => spec::with_percent(format),
                 };
                 known = Some((format, pieces.map_err(told)?));
             }

@@ -22,15 +22,15 @@ use datafusion::logical_expr::{
 };
 
 pub(super) fn min() -> Arc<AggregateUDF> {
-    Arc::new(AggregateUDF::from(Extreme { plain: min_udaf() }))
+    Arc::new(AggregateUDF::from(MinMax { plain: min_udaf() }))
 }
 
 pub(super) fn max() -> Arc<AggregateUDF> {
-    Arc::new(AggregateUDF::from(Extreme { plain: max_udaf() }))
+    Arc::new(AggregateUDF::from(MinMax { plain: max_udaf() }))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Extreme {
+struct MinMax {
     plain: Arc<AggregateUDF>,
 }
 
@@ -46,7 +46,7 @@ fn comparable(data_type: &DataType) -> Option<DataType> {
     }
 }
 
-impl AggregateUDFImpl for Extreme {
+impl AggregateUDFImpl for MinMax {
     fn name(&self) -> &str {
         self.plain.name()
     }
@@ -76,7 +76,7 @@ impl AggregateUDFImpl for Extreme {
         let Some(numbers) = comparable(&floats) else { return self.plain.create_groups_accumulator(args) };
         let return_field = Arc::new(Field::new(args.return_field.name(), numbers, true));
         let numbers = self.plain.create_groups_accumulator(AccumulatorArgs { return_field, ..args })?;
-        Ok(Box::new(Floats { numbers }))
+        Ok(Box::new(FloatGroupsAccumulator { numbers }))
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
@@ -112,11 +112,11 @@ impl AggregateUDFImpl for Extreme {
 }
 
 /// A grouped accumulator that stores floats as integers of the same order.
-struct Floats {
+struct FloatGroupsAccumulator {
     numbers: Box<dyn GroupsAccumulator>,
 }
 
-impl GroupsAccumulator for Floats {
+impl GroupsAccumulator for FloatGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -152,15 +152,16 @@ fn to_numbers(values: &[ArrayRef]) -> Vec<ArrayRef> {
     let to_number = |values: &ArrayRef| -> ArrayRef {
         match values.data_type() {
             DataType::Float16 => {
-                let key = |value: Half| flipped16(if value.is_nan() { Half::NAN } else { value }.to_bits() as i16);
+                let key =
+                    |value: Half| flip_negative16(if value.is_nan() { Half::NAN } else { value }.to_bits() as i16);
                 Arc::new(values.as_primitive::<Float16Type>().unary::<_, Int16Type>(key))
             }
             DataType::Float32 => {
-                let key = |value: f32| flipped32(if value.is_nan() { f32::NAN } else { value }.to_bits() as i32);
+                let key = |value: f32| flip_negative32(if value.is_nan() { f32::NAN } else { value }.to_bits() as i32);
                 Arc::new(values.as_primitive::<Float32Type>().unary::<_, Int32Type>(key))
             }
             DataType::Float64 => {
-                let key = |value: f64| flipped64(if value.is_nan() { f64::NAN } else { value }.to_bits() as i64);
+                let key = |value: f64| flip_negative64(if value.is_nan() { f64::NAN } else { value }.to_bits() as i64);
                 Arc::new(values.as_primitive::<Float64Type>().unary::<_, Int64Type>(key))
             }
             _ => Arc::clone(values),
@@ -173,17 +174,17 @@ fn to_float(numbers: &ArrayRef) -> ArrayRef {
     match numbers.data_type() {
         DataType::Int16 => {
             let floats: PrimitiveArray<Float16Type> =
-                numbers.as_primitive::<Int16Type>().unary(|key| Half::from_bits(flipped16(key) as u16));
+                numbers.as_primitive::<Int16Type>().unary(|key| Half::from_bits(flip_negative16(key) as u16));
             Arc::new(floats)
         }
         DataType::Int32 => {
             let floats: PrimitiveArray<Float32Type> =
-                numbers.as_primitive::<Int32Type>().unary(|key| f32::from_bits(flipped32(key) as u32));
+                numbers.as_primitive::<Int32Type>().unary(|key| f32::from_bits(flip_negative32(key) as u32));
             Arc::new(floats)
         }
         DataType::Int64 => {
             let floats: PrimitiveArray<Float64Type> =
-                numbers.as_primitive::<Int64Type>().unary(|key| f64::from_bits(flipped64(key) as u64));
+                numbers.as_primitive::<Int64Type>().unary(|key| f64::from_bits(flip_negative64(key) as u64));
             Arc::new(floats)
         }
         _ => Arc::clone(numbers),
@@ -192,15 +193,15 @@ fn to_float(numbers: &ArrayRef) -> ArrayRef {
 
 /// Inverts the magnitude bits of a negative float, so that floats sort as integers. The function is
 /// its own inverse.
-fn flipped16(bits: i16) -> i16 {
+fn flip_negative16(bits: i16) -> i16 {
     bits ^ (((bits >> 15) as u16) >> 1) as i16
 }
 
-fn flipped32(bits: i32) -> i32 {
+fn flip_negative32(bits: i32) -> i32 {
     bits ^ (((bits >> 31) as u32) >> 1) as i32
 }
 
-fn flipped64(bits: i64) -> i64 {
+fn flip_negative64(bits: i64) -> i64 {
     bits ^ (((bits >> 63) as u64) >> 1) as i64
 }
 

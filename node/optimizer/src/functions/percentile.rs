@@ -23,21 +23,21 @@ use datafusion::physical_expr::expressions::Literal;
 pub(super) fn percentile() -> Arc<AggregateUDF> {
     let collects = percentile_cont_udaf();
     let signature = collects.signature().clone();
-    Arc::new(AggregateUDF::from(Whole { name: "percentile_cont", signature, collects }))
+    Arc::new(AggregateUDF::from(HolisticAggregate { name: "percentile_cont", signature, collects }))
 }
 
 pub(super) fn mode() -> Arc<AggregateUDF> {
     let signature = Signature::any(1, Volatility::Immutable);
-    Arc::new(AggregateUDF::from(Whole { name: "mode", signature, collects: array_agg_udaf() }))
+    Arc::new(AggregateUDF::from(HolisticAggregate { name: "mode", signature, collects: array_agg_udaf() }))
 }
 
 pub(super) fn discrete_percentile() -> Arc<AggregateUDF> {
     let signature = Signature::any(2, Volatility::Immutable);
-    Arc::new(AggregateUDF::from(Whole { name: "percentile_disc", signature, collects: array_agg_udaf() }))
+    Arc::new(AggregateUDF::from(HolisticAggregate { name: "percentile_disc", signature, collects: array_agg_udaf() }))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Whole {
+struct HolisticAggregate {
     name: &'static str,
     signature: Signature,
     /// The aggregate that collects each group's values in a list.
@@ -46,7 +46,7 @@ struct Whole {
 
 /// The statistic to compute from a list.
 #[derive(Debug, Clone, Copy)]
-enum End {
+enum Statistic {
     /// The interpolated value with this fraction of the others below it.
     Percentile(f64),
     /// The first value in sort order whose cumulative fraction reaches `share`.
@@ -55,9 +55,9 @@ enum End {
     Mode,
 }
 
-impl Whole {
-    fn end(&self, args: &AccumulatorArgs) -> DfResult<End> {
-        let Some(share) = args.exprs.get(1) else { return Ok(End::Mode) };
+impl HolisticAggregate {
+    fn end(&self, args: &AccumulatorArgs) -> DfResult<Statistic> {
+        let Some(share) = args.exprs.get(1) else { return Ok(Statistic::Mode) };
         let share =
             share.downcast_ref::<Literal>().map(|share| share.value().cast_to(&DataType::Float64)).transpose()?;
         let Some(ScalarValue::Float64(Some(share))) = share else {
@@ -68,9 +68,9 @@ impl Whole {
         }
         let is_descending = args.order_bys.first().is_some_and(|order| order.options.descending);
         if self.is_discrete() {
-            return Ok(End::Discrete { share, is_descending });
+            return Ok(Statistic::Discrete { share, is_descending });
         }
-        Ok(End::Percentile(if is_descending { 1.0 - share } else { share }))
+        Ok(Statistic::Percentile(if is_descending { 1.0 - share } else { share }))
     }
 
     /// Whether reading the collector's state empties it. A DISTINCT collector keeps its values.
@@ -83,12 +83,12 @@ impl Whole {
     }
 
     /// Adapts the arguments for the collector, which would take WITHIN GROUP as the order of its list.
-    fn collecting<'a>(&self, args: AccumulatorArgs<'a>) -> AccumulatorArgs<'a> {
+    fn collector_args<'a>(&self, args: AccumulatorArgs<'a>) -> AccumulatorArgs<'a> {
         if self.is_discrete() { AccumulatorArgs { order_bys: &[], ..args } } else { args }
     }
 }
 
-impl AggregateUDFImpl for Whole {
+impl AggregateUDFImpl for HolisticAggregate {
     fn name(&self) -> &str {
         self.name
     }
@@ -119,22 +119,36 @@ impl AggregateUDFImpl for Whole {
     fn accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
         let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
         let is_emptied = self.is_emptied(&args);
-        Ok(Box::new(One { lists: self.collects.accumulator(self.collecting(args))?, end, to, is_emptied }))
+        Ok(Box::new(HolisticAccumulator {
+            lists: self.collects.accumulator(self.collector_args(args))?,
+            end,
+            to,
+            is_emptied,
+        }))
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
         let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
         let is_emptied = self.is_emptied(&args);
-        Ok(Box::new(One { lists: self.collects.accumulator(self.collecting(args))?, end, to, is_emptied }))
+        Ok(Box::new(HolisticAccumulator {
+            lists: self.collects.accumulator(self.collector_args(args))?,
+            end,
+            to,
+            is_emptied,
+        }))
     }
 
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        self.collects.groups_accumulator_supported(self.collecting(args))
+        self.collects.groups_accumulator_supported(self.collector_args(args))
     }
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
         let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
-        Ok(Box::new(Groups { lists: self.collects.create_groups_accumulator(self.collecting(args))?, end, to }))
+        Ok(Box::new(HolisticGroupsAccumulator {
+            lists: self.collects.create_groups_accumulator(self.collector_args(args))?,
+            end,
+            to,
+        }))
     }
 
     fn supports_within_group_clause(&self) -> bool {
@@ -143,15 +157,15 @@ impl AggregateUDFImpl for Whole {
 }
 
 #[derive(Debug)]
-struct One {
+struct HolisticAccumulator {
     lists: Box<dyn Accumulator>,
-    end: End,
+    end: Statistic,
     to: DataType,
     /// Whether reading the list empties it. A window evaluates more than once.
     is_emptied: bool,
 }
 
-impl Accumulator for One {
+impl Accumulator for HolisticAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
         self.lists.update_batch(&values[..1])
     }
@@ -187,13 +201,13 @@ impl Accumulator for One {
     }
 }
 
-struct Groups {
+struct HolisticGroupsAccumulator {
     lists: Box<dyn GroupsAccumulator>,
-    end: End,
+    end: Statistic,
     to: DataType,
 }
 
-impl GroupsAccumulator for Groups {
+impl GroupsAccumulator for HolisticGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -227,7 +241,7 @@ impl GroupsAccumulator for Groups {
     }
 }
 
-impl End {
+impl Statistic {
     /// Computes the statistic of each list.
     fn of(self, lists: &ArrayRef, to: &DataType) -> DfResult<ArrayRef> {
         let Some(lists) = lists.as_list_opt::<i32>() else {

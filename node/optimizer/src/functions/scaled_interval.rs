@@ -15,15 +15,15 @@ const DAY_NS: f64 = 86_400e9;
 const DAYS_OF_MONTH: f64 = 30.0;
 
 pub(super) fn scaled_interval() -> Arc<ScalarUDF> {
-    Arc::new(ScalarUDF::from(Scaled { signature: Signature::user_defined(Volatility::Immutable) }))
+    Arc::new(ScalarUDF::from(ScaledInterval { signature: Signature::user_defined(Volatility::Immutable) }))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Scaled {
+struct ScaledInterval {
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Scaled {
+impl ScalarUDFImpl for ScaledInterval {
     fn name(&self) -> &'static str {
         SCALED_INTERVAL
     }
@@ -53,7 +53,7 @@ impl ScalarUDFImpl for Scaled {
         let intervals = intervals.as_primitive::<IntervalMonthDayNanoType>().iter();
         let counts = counts.as_primitive::<Float64Type>().iter();
         let values: PrimitiveArray<IntervalMonthDayNanoType> =
-            intervals.zip(counts).map(|(interval, count)| Some(scaled(interval?, count?))).collect();
+            intervals.zip(counts).map(|(interval, count)| Some(scale_interval(interval?, count?))).collect();
         Ok(match constant {
             true => ColumnarValue::Scalar(ScalarValue::try_from_array(&values, 0)?),
             false => ColumnarValue::Array(Arc::new(values)),
@@ -62,7 +62,7 @@ impl ScalarUDFImpl for Scaled {
 }
 
 /// Multiplies an interval. Fractional months carry into days, and fractional days into nanoseconds.
-fn scaled(interval: IntervalMonthDayNano, count: f64) -> IntervalMonthDayNano {
+fn scale_interval(interval: IntervalMonthDayNano, count: f64) -> IntervalMonthDayNano {
     let months = f64::from(interval.months) * count;
     let days = f64::from(interval.days) * count + months.fract() * DAYS_OF_MONTH;
     let nanoseconds = interval.nanoseconds as f64 * count + days.fract() * DAY_NS;
@@ -76,9 +76,9 @@ mod tests {
     #[test]
     fn parts_of_units_become_smaller_ones() {
         let interval = IntervalMonthDayNano::new;
-        assert_eq!(scaled(interval(1, 0, 0), 3.0), interval(3, 0, 0));
-        assert_eq!(scaled(interval(0, 1, 0), -1.5), interval(0, -1, -43_200_000_000_000));
-        assert_eq!(scaled(interval(1, 0, 0), 0.5), interval(0, 15, 0));
-        assert_eq!(scaled(interval(0, 0, 3_600_000_000_000), 2.0), interval(0, 0, 7_200_000_000_000));
+        assert_eq!(scale_interval(interval(1, 0, 0), 3.0), interval(3, 0, 0));
+        assert_eq!(scale_interval(interval(0, 1, 0), -1.5), interval(0, -1, -43_200_000_000_000));
+        assert_eq!(scale_interval(interval(1, 0, 0), 0.5), interval(0, 15, 0));
+        assert_eq!(scale_interval(interval(0, 0, 3_600_000_000_000), 2.0), interval(0, 0, 7_200_000_000_000));
     }
 }

@@ -59,8 +59,8 @@ impl AggregateUDFImpl for Sum {
         let to = args.return_type().clone();
         match (is_wide(&to), args.is_distinct) {
             (false, _) => self.plain.accumulator(args),
-            (true, false) => Ok(Box::new(Total::new(to))),
-            (true, true) => Ok(Box::new(DistinctTotal { values: self.plain.accumulator(args)?, to })),
+            (true, false) => Ok(Box::new(SumAccumulator::new(to))),
+            (true, true) => Ok(Box::new(DistinctSumAccumulator { values: self.plain.accumulator(args)?, to })),
         }
     }
 
@@ -77,14 +77,14 @@ impl AggregateUDFImpl for Sum {
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
         match is_wide(args.return_type()) {
-            true => Ok(Box::new(Totals::new(args.return_type().clone()))),
+            true => Ok(Box::new(SumGroupsAccumulator::new(args.return_type().clone()))),
             false => self.plain.create_groups_accumulator(args),
         }
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
         match is_wide(args.return_type()) && !args.is_distinct {
-            true => Ok(Box::new(Total::new(args.return_type().clone()))),
+            true => Ok(Box::new(SumAccumulator::new(args.return_type().clone()))),
             false => self.plain.create_sliding_accumulator(args),
         }
     }
@@ -127,7 +127,7 @@ fn too_large(to: &DataType) -> datafusion::common::DataFusionError {
 }
 
 /// Converts a sum to its result type, or fails if it does not fit.
-fn fitted(sum: i128, to: &DataType) -> DfResult<ScalarValue> {
+fn narrow_sum(sum: i128, to: &DataType) -> DfResult<ScalarValue> {
     let value = match to {
         DataType::Int64 => i64::try_from(sum).ok().map(|sum| ScalarValue::Int64(Some(sum))),
         DataType::UInt64 => u64::try_from(sum).ok().map(|sum| ScalarValue::UInt64(Some(sum))),
@@ -199,13 +199,13 @@ fn has_new_groups(groups: &[usize], known: usize, total: usize) -> bool {
 
 /// Accumulates one sum, also over a sliding window.
 #[derive(Debug)]
-struct Total {
+struct SumAccumulator {
     sum: i128,
     count: i64,
     to: DataType,
 }
 
-impl Total {
+impl SumAccumulator {
     fn new(to: DataType) -> Self {
         Self { sum: 0, count: 0, to }
     }
@@ -223,7 +223,7 @@ impl Total {
     }
 }
 
-impl Accumulator for Total {
+impl Accumulator for SumAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
         self.add(&numbers(&values[0])?, 1)
     }
@@ -237,12 +237,12 @@ impl Accumulator for Total {
     }
 
     fn evaluate(&mut self) -> DfResult<ScalarValue> {
-        if self.count == 0 { ScalarValue::try_from(&self.to) } else { fitted(self.sum, &self.to) }
+        if self.count == 0 { ScalarValue::try_from(&self.to) } else { narrow_sum(self.sum, &self.to) }
     }
 
     fn state(&mut self) -> DfResult<Vec<ScalarValue>> {
         let state = state_type(&self.to);
-        Ok(vec![if self.count == 0 { ScalarValue::try_from(&state)? } else { fitted(self.sum, &state)? }])
+        Ok(vec![if self.count == 0 { ScalarValue::try_from(&state)? } else { narrow_sum(self.sum, &state)? }])
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> DfResult<()> {
@@ -256,18 +256,18 @@ impl Accumulator for Total {
 
 /// Sums the distinct values that DataFusion's accumulator collects.
 #[derive(Debug)]
-struct DistinctTotal {
+struct DistinctSumAccumulator {
     values: Box<dyn Accumulator>,
     to: DataType,
 }
 
-impl Accumulator for DistinctTotal {
+impl Accumulator for DistinctSumAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
         self.values.update_batch(values)
     }
 
     fn evaluate(&mut self) -> DfResult<ScalarValue> {
-        let mut total = Total::new(self.to.clone());
+        let mut total = SumAccumulator::new(self.to.clone());
         for state in self.values.state()? {
             if let ScalarValue::List(list) = state {
                 total.add(list.values(), 1)?;
@@ -291,14 +291,14 @@ impl Accumulator for DistinctTotal {
 
 /// Accumulates one sum per group.
 #[derive(Debug)]
-struct Totals {
+struct SumGroupsAccumulator {
     sums: Vec<i128>,
     /// Marks the groups that have a value; `None` while all of them do.
     seen: Option<Vec<bool>>,
     to: DataType,
 }
 
-impl Totals {
+impl SumGroupsAccumulator {
     fn new(to: DataType) -> Self {
         Self { sums: Vec::new(), seen: None, to }
     }
@@ -341,7 +341,7 @@ impl Totals {
     }
 }
 
-impl GroupsAccumulator for Totals {
+impl GroupsAccumulator for SumGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],

@@ -38,7 +38,7 @@ impl OptimizerRule for SemiJoinBelowAggregate {
 
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> DfResult<Transformed<LogicalPlan>> {
         let LogicalPlan::Join(join) = &plan else { return Ok(Transformed::no(plan)) };
-        Ok(match narrowed(join)? {
+        Ok(match reduce_groups(join)? {
             Some(join) => Transformed::yes(LogicalPlan::Join(join)),
             None => Transformed::no(plan),
         })
@@ -46,7 +46,7 @@ impl OptimizerRule for SemiJoinBelowAggregate {
 }
 
 /// Returns the join with a semi join below the aggregate on one side, if that applies.
-fn narrowed(join: &Join) -> DfResult<Option<Join>> {
+fn reduce_groups(join: &Join) -> DfResult<Option<Join>> {
     if join.null_aware || join.null_equality != NullEquality::NullEqualsNothing {
         return Ok(None);
     }
@@ -82,7 +82,7 @@ fn with_keys(plan: &LogicalPlan, column: &Column, asking: &LogicalPlan, key: &Co
     let mut found = Vec::new();
     find_keys(asking, key, &mut found);
     let fewest = found.into_iter().min_by(|one, other| one.rows.total_cmp(&other.rows));
-    fewest.map_or(Ok(None), |keys| grouped(plan, at, &keys))
+    fewest.map_or(Ok(None), |keys| insert_semi_join(plan, at, &keys))
 }
 
 fn has_groups(plan: &LogicalPlan) -> bool {
@@ -95,20 +95,20 @@ fn has_groups(plan: &LogicalPlan) -> bool {
 }
 
 /// A small filtered table that holds every key that the join can look up.
-struct Keys {
+struct KeySource {
     plan: Arc<LogicalPlan>,
     column: Column,
     rows: f64,
 }
 
 /// Collects selectively filtered tables that contain all values of a column.
-fn find_keys(plan: &LogicalPlan, column: &Column, found: &mut Vec<Keys>) {
+fn find_keys(plan: &LogicalPlan, column: &Column, found: &mut Vec<KeySource>) {
     if is_filtered_table(plan) {
         if let Some(estimate) = Estimate::of(plan)
             && estimate.rows <= KEYS_SHARE_MAX * estimate.unfiltered
             && estimate.unfiltered <= KEYS_ROWS_MAX
         {
-            found.push(Keys { plan: Arc::new(plan.clone()), column: column.clone(), rows: estimate.rows });
+            found.push(KeySource { plan: Arc::new(plan.clone()), column: column.clone(), rows: estimate.rows });
         }
         return;
     }
@@ -171,14 +171,14 @@ fn is_table(plan: &LogicalPlan) -> bool {
 }
 
 /// Restricts an aggregate to the groups whose column `at` is among the keys.
-fn grouped(plan: &LogicalPlan, at: usize, keys: &Keys) -> DfResult<Option<LogicalPlan>> {
+fn insert_semi_join(plan: &LogicalPlan, at: usize, keys: &KeySource) -> DfResult<Option<LogicalPlan>> {
     let input = match plan {
         LogicalPlan::SubqueryAlias(SubqueryAlias { input, .. }) | LogicalPlan::Filter(Filter { input, .. }) => {
-            grouped(input, at, keys)?
+            insert_semi_join(input, at, keys)?
         }
         LogicalPlan::Projection(Projection { expr, input, .. }) => match expr[at].clone().unalias() {
             Expr::Column(column) => match input.schema().maybe_index_of_column(&column) {
-                Some(at) => grouped(input, at, keys)?,
+                Some(at) => insert_semi_join(input, at, keys)?,
                 None => None,
             },
             _ => None,

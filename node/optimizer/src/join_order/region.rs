@@ -7,7 +7,7 @@ use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, Join, LogicalPlan, Operator, Projection};
 
 use super::estimate::{Estimate, pair_share};
-use super::search::{Condition, Equal, Graph, Set, Tree};
+use super::search::{Condition, EquivalenceClass, JoinGraph, JoinTree, RelationSet};
 
 /// Joins of more relations keep their written order.
 const RELATIONS_MAX: usize = 40;
@@ -15,17 +15,17 @@ const RELATIONS_MAX: usize = 40;
 const UNIQUE_SHARE: f64 = 0.9;
 
 #[derive(Debug)]
-pub(super) struct Region {
+pub(super) struct JoinRegion {
     relations: Vec<Arc<LogicalPlan>>,
     /// Equivalence classes: expressions of different relations that must be equal.
     equal: Vec<Vec<(usize, Expr)>>,
-    conditions: Vec<(Set, Expr)>,
+    conditions: Vec<(RelationSet, Expr)>,
     /// The join order of the query as written.
-    written: Tree,
+    written: JoinTree,
 }
 
 /// Whether a plan is an ordinary inner join, which may be reordered.
-pub(super) fn is_free(plan: &LogicalPlan) -> bool {
+pub(super) fn is_reorderable(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::Join(join) => {
             let is_plain = join.join_type == JoinType::Inner && join.null_equality == NullEquality::NullEqualsNothing;
@@ -34,20 +34,20 @@ pub(super) fn is_free(plan: &LogicalPlan) -> bool {
         }
         // The optimizer drops columns between joins.
         LogicalPlan::Projection(Projection { expr, input, .. }) => {
-            expr.iter().all(|expr| matches!(expr, Expr::Column(_))) && is_free(input)
+            expr.iter().all(|expr| matches!(expr, Expr::Column(_))) && is_reorderable(input)
         }
         _ => false,
     }
 }
 
-impl Region {
+impl JoinRegion {
     /// Flattens the joins at the root of a plan; `None` if they cannot be reordered.
     pub(super) fn of(plan: &LogicalPlan) -> Option<Self> {
-        if !is_free(plan) {
+        if !is_reorderable(plan) {
             return None;
         }
         let mut region =
-            Self { relations: Vec::new(), equal: Vec::new(), conditions: Vec::new(), written: Tree::Relation(0) };
+            Self { relations: Vec::new(), equal: Vec::new(), conditions: Vec::new(), written: JoinTree::Relation(0) };
         let mut conditions = Vec::new();
         region.written = region.take_apart(plan, &mut conditions);
         if region.relations.len() > RELATIONS_MAX || !region.has_clear_names() {
@@ -57,19 +57,21 @@ impl Region {
         Some(region)
     }
 
-    fn take_apart(&mut self, plan: &LogicalPlan, conditions: &mut Vec<Expr>) -> Tree {
+    fn take_apart(&mut self, plan: &LogicalPlan, conditions: &mut Vec<Expr>) -> JoinTree {
         match plan {
-            LogicalPlan::Join(join) if is_free(plan) => {
+            LogicalPlan::Join(join) if is_reorderable(plan) => {
                 let left = self.take_apart(&join.left, conditions);
                 let right = self.take_apart(&join.right, conditions);
                 conditions.extend(join.on.iter().map(|(left, right)| left.clone().eq(right.clone())));
                 conditions.extend(join.filter.iter().flat_map(split_conjunction).cloned());
-                Tree::Join(Box::new(left), Box::new(right))
+                JoinTree::Join(Box::new(left), Box::new(right))
             }
-            LogicalPlan::Projection(projection) if is_free(plan) => self.take_apart(&projection.input, conditions),
+            LogicalPlan::Projection(projection) if is_reorderable(plan) => {
+                self.take_apart(&projection.input, conditions)
+            }
             _ => {
                 self.relations.push(Arc::new(plan.clone()));
-                Tree::Relation(self.relations.len() - 1)
+                JoinTree::Relation(self.relations.len() - 1)
             }
         }
     }
@@ -125,58 +127,59 @@ impl Region {
         relations.is_power_of_two().then_some(relations.trailing_zeros() as usize)
     }
 
-    fn relations_of(&self, expr: &Expr) -> Option<Set> {
+    fn relations_of(&self, expr: &Expr) -> Option<RelationSet> {
         let of = |column: &Column| self.relations.iter().position(|relation| relation.schema().has_column(column));
         expr.column_refs().into_iter().try_fold(0, |relations, column| Some(relations | 1 << of(column)?))
     }
 
     /// Builds the join graph with its estimates; `None` if statistics are missing.
-    pub(super) fn graph(&self) -> Option<Graph> {
+    pub(super) fn graph(&self) -> Option<JoinGraph> {
         let estimates: Vec<Estimate> =
             self.relations.iter().map(|relation| Estimate::of(relation)).collect::<Option<_>>()?;
-        let equal: Vec<_> = self.equal.iter().map(|equal| self.estimated(equal, &estimates)).collect();
+        let equal: Vec<_> = self.equal.iter().map(|equal| self.estimate_class(equal, &estimates)).collect();
         let mut conditions: Vec<_> = self
             .conditions
             .iter()
             .map(|(relations, condition)| Condition { relations: *relations, share: pair_share(condition) })
             .collect();
-        conditions.extend(together(&equal, &estimates));
-        Some(Graph { rows: estimates.iter().map(|estimate| estimate.rows).collect(), equal, conditions })
+        conditions.extend(composite_key_corrections(&equal, &estimates));
+        Some(JoinGraph { rows: estimates.iter().map(|estimate| estimate.rows).collect(), equal, conditions })
     }
 
     /// Estimates the domain of an equivalence class. A key defines it; other columns refer to the key.
-    fn estimated(&self, equal: &[(usize, Expr)], estimates: &[Estimate]) -> Equal {
+    fn estimate_class(&self, equal: &[(usize, Expr)], estimates: &[Estimate]) -> EquivalenceClass {
         let distinct = equal.iter().map(|(at, expr)| (estimates[*at].distinct(expr, &self.relations[*at]), *at));
         let distinct: Vec<_> = distinct.collect();
         let keys = distinct.iter().filter(|(distinct, at)| *distinct >= UNIQUE_SHARE * estimates[*at].unfiltered);
         let domain = keys.map(|(distinct, _)| *distinct).reduce(f64::min);
         let domain = domain.or_else(|| distinct.iter().map(|(distinct, _)| *distinct).reduce(f64::max));
         let relations = equal.iter().fold(0, |relations, (at, _)| relations | 1 << at);
-        Equal { relations, domain: domain.unwrap_or(1.0) }
+        EquivalenceClass { relations, domain: domain.unwrap_or(1.0) }
     }
 
-    pub(super) fn written(&self) -> &Tree {
+    pub(super) fn written(&self) -> &JoinTree {
         &self.written
     }
 
     /// Builds the joins in this order, and projects the columns of `schema`.
-    pub(super) fn joined(&self, order: &Tree, schema: &DFSchema) -> DfResult<LogicalPlan> {
+    pub(super) fn build_plan(&self, order: &JoinTree, schema: &DFSchema) -> DfResult<LogicalPlan> {
         let (plan, _) = self.join(order)?;
         let columns = schema.columns().into_iter().map(Expr::Column).collect();
         Ok(LogicalPlan::Projection(Projection::try_new(columns, plan)?))
     }
 
-    fn join(&self, order: &Tree) -> DfResult<(Arc<LogicalPlan>, Set)> {
+    fn join(&self, order: &JoinTree) -> DfResult<(Arc<LogicalPlan>, RelationSet)> {
         let (left, right) = match order {
-            Tree::Relation(at) => return Ok((Arc::clone(&self.relations[*at]), 1 << at)),
-            Tree::Join(left, right) => (self.join(left)?, self.join(right)?),
+            JoinTree::Relation(at) => return Ok((Arc::clone(&self.relations[*at]), 1 << at)),
+            JoinTree::Join(left, right) => (self.join(left)?, self.join(right)?),
         };
         let both = left.1 | right.1;
-        let member = |equal: &[(usize, Expr)], side: Set| {
+        let member = |equal: &[(usize, Expr)], side: RelationSet| {
             equal.iter().find(|(at, _)| side & (1 << at) != 0).map(|(_, expr)| expr.clone())
         };
         let on = self.equal.iter().filter_map(|equal| member(equal, left.1).zip(member(equal, right.1))).collect();
-        let is_due = |relations: Set| relations & !both == 0 && relations & !left.1 != 0 && relations & !right.1 != 0;
+        let is_due =
+            |relations: RelationSet| relations & !both == 0 && relations & !left.1 != 0 && relations & !right.1 != 0;
         let due = self.conditions.iter().filter(|(relations, _)| is_due(*relations));
         let filter = conjunction(due.map(|(_, condition)| condition.clone()));
         let (constraint, nulls) = (JoinConstraint::On, NullEquality::NullEqualsNothing);
@@ -185,13 +188,13 @@ impl Region {
     }
 
     /// Moves a semi or anti join onto a single relation, unless that has more rows than the whole region.
-    pub(super) fn with_partners(mut self, join: &Join) -> DfResult<Option<LogicalPlan>> {
+    pub(super) fn push_semi_join(mut self, join: &Join) -> DfResult<Option<LogicalPlan>> {
         let ours = |column: &&Column| join.left.schema().has_column(column);
         let of_filter = join.filter.iter().flat_map(Expr::column_refs).filter(ours);
         let of_keys = join.on.iter().flat_map(|(left, _)| left.column_refs());
         let asked = of_keys.chain(of_filter).map(|column| self.relations_of(&Expr::Column(column.clone())));
         let asked = asked.collect::<Option<Vec<_>>>().map(|asked| asked.into_iter().fold(0, |all, one| all | one));
-        let Some(asked) = asked.filter(|asked: &Set| asked.is_power_of_two()) else { return Ok(None) };
+        let Some(asked) = asked.filter(|asked: &RelationSet| asked.is_power_of_two()) else { return Ok(None) };
         let Some(graph) = self.graph() else { return Ok(None) };
         let at = asked.trailing_zeros() as usize;
         if graph.rows[at] > graph.rows_of((1 << self.relations.len()) - 1) {
@@ -208,17 +211,17 @@ impl Region {
             false,
         )?;
         self.relations[at] = Arc::new(LogicalPlan::Join(relation));
-        self.joined(&self.written, &join.schema).map(Some)
+        self.build_plan(&self.written, &join.schema).map(Some)
     }
 }
 
 /// Corrects the selectivity of composite keys. Their columns are correlated, so a row has more
 /// matches than independence predicts.
-fn together(equal: &[Equal], estimates: &[Estimate]) -> Vec<Condition> {
+fn composite_key_corrections(equal: &[EquivalenceClass], estimates: &[Estimate]) -> Vec<Condition> {
     let mut corrections = Vec::new();
     for left in 0..estimates.len() {
         for right in left + 1..estimates.len() {
-            let relations: Set = 1 << left | 1 << right;
+            let relations: RelationSet = 1 << left | 1 << right;
             let common = equal.iter().filter(|equal| equal.relations & relations == relations);
             let domains: Vec<f64> = common.map(|equal| equal.domain.max(1.0)).collect();
             let apart: f64 = domains.iter().product();

@@ -6,22 +6,22 @@ const EXHAUSTIVE_MAX: usize = 10;
 const GAIN_SHARE: f64 = 0.8;
 
 /// The cost of a hash table probe, in rows, per doubling of the table. Larger tables miss the cache more often.
-const LOOK_ROWS: f64 = 0.02;
+const PROBE_ROWS: f64 = 0.02;
 
 /// A bit set of relations, by index.
-pub(super) type Set = u64;
+pub(super) type RelationSet = u64;
 
 /// A join order. The left side of each join has fewer rows.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Tree {
+pub(super) enum JoinTree {
     Relation(usize),
-    Join(Box<Tree>, Box<Tree>),
+    Join(Box<JoinTree>, Box<JoinTree>),
 }
 
 /// An equivalence class: a value that must be equal in all these relations.
 #[derive(Debug, Clone)]
-pub(super) struct Equal {
-    pub relations: Set,
+pub(super) struct EquivalenceClass {
+    pub relations: RelationSet,
     /// The number of distinct values.
     pub domain: f64,
 }
@@ -29,15 +29,15 @@ pub(super) struct Equal {
 /// A condition on several relations.
 #[derive(Debug, Clone)]
 pub(super) struct Condition {
-    pub relations: Set,
+    pub relations: RelationSet,
     /// Its selectivity.
     pub share: f64,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Graph {
+pub(super) struct JoinGraph {
     pub rows: Vec<f64>,
-    pub equal: Vec<Equal>,
+    pub equal: Vec<EquivalenceClass>,
     pub conditions: Vec<Condition>,
 }
 
@@ -61,9 +61,9 @@ impl Cost {
     }
 }
 
-impl Graph {
+impl JoinGraph {
     /// Estimates the rows of the join of these relations, in any order.
-    pub(super) fn rows_of(&self, set: Set) -> f64 {
+    pub(super) fn rows_of(&self, set: RelationSet) -> f64 {
         let all: f64 =
             self.rows.iter().enumerate().filter(|(at, _)| set & (1 << at) != 0).map(|(_, rows)| rows).product();
         let equal = self.equal.iter().map(|equal| {
@@ -75,20 +75,20 @@ impl Graph {
     }
 
     /// Estimates one join's cost: its output rows, its build rows, and one probe per row of the larger side.
-    fn join_cost(&self, left: (Set, f64), right: (Set, f64), rows: f64) -> Cost {
+    fn join_cost(&self, left: (RelationSet, f64), right: (RelationSet, f64), rows: f64) -> Cost {
         let is_keyed = self.equal.iter().any(|equal| equal.relations & left.0 != 0 && equal.relations & right.0 != 0);
         let (small, large) = (left.1.min(right.1), left.1.max(right.1));
-        Cost { cross_joins: u32::from(!is_keyed), rows: rows + small + large * small.log2() * LOOK_ROWS }
+        Cost { cross_joins: u32::from(!is_keyed), rows: rows + small + large * small.log2() * PROBE_ROWS }
     }
 
-    pub(super) fn cost(&self, tree: &Tree) -> Cost {
+    pub(super) fn cost(&self, tree: &JoinTree) -> Cost {
         self.cost_of(tree).1
     }
 
-    fn cost_of(&self, tree: &Tree) -> (Set, Cost) {
+    fn cost_of(&self, tree: &JoinTree) -> (RelationSet, Cost) {
         match tree {
-            Tree::Relation(at) => (1 << at, Cost::NONE),
-            Tree::Join(left, right) => {
+            JoinTree::Relation(at) => (1 << at, Cost::NONE),
+            JoinTree::Join(left, right) => {
                 let ((left, left_cost), (right, right_cost)) = (self.cost_of(left), self.cost_of(right));
                 let sides = ((left, self.rows_of(left)), (right, self.rows_of(right)));
                 let join = self.join_cost(sides.0, sides.1, self.rows_of(left | right));
@@ -98,14 +98,14 @@ impl Graph {
     }
 
     /// Returns the cheapest order, or a greedy one if there are too many relations.
-    pub(super) fn best(&self) -> Tree {
+    pub(super) fn best(&self) -> JoinTree {
         if self.rows.len() <= EXHAUSTIVE_MAX { self.exhaustive() } else { self.greedy() }
     }
 
     /// Finds the best split of every subset by dynamic programming.
-    fn exhaustive(&self) -> Tree {
+    fn exhaustive(&self) -> JoinTree {
         let sets = 1_usize << self.rows.len();
-        let rows: Vec<f64> = (0..sets).map(|set| self.rows_of(set as Set)).collect();
+        let rows: Vec<f64> = (0..sets).map(|set| self.rows_of(set as RelationSet)).collect();
         let mut best = vec![(Cost::NONE, 0_usize); sets];
         for set in 1..sets {
             let first = set & set.wrapping_neg();
@@ -114,7 +114,8 @@ impl Graph {
             let mut cheapest = None;
             while right != 0 {
                 let left = set ^ right;
-                let join = self.join_cost((left as Set, rows[left]), (right as Set, rows[right]), rows[set]);
+                let join =
+                    self.join_cost((left as RelationSet, rows[left]), (right as RelationSet, rows[right]), rows[set]);
                 let cost = best[left].0.plus(best[right].0).plus(join);
                 if cheapest.is_none_or(|(least, _)| cost < least) {
                     cheapest = Some((cost, left));
@@ -127,8 +128,9 @@ impl Graph {
     }
 
     /// Repeatedly joins the cheapest pair.
-    fn greedy(&self) -> Tree {
-        let mut parts: Vec<(Set, Tree)> = (0..self.rows.len()).map(|at| (1 << at, Tree::Relation(at))).collect();
+    fn greedy(&self) -> JoinTree {
+        let mut parts: Vec<(RelationSet, JoinTree)> =
+            (0..self.rows.len()).map(|at| (1 << at, JoinTree::Relation(at))).collect();
         while parts.len() > 1 {
             let mut cheapest: Option<(Cost, usize, usize)> = None;
             for (at, (left, _)) in parts.iter().enumerate() {
@@ -143,25 +145,25 @@ impl Graph {
             let Some((_, at, other)) = cheapest else { break };
             let (right, right_tree) = parts.remove(other);
             let (left, left_tree) = parts.remove(at);
-            let tree = joined((left_tree, self.rows_of(left)), (right_tree, self.rows_of(right)));
+            let tree = join_smaller_first((left_tree, self.rows_of(left)), (right_tree, self.rows_of(right)));
             parts.insert(at, (left | right, tree));
         }
-        parts.pop().map_or(Tree::Relation(0), |(_, tree)| tree)
+        parts.pop().map_or(JoinTree::Relation(0), |(_, tree)| tree)
     }
 }
 
-fn tree_of(set: usize, best: &[(Cost, usize)], rows: &[f64]) -> Tree {
+fn tree_of(set: usize, best: &[(Cost, usize)], rows: &[f64]) -> JoinTree {
     if set.is_power_of_two() {
-        return Tree::Relation(set.trailing_zeros() as usize);
+        return JoinTree::Relation(set.trailing_zeros() as usize);
     }
     let left = best[set].1;
     let right = set ^ left;
-    joined((tree_of(left, best, rows), rows[left]), (tree_of(right, best, rows), rows[right]))
+    join_smaller_first((tree_of(left, best, rows), rows[left]), (tree_of(right, best, rows), rows[right]))
 }
 
-fn joined((one, one_rows): (Tree, f64), (other, other_rows): (Tree, f64)) -> Tree {
+fn join_smaller_first((one, one_rows): (JoinTree, f64), (other, other_rows): (JoinTree, f64)) -> JoinTree {
     let (small, large) = if other_rows < one_rows { (other, one) } else { (one, other) };
-    Tree::Join(Box::new(small), Box::new(large))
+    JoinTree::Join(Box::new(small), Box::new(large))
 }
 
 #[cfg(test)]
@@ -169,17 +171,17 @@ mod tests {
     use super::*;
 
     /// A fact table with dimensions, of which the last one is filtered most.
-    fn star(dimensions: usize) -> Graph {
+    fn star(dimensions: usize) -> JoinGraph {
         let mut rows = vec![1e6];
         rows.extend((1..=dimensions).map(|at| 1000.0 - 50.0 * at as f64));
-        let equal = (1..=dimensions).map(|at| Equal { relations: 1 | 1 << at, domain: 1000.0 }).collect();
-        Graph { rows, equal, conditions: Vec::new() }
+        let equal = (1..=dimensions).map(|at| EquivalenceClass { relations: 1 | 1 << at, domain: 1000.0 }).collect();
+        JoinGraph { rows, equal, conditions: Vec::new() }
     }
 
-    fn depth_of(tree: &Tree, relation: usize) -> Option<usize> {
+    fn depth_of(tree: &JoinTree, relation: usize) -> Option<usize> {
         match tree {
-            Tree::Relation(at) => (*at == relation).then_some(0),
-            Tree::Join(left, right) => {
+            JoinTree::Relation(at) => (*at == relation).then_some(0),
+            JoinTree::Join(left, right) => {
                 depth_of(left, relation).or_else(|| depth_of(right, relation)).map(|depth| depth + 1)
             }
         }
@@ -199,9 +201,9 @@ mod tests {
     fn every_relation_is_joined_once_and_no_written_order_is_cheaper() {
         let graph = star(5);
         let best = graph.cost(&graph.best());
-        let mut written = Tree::Relation(0);
+        let mut written = JoinTree::Relation(0);
         for at in 1..=5 {
-            written = Tree::Join(Box::new(written), Box::new(Tree::Relation(at)));
+            written = JoinTree::Join(Box::new(written), Box::new(JoinTree::Relation(at)));
         }
         assert!(best < graph.cost(&written));
         assert_eq!(graph.cost_of(&graph.best()).0, 0b11_1111);

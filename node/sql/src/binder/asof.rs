@@ -17,9 +17,9 @@ use datafusion::sql::sqlparser::ast::{
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
-use super::Resolver;
+use super::Binder;
 use super::scope::{self, Relation, Scope};
-use crate::dialect::written;
+use crate::dialect::parse_generated_query;
 use crate::walk::visit_expressions;
 
 /// The helper column that ends a row's validity. Wildcards exclude it.
@@ -27,9 +27,9 @@ const UNTIL: &str = "__until";
 
 const FORM: &str = "write one comparison of times and any number of keys: a ASOF JOIN b ON a.k = b.k AND a.t >= b.t";
 
-impl Resolver<'_> {
+impl Binder<'_> {
     /// Binds the right table of a join, and rewrites an ASOF JOIN as an ordinary join.
-    pub(super) fn joined(&mut self, join: &mut Join) -> Result<Relation> {
+    pub(super) fn bind_join_table(&mut self, join: &mut Join) -> Result<Relation> {
         let JoinOperator::AsOf { match_condition, constraint } = &join.join_operator else {
             return self.relation(&mut join.relation);
         };
@@ -60,7 +60,7 @@ impl Resolver<'_> {
             };
             let (here, op, there) = match [left, other].map(|side| self.scope().is_of(side, &right)) {
                 [false, true] => (left, op.clone(), other),
-                [true, false] => (other, mirrored(op), left),
+                [true, false] => (other, swap_operator(op), left),
                 _ => {
                     return Err(refused(
                         "each condition of an ASOF JOIN compares a column of one table with one of the other",
@@ -89,7 +89,7 @@ impl Resolver<'_> {
         };
         let of_keys = if keys.is_empty() { String::new() } else { format!("PARTITION BY {} ", keys.join(", ")) };
         let alias = Ident::with_quote('"', right.path.last().map_or("__right", String::as_str));
-        let subquery = written(&format!(
+        let subquery = parse_generated_query(&format!(
             "SELECT *, lead({there}) OVER ({of_keys}ORDER BY {there}{direction} NULLS FIRST) AS \"{UNTIL}\" FROM {}",
             join.relation
         ))?;
@@ -115,7 +115,7 @@ impl Resolver<'_> {
 
 /// Parses an internal query and returns its WHERE condition.
 fn condition_of(sql: &str) -> Result<Expr> {
-    let query = written(sql)?;
+    let query = parse_generated_query(sql)?;
     let condition = query.body.as_select().and_then(|select| select.selection.clone());
     condition.ok_or_else(|| Error::bug(format!("no condition in {sql}")))
 }
@@ -133,7 +133,7 @@ fn split(condition: &Expr, terms: &mut Vec<Expr>) {
 }
 
 /// Returns the operator for swapped operands.
-fn mirrored(op: &BinaryOperator) -> BinaryOperator {
+fn swap_operator(op: &BinaryOperator) -> BinaryOperator {
     match op {
         BinaryOperator::Lt => BinaryOperator::Gt,
         BinaryOperator::LtEq => BinaryOperator::GtEq,

@@ -15,7 +15,7 @@ use regex::Regex;
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
-use super::scope::{self, Scope, Shown};
+use super::scope::{self, Scope, WildcardColumn};
 use crate::walk::{rewrite_expressions, visit_expressions};
 
 const WANTED: &str = "COLUMNS takes a regular expression, COLUMNS('^price'), names, COLUMNS(['a', 'b']), or a star, COLUMNS(* EXCLUDE (a))";
@@ -37,19 +37,19 @@ fn call(expr: &Expr) -> Option<&Function> {
 }
 
 /// A selected column and the pattern's captures in its name, the whole match first.
-struct Chosen {
-    column: Shown,
+struct SelectedColumn {
+    column: WildcardColumn,
     found: Vec<String>,
 }
 
 /// Expands each select item that stands for several columns.
-pub(super) fn written_out(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<()> {
+pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<()> {
     let mut all = Vec::with_capacity(items.len());
     for item in std::mem::take(items) {
         match item {
             SelectItem::UnnamedExpr(expr) if has_columns(&expr) => {
                 let is_alone = call(&expr).is_some();
-                for (Chosen { column, .. }, expr) in each(&expr, scope)? {
+                for (SelectedColumn { column, .. }, expr) in each(&expr, scope)? {
                     all.push(match is_alone && matches!(column.meant, Expr::CompoundIdentifier(_)) {
                         true => SelectItem::UnnamedExpr(expr),
                         false => named(expr, &column.name),
@@ -57,19 +57,21 @@ pub(super) fn written_out(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<
                 }
             }
             SelectItem::ExprWithAlias { expr, alias } if has_columns(&expr) => {
-                for (Chosen { found, .. }, expr) in each(&expr, scope)? {
-                    all.push(named(expr, &filled(&alias.value, &found)));
+                for (SelectedColumn { found, .. }, expr) in each(&expr, scope)? {
+                    all.push(named(expr, &substitute_captures(&alias.value, &found)));
                 }
             }
             SelectItem::UnnamedExpr(expr) => match fields(&expr, scope) {
                 Some(fields) => all.extend(fields),
                 None => all.push(SelectItem::UnnamedExpr(expr)),
             },
-            SelectItem::Wildcard(options) if renames(&options) => all.extend(star(scope.shown(None), options)?),
+            SelectItem::Wildcard(options) if renames(&options) => {
+                all.extend(star(scope.wildcard_columns(None), options)?)
+            }
             SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options)
                 if renames(&options) =>
             {
-                all.extend(star(scope.shown(Some(&of)), options)?);
+                all.extend(star(scope.wildcard_columns(Some(&of)), options)?);
             }
             other => all.push(other),
         }
@@ -121,7 +123,7 @@ fn fields(expr: &Expr, scope: &Scope) -> Option<Vec<SelectItem>> {
 }
 
 /// Copies an expression once for each column that its COLUMNS selects.
-fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
+fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(SelectedColumn, Expr)>> {
     let mut calls = Vec::new();
     let _ = visit_expressions(expr, |part| {
         calls.extend(call(part).cloned());
@@ -132,7 +134,7 @@ fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
         let what = format!("{first} and {other} choose other columns{}", source_position(expr.span()));
         return Err(Error::invalid(what, "within one expression both take the same; write the columns out"));
     }
-    let one = |chosen: Chosen| {
+    let one = |chosen: SelectedColumn| {
         let mut expr = expr.clone();
         rewrite_expressions(&mut expr, |part| {
             if call(part).is_some() {
@@ -141,10 +143,10 @@ fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(Chosen, Expr)>> {
         });
         (chosen, expr)
     };
-    Ok(chosen(first, scope)?.into_iter().map(one).collect())
+    Ok(select_columns(first, scope)?.into_iter().map(one).collect())
 }
 
-fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
+fn select_columns(call: &Function, scope: &Scope) -> Result<Vec<SelectedColumn>> {
     let refused = || Error::invalid(format!("{call} is not understood{}", source_position(call.span())), WANTED);
     let FunctionArguments::List(list) = &call.args else { return Err(refused()) };
     let [FunctionArg::Unnamed(of)] = &list.args[..] else { return Err(refused()) };
@@ -152,9 +154,9 @@ fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
         FunctionArgExpr::QualifiedWildcard(table) => Some(table),
         _ => None,
     };
-    let all = known(scope.shown(table))?;
-    let whole = |column: Shown| Chosen { found: vec![column.name.clone()], column };
-    let chosen: Vec<Chosen> = match of {
+    let all = known(scope.wildcard_columns(table))?;
+    let whole = |column: WildcardColumn| SelectedColumn { found: vec![column.name.clone()], column };
+    let chosen: Vec<SelectedColumn> = match of {
         FunctionArgExpr::Wildcard | FunctionArgExpr::QualifiedWildcard(_) => all.iter().cloned().map(whole).collect(),
         FunctionArgExpr::WildcardWithOptions(options) if options.opt_replace.is_none() => {
             let left_out = left_out(options, &all)?;
@@ -167,10 +169,10 @@ fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
                 let why = why.lines().last().unwrap_or_default().trim_start_matches("error: ");
                 Error::invalid(format!("the regular expression '{pattern}' cannot be read: {why}"), WANTED)
             })?;
-            let matched = |column: &Shown| {
+            let matched = |column: &WildcardColumn| {
                 let found = pattern.captures(&column.name)?;
                 let part = |part: Option<regex::Match<'_>>| part.map_or_else(String::new, |part| part.as_str().into());
-                Some(Chosen { found: found.iter().map(part).collect(), column: column.clone() })
+                Some(SelectedColumn { found: found.iter().map(part).collect(), column: column.clone() })
             };
             all.iter().filter_map(matched).collect()
         }
@@ -195,19 +197,19 @@ fn chosen(call: &Function, scope: &Scope) -> Result<Vec<Chosen>> {
     }
 }
 
-fn known(shown: Option<Vec<Shown>>) -> Result<Vec<Shown>> {
+fn known(shown: Option<Vec<WildcardColumn>>) -> Result<Vec<WildcardColumn>> {
     let what = "the columns of a table are not known here, as COLUMNS and RENAME need them";
     shown
         .ok_or_else(|| Error::invalid(what, "write the columns out, or put a SELECT with their names around the table"))
 }
 
-fn there_are(all: &[Shown]) -> String {
+fn there_are(all: &[WildcardColumn]) -> String {
     let names: Vec<&str> = all.iter().map(|column| column.name.as_str()).collect();
     format!("there are: {}", names.join(", "))
 }
 
 /// Finds a column by name, preferring an exact match.
-fn column<'a>(name: &Ident, all: &'a [Shown]) -> Result<&'a Shown> {
+fn column<'a>(name: &Ident, all: &'a [WildcardColumn]) -> Result<&'a WildcardColumn> {
     let exact = all.iter().find(|column| column.name == name.value);
     exact.or_else(|| all.iter().find(|column| scope::matches(name, &column.name))).ok_or_else(|| {
         Error::invalid(format!("there is no column {}{}", name.value, source_position(name.span)), there_are(all))
@@ -215,7 +217,7 @@ fn column<'a>(name: &Ident, all: &'a [Shown]) -> Result<&'a Shown> {
 }
 
 /// Returns the columns that EXCLUDE or EXCEPT names.
-fn left_out(options: &WildcardAdditionalOptions, all: &[Shown]) -> Result<Vec<String>> {
+fn left_out(options: &WildcardAdditionalOptions, all: &[WildcardColumn]) -> Result<Vec<String>> {
     let excluded = scope::excluded(options).iter().filter_map(scope::last);
     let except = options.opt_except.iter();
     let except = except.flat_map(|except| std::iter::once(&except.first_element).chain(&except.additional_elements));
@@ -227,7 +229,7 @@ fn renames(options: &WildcardAdditionalOptions) -> bool {
 }
 
 /// Expands a wildcard and applies all its options.
-fn star(shown: Option<Vec<Shown>>, options: WildcardAdditionalOptions) -> Result<Vec<SelectItem>> {
+fn star(shown: Option<Vec<WildcardColumn>>, options: WildcardAdditionalOptions) -> Result<Vec<SelectItem>> {
     let all = known(shown)?;
     let left_out = left_out(&options, &all)?;
     let renamed: &[IdentWithAlias] = match &options.opt_rename {
@@ -243,10 +245,10 @@ fn star(shown: Option<Vec<Shown>>, options: WildcardAdditionalOptions) -> Result
     let replaced: Vec<(String, &Expr)> =
         replaced.map(|item| Ok((column(&item.column_name, &all)?.name.clone(), &item.expr))).collect::<Result<_>>()?;
     let pattern = options.opt_ilike.as_ref().map(|like| like_pattern(&like.pattern)).transpose()?;
-    let is_wanted = |column: &&Shown| {
+    let is_wanted = |column: &&WildcardColumn| {
         !left_out.contains(&column.name) && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&column.name))
     };
-    let one = |column: &Shown| {
+    let one = |column: &WildcardColumn| {
         let expr = replaced.iter().find(|(of, _)| *of == column.name).map_or(&column.meant, |(_, expr)| expr);
         match renamed.iter().find(|(of, _)| *of == column.name) {
             Some((_, alias)) => SelectItem::ExprWithAlias { expr: expr.clone(), alias: (*alias).clone() },
@@ -272,7 +274,7 @@ fn like_pattern(like: &str) -> Result<Regex> {
 }
 
 /// Substitutes captures into an alias: `\0` is the whole match, `\1` the first group.
-fn filled(alias: &str, found: &[String]) -> String {
+fn substitute_captures(alias: &str, found: &[String]) -> String {
     let mut name = String::new();
     let mut signs = alias.chars().peekable();
     while let Some(sign) = signs.next() {
@@ -294,8 +296,8 @@ mod tests {
     #[test]
     fn an_alias_takes_parts_of_the_name() {
         let found = ["jan_price".to_owned(), "jan".to_owned()];
-        assert_eq!(filled(r"max_\0", &found), "max_jan_price");
-        assert_eq!(filled(r"\1 \2\x", &found), r"jan \x");
+        assert_eq!(substitute_captures(r"max_\0", &found), "max_jan_price");
+        assert_eq!(substitute_captures(r"\1 \2\x", &found), r"jan \x");
     }
 
     #[test]

@@ -11,39 +11,39 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::Result;
 
-use super::scope::{self, Merged, Relation, Scope};
-use super::{First, Resolver};
+use super::scope::{self, MergedColumn, Relation, Scope};
+use super::{Binder, NamePriority};
 use crate::desugar::call;
 
 /// The side of a join that is present in every output row.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Certain {
+enum PreservedSide {
     Left,
     Right,
     Neither,
 }
 
 /// A join column that both sides have.
-struct Key {
-    merged: Merged,
+struct JoinKey {
+    merged: MergedColumn,
     left: Expr,
     right: Expr,
     /// Whether both sides spell it the same, and neither is merged already.
     plain: bool,
 }
 
-impl Resolver<'_> {
+impl Binder<'_> {
     /// Adds the right side of a join to the scope, and binds the join condition.
     pub(super) fn join(&mut self, operator: &mut JoinOperator, right: Relation) -> Result<()> {
         use JoinOperator as J;
         let (constraint, certain) = match operator {
-            J::Join(on) | J::Inner(on) | J::Left(on) | J::LeftOuter(on) | J::CrossJoin(on) => (on, Certain::Left),
-            J::Right(on) | J::RightOuter(on) => (on, Certain::Right),
-            J::FullOuter(on) => (on, Certain::Neither),
+            J::Join(on) | J::Inner(on) | J::Left(on) | J::LeftOuter(on) | J::CrossJoin(on) => (on, PreservedSide::Left),
+            J::Right(on) | J::RightOuter(on) => (on, PreservedSide::Right),
+            J::FullOuter(on) => (on, PreservedSide::Neither),
             J::Semi(on) | J::LeftSemi(on) | J::Anti(on) | J::LeftAnti(on) => {
                 self.scope().relations.push(right);
                 if let JoinConstraint::On(condition) = on {
-                    self.expr(condition, First::Inputs)?;
+                    self.expr(condition, NamePriority::Inputs)?;
                 }
                 self.scope().relations.pop();
                 return Ok(());
@@ -51,7 +51,7 @@ impl Resolver<'_> {
             J::RightSemi(on) | J::RightAnti(on) => {
                 self.scope().relations.push(right);
                 if let JoinConstraint::On(condition) = on {
-                    self.expr(condition, First::Inputs)?;
+                    self.expr(condition, NamePriority::Inputs)?;
                 }
                 let scope = self.scope();
                 scope.relations.drain(..scope.relations.len() - 1);
@@ -68,11 +68,11 @@ impl Resolver<'_> {
             JoinConstraint::Using(names) => names.iter().map(|name| scope::last(name).cloned()).collect(),
             JoinConstraint::Natural => self.scope().common(&right),
         };
-        let keys: Option<Vec<Key>> =
+        let keys: Option<Vec<JoinKey>> =
             names.and_then(|names| names.iter().map(|name| self.scope().key(name, &right, certain)).collect());
         self.scope().relations.push(right);
         if let JoinConstraint::On(condition) = constraint {
-            return self.expr(condition, First::Inputs);
+            return self.expr(condition, NamePriority::Inputs);
         }
         let Some(keys) = keys else { return Ok(()) };
         if keys.iter().all(|key| key.plain) {
@@ -108,7 +108,7 @@ impl Scope {
     }
 
     /// Finds the join column of this name, if each side has exactly one.
-    fn key(&self, name: &Ident, right: &Relation, certain: Certain) -> Option<Key> {
+    fn key(&self, name: &Ident, right: &Relation, certain: PreservedSide) -> Option<JoinKey> {
         let of = |relation: &Relation| {
             let mut found = relation.columns.iter().filter(|column| scope::matches(name, &column.name));
             match (found.next(), found.next()) {
@@ -129,11 +129,11 @@ impl Scope {
         let plain = !is_merged && shown.1 == on_right.1;
         hidden.push(on_right);
         let meant = match certain {
-            Certain::Left => left.clone(),
-            Certain::Right => right.clone(),
-            Certain::Neither => call("coalesce", [left.clone(), right.clone()]),
+            PreservedSide::Left => left.clone(),
+            PreservedSide::Right => right.clone(),
+            PreservedSide::Neither => call("coalesce", [left.clone(), right.clone()]),
         };
-        Some(Key { merged: Merged { name: shown.1.clone(), meant, shown, hidden }, left, right, plain })
+        Some(JoinKey { merged: MergedColumn { name: shown.1.clone(), meant, shown, hidden }, left, right, plain })
     }
 }
 

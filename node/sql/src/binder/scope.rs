@@ -45,7 +45,7 @@ pub(super) struct Relation {
 
 /// A column that a wildcard expands to.
 #[derive(Debug, Clone)]
-pub(super) struct Shown {
+pub(super) struct WildcardColumn {
     pub name: String,
     /// An expression that refers to the column from any clause.
     pub meant: Expr,
@@ -53,7 +53,7 @@ pub(super) struct Shown {
 
 /// A column that `JOIN … USING` merges from one column of each side.
 #[derive(Debug, Clone)]
-pub(super) struct Merged {
+pub(super) struct MergedColumn {
     pub name: String,
     pub meant: Expr,
     /// The table and column whose position it takes in `*`.
@@ -65,7 +65,7 @@ pub(super) struct Merged {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Scope {
     pub relations: Vec<Relation>,
-    pub merged: Vec<Merged>,
+    pub merged: Vec<MergedColumn>,
     /// The output columns, once the select list is bound.
     pub outputs: Vec<Column>,
     /// The aliases defined so far, visible to later select items and to WHERE.
@@ -84,8 +84,8 @@ impl Relation {
     /// Renames the columns after an alias list, as in `t (a, b)`.
     pub(super) fn rename(&mut self, names: &mut [TableAliasColumnDef]) {
         for (at, name) in names.iter_mut().enumerate() {
-            spelled(&mut name.name);
-            let name = folded(&name.name);
+            preserve_case(&mut name.name);
+            let name = normalize_name(&name.name);
             match self.columns.get_mut(at) {
                 Some(column) => column.name = name,
                 None => self.columns.push(Column::named(name)),
@@ -95,9 +95,11 @@ impl Relation {
 
     /// Appends the columns of a wildcard.
     pub(super) fn extend(&mut self, all: Self, options: &WildcardAdditionalOptions) {
-        let mut left_out: Vec<String> = excluded(options).iter().filter_map(|name| Some(folded(last(name)?))).collect();
+        let mut left_out: Vec<String> =
+            excluded(options).iter().filter_map(|name| Some(normalize_name(last(name)?))).collect();
         if let Some(except) = &options.opt_except {
-            left_out.extend(std::iter::once(&except.first_element).chain(&except.additional_elements).map(folded));
+            left_out
+                .extend(std::iter::once(&except.first_element).chain(&except.additional_elements).map(normalize_name));
         }
         self.columns.extend(all.columns.into_iter().filter(|column| !left_out.contains(&column.name)));
         self.open |= all.open || options.opt_rename.is_some() || options.opt_ilike.is_some();
@@ -111,7 +113,7 @@ impl Relation {
 }
 
 impl Scope {
-    pub(super) fn merged(&self, name: &Ident) -> Option<&Merged> {
+    pub(super) fn merged(&self, name: &Ident) -> Option<&MergedColumn> {
         self.merged.iter().find(|merged| matches(name, &merged.name))
     }
 
@@ -142,7 +144,7 @@ impl Scope {
     }
 
     /// Lists the columns of `table.*` or `*`; `None` if some are unknown.
-    pub(super) fn shown(&self, table: Option<&ObjectName>) -> Option<Vec<Shown>> {
+    pub(super) fn wildcard_columns(&self, table: Option<&ObjectName>) -> Option<Vec<WildcardColumn>> {
         let parts: Option<Vec<Ident>> =
             table.map(|name| name.0.iter().filter_map(|part| part.as_ident().cloned()).collect());
         let mut all = Vec::new();
@@ -165,7 +167,7 @@ impl Scope {
                     None if relation.path.is_empty() => Expr::Identifier(quoted(name)),
                     None => Expr::CompoundIdentifier(relation.path.iter().chain([name]).map(quoted).collect()),
                 };
-                all.push(Shown { name: name.clone(), meant });
+                all.push(WildcardColumn { name: name.clone(), meant });
             }
         }
         (!all.is_empty() && all.iter().all(|column| !column.name.is_empty())).then_some(all)
@@ -200,8 +202,8 @@ impl Scope {
     /// Returns the name of a bound expression, and its type if it is a column.
     pub(super) fn column_of(&self, expr: &Expr) -> Column {
         let name = match expr {
-            Expr::Identifier(name) => folded(name),
-            Expr::CompoundIdentifier(parts) => parts.last().map(folded).unwrap_or_default(),
+            Expr::Identifier(name) => normalize_name(name),
+            Expr::CompoundIdentifier(parts) => parts.last().map(normalize_name).unwrap_or_default(),
             _ => return Column::named(""),
         };
         let same = self.relations.iter().flat_map(|relation| &relation.columns).find(|column| column.name == name);
@@ -276,7 +278,7 @@ pub(super) fn resolve(scopes: &[Scope], outputs_first: bool, name: &Ident) -> Re
 }
 
 /// Resolves a name to an alias of the select list, unless a table may have such a column.
-pub(super) fn aliased(scopes: &[Scope], name: &Ident) -> Option<Expr> {
+pub(super) fn resolve_alias(scopes: &[Scope], name: &Ident) -> Option<Expr> {
     let (_, meant) = scopes.last()?.aliases.iter().rev().find(|(alias, _)| matches(name, alias))?;
     let may_be_column = |scope: &Scope| scope.is_open() || scope.names().any(|column| matches(name, column));
     (!scopes.iter().any(may_be_column)).then(|| Expr::Nested(Box::new(meant.clone())))
@@ -371,7 +373,7 @@ pub(super) fn matches(name: &Ident, known: &str) -> bool {
 }
 
 /// Normalizes a name as DataFusion does: lowercase unless quoted.
-pub(super) fn folded(name: &Ident) -> String {
+pub(super) fn normalize_name(name: &Ident) -> String {
     match name.quote_style {
         Some(_) => name.value.clone(),
         None => name.value.to_lowercase(),
@@ -380,14 +382,14 @@ pub(super) fn folded(name: &Ident) -> String {
 
 /// Changes `name` so that DataFusion reads it as `spelling`.
 fn spell(name: &mut Ident, spelling: &str) {
-    if folded(name) != spelling {
+    if normalize_name(name) != spelling {
         spelling.clone_into(&mut name.value);
         name.quote_style = Some('"');
     }
 }
 
 /// Quotes an alias that has capitals, so that it keeps them.
-pub(super) fn spelled(name: &mut Ident) {
+pub(super) fn preserve_case(name: &mut Ident) {
     if name.quote_style.is_none() && name.value.to_lowercase() != name.value {
         name.quote_style = Some('"');
     }

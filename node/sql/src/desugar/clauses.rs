@@ -23,17 +23,17 @@ use crate::walk::walk;
 
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
-    walk(statement, &mut Clauses)
+    walk(statement, &mut ClauseRewriter)
 }
 
 /// Builds the error for an unsupported clause, with an alternative as its hint.
-fn missing(clause: &str, at: Span, instead: impl Into<String>) -> Error {
+fn unsupported_clause(clause: &str, at: Span, instead: impl Into<String>) -> Error {
     Error::invalid(format!("{clause} is not supported{}", source_position(at)), instead)
 }
 
-struct Clauses;
+struct ClauseRewriter;
 
-impl VisitorMut for Clauses {
+impl VisitorMut for ClauseRewriter {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
@@ -50,14 +50,16 @@ impl VisitorMut for Clauses {
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         flow(match expr {
-            Expr::Collate { .. } => {
-                Err(missing("COLLATE", expr.span(), "text is compared by its code points; use lower(…) to ignore case"))
-            }
+            Expr::Collate { .. } => Err(unsupported_clause(
+                "COLLATE",
+                expr.span(),
+                "text is compared by its code points; use lower(…) to ignore case",
+            )),
             // It would return the internal key of a file's snapshot, not the file's name.
             Expr::Function(function) if function.name.to_string().eq_ignore_ascii_case("input_file_name") => {
                 let instead =
                     "the table function lines('…') tells the file of each line; else query the files one by one";
-                Err(missing("input_file_name()", expr.span(), instead))
+                Err(unsupported_clause("input_file_name()", expr.span(), instead))
             }
             Expr::InSubquery { .. } => tuple_in::as_value(expr),
             _ => Ok(()),
@@ -77,7 +79,7 @@ fn whole_query(query: &Query) -> Result<()> {
         Some(LimitClause::LimitOffset { limit_by, .. }) if !limit_by.is_empty() => {
             let instead =
                 "number the rows with row_number() OVER (PARTITION BY …), and choose by that in an outer query";
-            Err(missing("LIMIT … BY", query.body.span(), instead))
+            Err(unsupported_clause("LIMIT … BY", query.body.span(), instead))
         }
         _ => Ok(()),
     }
@@ -91,19 +93,23 @@ fn one_select(select: &mut Select) -> Result<()> {
             Some(TopQuantity::Expr(rows)) => rows.to_string(),
             None => "10".to_owned(),
         };
-        return Err(missing("TOP", at, format!("write LIMIT {rows} at the end of the query")));
+        return Err(unsupported_clause("TOP", at, format!("write LIMIT {rows} at the end of the query")));
     }
     if let Some(first) = select.sort_by.first() {
-        return Err(missing("SORT BY", first.expr.span(), "use ORDER BY"));
+        return Err(unsupported_clause("SORT BY", first.expr.span(), "use ORDER BY"));
     }
     if let Some(first) = select.cluster_by.first() {
-        return Err(missing("CLUSTER BY", first.span(), "leave it out, or use ORDER BY to sort the rows"));
+        return Err(unsupported_clause("CLUSTER BY", first.span(), "leave it out, or use ORDER BY to sort the rows"));
     }
     if let Some(view) = select.lateral_views.first() {
-        return Err(missing("LATERAL VIEW", view.lateral_view.span(), "SELECT unnest(…) gives a row per element"));
+        return Err(unsupported_clause(
+            "LATERAL VIEW",
+            view.lateral_view.span(),
+            "SELECT unnest(…) gives a row per element",
+        ));
     }
     if select.into.is_some() {
-        return Err(missing("SELECT … INTO", at, "write the rows to a file with: shoal sql -o FILE"));
+        return Err(unsupported_clause("SELECT … INTO", at, "write the rows to a file with: shoal sql -o FILE"));
     }
     let tables = select
         .from
@@ -114,7 +120,7 @@ fn one_select(select: &mut Select) -> Result<()> {
             && array_exprs.iter().any(|list| matches!(list, Expr::Identifier(_) | Expr::CompoundIdentifier(_)))
         {
             let instead = "put it behind SELECT, which gives a row per element: SELECT id, unnest(tags) AS tag FROM …";
-            return Err(missing("unnest(…) of a column behind FROM", table.span(), instead));
+            return Err(unsupported_clause("unnest(…) of a column behind FROM", table.span(), instead));
         }
     }
     if let Some(condition) = &mut select.selection {
@@ -139,5 +145,5 @@ fn one_join(operator: &mut JoinOperator, at: Span) -> Result<()> {
         }
         _ => return Ok(()),
     };
-    Err(missing("this kind of join", at, instead))
+    Err(unsupported_clause("this kind of join", at, instead))
 }

@@ -17,7 +17,7 @@ use datafusion::functions_aggregate::all_default_aggregate_functions;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Expr;
 
-use super::output_names::written;
+use super::output_names::format_expr;
 use crate::walk::{rewrite_expressions, visit_expressions};
 
 static AGGREGATES: LazyLock<BTreeSet<String>> =
@@ -30,7 +30,7 @@ pub(super) fn desugar(statement: &mut Statement) {
     let mut spellings: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let _ = visit_expressions(statement, |expr| {
         if is_aggregate(expr) {
-            spellings.entry(without_casts(expr)).or_default().insert(written(expr));
+            spellings.entry(without_casts(expr)).or_default().insert(format_expr(expr));
         }
         GO_ON
     });
@@ -38,7 +38,7 @@ pub(super) fn desugar(statement: &mut Statement) {
     let wraps: BTreeMap<String, usize> = twins.flat_map(|spellings| spellings.into_iter().zip(1..)).collect();
     rewrite_expressions(statement, |expr| {
         if is_aggregate(expr)
-            && let Some(times) = wraps.get(&written(expr))
+            && let Some(times) = wraps.get(&format_expr(expr))
         {
             (0..*times).for_each(|_| wrap_casts(expr));
         }
@@ -57,7 +57,7 @@ fn without_casts(expr: &Expr) -> String {
             *part = inner.as_ref().clone();
         }
     });
-    written(&expr)
+    format_expr(&expr)
 }
 
 fn wrap_casts(expr: &mut Expr) {

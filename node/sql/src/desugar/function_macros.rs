@@ -120,20 +120,20 @@ const RULES: &[(&str, &str)] = &[
     ("quantile(x, p)", "percentile_disc(x, p)"),
 ];
 
-struct Rule {
+struct FunctionMacro {
     parameters: Vec<String>,
     meaning: Expr,
 }
 
 /// The parsed macros, keyed by name and number of arguments.
-static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
+static BY_NAME: LazyLock<HashMap<(String, usize), FunctionMacro>> = LazyLock::new(|| {
     let parsed =
         |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
     let rule = |(call, meaning): &(&str, &str)| {
         let Some(Expr::Function(call)) = parsed(call) else { return None };
         let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
         let name = call.name.to_string();
-        Some(((name, parameters.len()), Rule { parameters, meaning: parsed(meaning)? }))
+        Some(((name, parameters.len()), FunctionMacro { parameters, meaning: parsed(meaning)? }))
     };
     RULES.iter().filter_map(rule).collect()
 });
@@ -141,21 +141,21 @@ static BY_NAME: LazyLock<HashMap<(String, usize), Rule>> = LazyLock::new(|| {
 /// Expands every macro call. An output column keeps the name of the original call.
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
-    walk(statement, &mut Calls)
+    walk(statement, &mut MacroExpander)
 }
 
-struct Calls;
+struct MacroExpander;
 
-impl VisitorMut for Calls {
+impl VisitorMut for MacroExpander {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
-        output_names::ordered(query);
+        output_names::order_by_position(query);
         ControlFlow::Continue(())
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
-        output_names::named(select);
+        output_names::name_outputs(select);
         ControlFlow::Continue(())
     }
 
@@ -191,7 +191,7 @@ impl VisitorMut for Calls {
         bucket_of_months(expr);
         let Some(rule) = rule(expr) else { return ControlFlow::Continue(()) };
         let Expr::Function(call) = expr else { return ControlFlow::Continue(()) };
-        match meaning(call, rule) {
+        match expand_macro(call, rule) {
             Ok(meaning) => {
                 *expr = meaning;
                 ControlFlow::Continue(())
@@ -201,7 +201,7 @@ impl VisitorMut for Calls {
     }
 }
 
-fn rule(expr: &Expr) -> Option<&'static Rule> {
+fn rule(expr: &Expr) -> Option<&'static FunctionMacro> {
     let Expr::Function(call) = expr else { return None };
     let [name] = &call.name.0[..] else { return None };
     BY_NAME.get(&(name.as_ident()?.value.to_lowercase(), arguments(call)?.len()))
@@ -276,7 +276,7 @@ fn bucket_of_months(expr: &mut Expr) {
 const UNITS: [&str; 9] = ["microsecond", "millisecond", "second", "minute", "hour", "day", "week", "month", "year"];
 
 /// Expands a macro with the arguments and clauses of the call.
-fn meaning(call: &Function, rule: &Rule) -> Result<Expr> {
+fn expand_macro(call: &Function, rule: &FunctionMacro) -> Result<Expr> {
     let given = arguments(call).unwrap_or_default();
     let mut meant = rule.meaning.clone();
     rewrite_expressions(&mut meant, |part| {

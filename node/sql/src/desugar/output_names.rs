@@ -15,7 +15,7 @@ use crate::binder::has_columns;
 use crate::walk::rewrite_expressions;
 
 /// Aliases each select item that is not a plain column. Duplicates get a numeric suffix.
-pub(super) fn named(select: &mut Select) {
+pub(super) fn name_outputs(select: &mut Select) {
     let mut known: Vec<String> = Vec::new();
     for item in &mut select.projection {
         let SelectItem::UnnamedExpr(expr) = item else { continue };
@@ -26,7 +26,7 @@ pub(super) fn named(select: &mut Select) {
             continue;
         }
         let is_column = matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
-        let text = written(expr);
+        let text = format_expr(expr);
         let before = known.iter().filter(|other| **other == text).count();
         known.push(text.clone());
         let name = match expr {
@@ -45,7 +45,7 @@ pub(super) fn named(select: &mut Select) {
 
 /// Replaces the sort key in `SELECT DISTINCT upper(x) … ORDER BY upper(x)` by its position.
 /// DataFusion finds the column only that way.
-pub(super) fn ordered(query: &mut Query) {
+pub(super) fn order_by_position(query: &mut Query) {
     let Query { body, order_by: Some(order), .. } = query else { return };
     let (SetExpr::Select(select), OrderByKind::Expressions(terms)) = (body.as_ref(), &mut order.kind) else { return };
     if !matches!(select.distinct, Some(Distinct::Distinct)) {
@@ -57,19 +57,19 @@ pub(super) fn ordered(query: &mut Query) {
         .iter()
         .take_while(is_one)
         .map(|item| match item {
-            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => written(expr),
+            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => format_expr(expr),
             _ => String::new(),
         })
         .collect();
     for term in terms.iter_mut().filter(|term| !matches!(term.expr, Expr::Identifier(_) | Expr::Value(_))) {
-        if let Some(at) = texts.iter().position(|text| *text == written(&term.expr)) {
+        if let Some(at) = texts.iter().position(|text| *text == format_expr(&term.expr)) {
             term.expr = Expr::value(Value::Number((at + 1).to_string(), false));
         }
     }
 }
 
 /// Formats an expression with lowercase function names.
-pub(super) fn written(expr: &Expr) -> String {
+pub(super) fn format_expr(expr: &Expr) -> String {
     let mut expr = expr.clone();
     rewrite_expressions(&mut expr, |part| {
         if let Expr::Function(call) = part {

@@ -15,7 +15,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
-use crate::dialect::written;
+use crate::dialect::parse_generated_query;
 use crate::walk::visit_expressions;
 
 /// Replaces a pivoted or unpivoted table by a subquery.
@@ -23,13 +23,16 @@ pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
     let (sql, alias) = match table {
         TableFactor::Pivot { table, aggregate_functions, value_column, value_source, default_on_null, alias } => {
             let [column] = &value_column[..] else {
-                return Err(refused("PIVOT by several columns", "put them together first: a || '-' || b AS ab"));
+                return Err(unsupported_error(
+                    "PIVOT by several columns",
+                    "put them together first: a || '-' || b AS ab",
+                ));
             };
             let PivotValueSource::List(values) = value_source else {
-                return Err(refused("PIVOT without a list of values", LIST));
+                return Err(unsupported_error("PIVOT without a list of values", LIST));
             };
             if default_on_null.is_some() {
-                return Err(refused("DEFAULT ON NULL", "use coalesce(…, 0) in the SELECT around it"));
+                return Err(unsupported_error("DEFAULT ON NULL", "use coalesce(…, 0) in the SELECT around it"));
             }
             (pivot(table, aggregate_functions, column, values)?, alias.take())
         }
@@ -39,13 +42,14 @@ pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
         }
         _ => return Ok(()),
     };
-    *table = TableFactor::Derived { lateral: false, subquery: Box::new(written(&sql)?), alias, sample: None };
+    *table =
+        TableFactor::Derived { lateral: false, subquery: Box::new(parse_generated_query(&sql)?), alias, sample: None };
     Ok(())
 }
 
 const LIST: &str = "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))";
 
-fn refused(what: &str, hint: &str) -> Error {
+fn unsupported_error(what: &str, hint: &str) -> Error {
     Error::invalid(format!("{what} is not supported"), hint)
 }
 
@@ -67,7 +71,7 @@ fn pivot(table: &TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &
         let of = value.alias.as_ref().map_or_else(|| plain(&value.expr), |alias| alias.value.clone());
         for ExprWithAlias { expr, alias } in aggregates {
             let Expr::Function(function) = expr else {
-                return Err(refused(&format!("{expr} in PIVOT"), "it takes aggregates, as sum(x)"));
+                return Err(unsupported_error(&format!("{expr} in PIVOT"), "it takes aggregates, as sum(x)"));
             };
             let mut function = function.clone();
             let is_value = format!("{by} = {}", value.expr);

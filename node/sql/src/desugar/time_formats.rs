@@ -56,12 +56,12 @@ pub(super) fn desugar(call: &mut Function) -> Result<()> {
         && !["pretty", "iso8601"].contains(&format.as_str())
         && format.chars().any(char::is_alphabetic)
     {
-        *format = translated(&name, format)?;
+        *format = translate_format(&name, format)?;
     }
     Ok(())
 }
 
-fn translated(function: &str, format: &str) -> Result<String> {
+fn translate_format(function: &str, format: &str) -> Result<String> {
     let (mut text, mut rest) = (String::new(), format);
     while let Some(sign) = rest.chars().next() {
         if let Some(quoted) = rest.strip_prefix('"') {
@@ -112,8 +112,8 @@ mod tests {
             ("YYYY-MM-DDTHH24:MI", "%Y-%m-%dT%H:%M"),
             ("Dy, DD Mon YYYY \"at\" HH12 AM", "%a, %d %b %Y at %I %p"),
         ] {
-            assert_eq!(translated("to_char", format).unwrap(), expected);
+            assert_eq!(translate_format("to_char", format).unwrap(), expected);
         }
-        assert!(translated("to_char", "YYYY-Q").is_err() && translated("to_char", "hello").is_err());
+        assert!(translate_format("to_char", "YYYY-Q").is_err() && translate_format("to_char", "hello").is_err());
     }
 }

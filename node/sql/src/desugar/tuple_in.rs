@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::Result;
 
-use crate::dialect::written;
+use crate::dialect::parse_generated_query;
 
 /// The alias of the subquery.
 const ROWS: &str = "__rows";
@@ -87,7 +87,7 @@ fn equal(tuple: &Expr) -> Expr {
 
 /// Builds `EXISTS (SELECT 1 FROM (subquery) AS __rows (…) WHERE condition)`.
 fn exists(width: usize, subquery: &Query, condition: Expr, negated: bool) -> Result<Expr> {
-    let mut query = written("SELECT 1")?;
+    let mut query = parse_generated_query("SELECT 1")?;
     if let SetExpr::Select(select) = query.body.as_mut() {
         let select: &mut Select = select;
         let columns = (0..width).map(|at| TableAliasColumnDef { name: column(at), data_type: None }).collect();

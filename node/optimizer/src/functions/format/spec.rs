@@ -24,7 +24,7 @@ pub(super) enum Value<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Side {
+enum Alignment {
     Left,
     Middle,
     Right,
@@ -33,7 +33,7 @@ enum Side {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Spec {
     fill: Option<char>,
-    side: Option<Side>,
+    side: Option<Alignment>,
     /// The sign of a non-negative number.
     plus: Option<char>,
     /// Whether to write a base prefix such as `0x`.
@@ -64,7 +64,7 @@ pub(super) fn with_braces(format: &str) -> Result<Vec<Piece>, String> {
                 next = at + 1;
                 let mut spec = Spec::default();
                 if signs.next_if_eq(&':').is_some() {
-                    spec.aligned(&mut signs);
+                    spec.parse_alignment(&mut signs);
                     spec.rest(&mut signs)?;
                     spec.kind = signs.next_if(|sign| sign.is_ascii_alphabetic());
                 }
@@ -95,9 +95,9 @@ pub(super) fn with_percent(format: &str) -> Result<Vec<Piece>, String> {
             text.push('%');
             continue;
         }
-        let mut spec = Spec { side: Some(Side::Right), ..Spec::default() };
+        let mut spec = Spec { side: Some(Alignment::Right), ..Spec::default() };
         while signs.next_if_eq(&'-').is_some() {
-            spec.side = Some(Side::Left);
+            spec.side = Some(Alignment::Left);
         }
         spec.rest(&mut signs)?;
         // Skip C's length modifiers.
@@ -125,11 +125,11 @@ fn number(signs: &mut Signs<'_>) -> Option<usize> {
 
 impl Spec {
     /// Parses fill and alignment: `*>` or `>`.
-    fn aligned(&mut self, signs: &mut Signs<'_>) {
+    fn parse_alignment(&mut self, signs: &mut Signs<'_>) {
         let side = |sign: Option<char>| match sign {
-            Some('<') => Some(Side::Left),
-            Some('^') => Some(Side::Middle),
-            Some('>') => Some(Side::Right),
+            Some('<') => Some(Alignment::Left),
+            Some('^') => Some(Alignment::Middle),
+            Some('>') => Some(Alignment::Right),
             _ => None,
         };
         let mut ahead = signs.clone();
@@ -151,7 +151,7 @@ impl Spec {
                 ' ' => self.plus = self.plus.or(Some(' ')),
                 '#' => self.prefixed = true,
                 '0' => self.zeros = true,
-                '-' => self.side = Some(Side::Left),
+                '-' => self.side = Some(Alignment::Left),
                 other => self.thousands = Some(other),
             }
         }
@@ -172,18 +172,18 @@ impl Spec {
         let (is_negative, prefix, digits) = match (value, kind) {
             (Value::Text(text), None | Some('s')) => {
                 let cut: String = text.chars().take(self.precision.unwrap_or(usize::MAX)).collect();
-                self.place("", &cut, Side::Left, to);
+                self.place("", &cut, Alignment::Left, to);
                 return Ok(());
             }
             (Value::Text(_), Some(kind)) => return Err(format!("'{kind}' is for numbers, and a text is there")),
             (Value::Whole(number), Some('c')) => {
                 let sign = u32::try_from(*number).ok().and_then(char::from_u32);
                 let sign = sign.ok_or_else(|| format!("{number} is no character"))?;
-                self.place("", &sign.to_string(), Side::Left, to);
+                self.place("", &sign.to_string(), Alignment::Left, to);
                 return Ok(());
             }
             (Value::Whole(number), None | Some('d' | 'i' | 'u' | 's')) => {
-                (*number < 0, "", self.grouped(&number.unsigned_abs().to_string()))
+                (*number < 0, "", self.group_thousands(&number.unsigned_abs().to_string()))
             }
             (Value::Whole(number), Some(base @ ('x' | 'X' | 'o' | 'b' | 'B'))) => {
                 let size = number.unsigned_abs();
@@ -196,7 +196,7 @@ impl Spec {
                 (*number < 0, if self.prefixed { prefix } else { "" }, digits)
             }
             (Value::Real(_, text), None | Some('s')) if self.precision.is_none() => {
-                (text.starts_with('-'), "", self.grouped(text.trim_start_matches('-')))
+                (text.starts_with('-'), "", self.group_thousands(text.trim_start_matches('-')))
             }
             (Value::Whole(_) | Value::Real(..), kind) => {
                 let number = match value {
@@ -208,7 +208,7 @@ impl Spec {
             }
         };
         let sign = if is_negative { "-".to_owned() } else { self.plus.map(String::from).unwrap_or_default() };
-        self.place(&(sign + prefix), &digits, Side::Right, to);
+        self.place(&(sign + prefix), &digits, Alignment::Right, to);
         Ok(())
     }
 
@@ -219,7 +219,7 @@ impl Spec {
         }
         let digits = self.precision.unwrap_or(6);
         Ok(match kind {
-            Some('f' | 'F') => self.grouped(&format!("{number:.digits$}")),
+            Some('f' | 'F') => self.group_thousands(&format!("{number:.digits$}")),
             Some('e') => scientific(number, digits),
             Some('E') => scientific(number, digits).to_uppercase(),
             None | Some('g' | 'G') => {
@@ -232,7 +232,7 @@ impl Spec {
                     false => text.to_owned(),
                 };
                 let text = match usize::try_from(digits as i64 - 1 - power) {
-                    Ok(behind) if power >= -4 => self.grouped(&trimmed(&format!("{number:.behind$}"))),
+                    Ok(behind) if power >= -4 => self.group_thousands(&trimmed(&format!("{number:.behind$}"))),
                     _ => format!("{}{}", trimmed(mantissa), &written[mantissa.len()..]),
                 };
                 if kind == Some('G') { text.to_uppercase() } else { text }
@@ -245,7 +245,7 @@ impl Spec {
     }
 
     /// Inserts thousands separators, if the specifier has one.
-    fn grouped(&self, digits: &str) -> String {
+    fn group_thousands(&self, digits: &str) -> String {
         let Some(between) = self.thousands else { return digits.to_owned() };
         let (whole, behind) =
             digits.find(|sign: char| !sign.is_ascii_digit()).map_or((digits, ""), |at| digits.split_at(at));
@@ -260,18 +260,18 @@ impl Spec {
     }
 
     /// Pads a text to the field width. The sign precedes zero padding.
-    fn place(&self, sign: &str, text: &str, usual: Side, to: &mut String) {
+    fn place(&self, sign: &str, text: &str, usual: Alignment, to: &mut String) {
         let missing = self.width.saturating_sub(sign.chars().count() + text.chars().count());
-        if self.zeros && usual == Side::Right && self.side != Some(Side::Left) {
+        if self.zeros && usual == Alignment::Right && self.side != Some(Alignment::Left) {
             to.push_str(sign);
             to.extend(std::iter::repeat_n('0', missing));
             to.push_str(text);
             return;
         }
         let before = match self.side.unwrap_or(usual) {
-            Side::Left => 0,
-            Side::Middle => missing / 2,
-            Side::Right => missing,
+            Alignment::Left => 0,
+            Alignment::Middle => missing / 2,
+            Alignment::Right => missing,
         };
         let fill = self.fill.unwrap_or(' ');
         to.extend(std::iter::repeat_n(fill, before));
