@@ -3,7 +3,9 @@
 mod at_time_zone;
 mod avg;
 mod date_diff;
+mod decimal_divide;
 mod format;
+mod length;
 mod min_max;
 mod only_value;
 mod percentile;
@@ -31,7 +33,7 @@ pub fn register(state: &mut SessionState) {
         similar_pattern(),
         only_value::only_value(),
         date_diff::date_diff(),
-        type_of::lengths(),
+        length::lengths(),
         scaled_interval::scaled_interval(),
         type_of::type_names(),
         format::format(),
@@ -58,7 +60,7 @@ pub fn register(state: &mut SessionState) {
 
 /// Registers exact averages and division for decimals.
 pub fn register_exact_division(state: &mut SessionState) {
-    let _ = state.register_udf(avg::quotient());
+    let _ = state.register_udf(decimal_divide::quotient());
     let _ = state.register_udaf(avg::average());
-    let _ = state.register_expr_planner(Arc::new(avg::DecimalDivisionPlanner));
+    let _ = state.register_expr_planner(Arc::new(decimal_divide::DecimalDivisionPlanner));
 }
