@@ -60,12 +60,12 @@ fn format(options: &[&TokenWithSpan]) -> std::result::Result<Option<String>, Str
     while let Some(option) = words.next() {
         if is_word(option, "STORED") || is_word(option, "AS") {
             if is_word(option, "AS") {
-                format = words.next().map(sql_type_name);
+                format = words.next().map(lowercase_text);
             }
         } else if is_word(option, "FORMAT") {
-            format = words.next().map(sql_type_name);
+            format = words.next().map(lowercase_text);
         } else if !is_word(option, "HEADER") && !is_word(option, "TRUE") {
-            return Err(sql_type_name(option));
+            return Err(lowercase_text(option));
         }
     }
     Ok(format)
@@ -82,7 +82,7 @@ fn text_of(token: &Token) -> Option<&str> {
     }
 }
 
-fn sql_type_name(token: &Token) -> String {
+fn lowercase_text(token: &Token) -> String {
     text_of(token).map_or_else(|| token.to_string(), str::to_owned).to_ascii_lowercase()
 }
 
