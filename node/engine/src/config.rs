@@ -1,43 +1,45 @@
+//! The settings of an engine.
+
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use shoal_ports::Programs;
 
-/// How an engine works. Start from [`EngineConfig::new`].
+/// Configures an engine. Start from [`EngineConfig::new`].
 ///
-/// The two `*_bytes_target` decide into how many partitions a query is cut.
-/// Answers have the same rows whatever they are, but float sums are added in
-/// partition order: give every peer of a mesh the same ones.
+/// The two `*_bytes_target` fields decide how many partitions a query has. They do not change an answer's rows, but
+/// floats are summed in partition order. Give every peer of a mesh the same values.
 #[derive(Debug, Clone)]
 pub struct EngineConfig {
-    /// Threads that run tasks and plan queries; as many again send outputs.
-    /// The cores of the machine is a good number; at least 1.
+    /// The number of threads that run tasks and plan queries, at least 1. As many again send outputs. The machine's
+    /// core count is a good value.
     pub threads: usize,
-    /// Outputs of tasks are kept in memory up to this many bytes, and on disk
-    /// past it. A quarter of the machine's memory is a good number.
+    /// Task outputs stay in memory up to this many bytes, and spill beyond it. A quarter of the machine's memory is
+    /// a good value.
     pub exchange_memory_bytes: u64,
-    /// What the operators of all tasks and the cache of columns hold together,
-    /// in bytes. The cache gives way to tasks. Without a limit by default.
+    /// The bytes that all tasks' operators and the column cache may hold together. The cache shrinks to make room
+    /// for tasks. Unlimited by default.
     pub working_memory_bytes: u64,
-    /// Where outputs and operators spill. Belongs to this engine alone: it is
-    /// emptied when the engine starts.
+    /// The directory where outputs and operators spill. It must belong to this engine alone, which empties it at
+    /// start.
     pub spill_dir: PathBuf,
-    /// Bytes that operators of one task may spill. More is [`OutOfMemory`](shoal_types::Error::OutOfMemory).
+    /// The bytes that one task's operators may spill. Beyond it the task fails with
+    /// [`OutOfMemory`](shoal_types::Error::OutOfMemory).
     pub task_spill_bytes_max: u64,
     /// Adjacent parts of a table are scanned together up to this many bytes.
     /// 1 to 64 MiB.
     pub scan_bytes_target: u64,
     /// A shuffle has one partition per this many bytes of the query's tables.
     pub shuffle_bytes_target: u64,
-    /// Footers of Parquet files kept for the next task or query, in bytes.
+    /// The size of the cache of Parquet footers, in bytes.
     pub footer_cache_bytes: usize,
-    /// Decoded columns of Parquet files kept for the next task or query, in
-    /// bytes. An eighth of the machine's memory is a good number.
+    /// The size of the cache of decoded Parquet columns, in bytes. An eighth of the machine's memory is a good
+    /// value.
     pub column_cache_bytes: u64,
-    /// Decoded fragments kept for the next task of the same stage. A fragment
-    /// is some tens of KiB.
+    /// The number of decoded fragments that are cached for later tasks of their stages. A fragment takes some tens
+    /// of KiB.
     pub fragment_cache_entries: usize,
-    /// Runs the programs of jobs, where the owner of the machine allows that.
+    /// Runs the programs of jobs, if the machine's owner allows them.
     pub programs: Option<Arc<dyn Programs>>,
 }
 
@@ -50,7 +52,7 @@ impl EngineConfig {
     pub const COLUMN_CACHE_BYTES: u64 = 256 << 20;
     pub const FRAGMENT_CACHE_ENTRIES: usize = 128;
 
-    /// The defaults, with `threads` threads and spilling under `spill_dir`.
+    /// Returns the defaults, with `threads` threads and spill files under `spill_dir`.
     pub fn new(threads: usize, spill_dir: impl Into<PathBuf>) -> Self {
         Self {
             threads: threads.max(1),

@@ -1,3 +1,5 @@
+//! [`Engine`] implements the [`Compute`] port: it plans queries, runs tasks and serves their outputs.
+
 use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,19 +32,18 @@ use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::plan_statement;
 use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
 
-/// Frames of an output that wait for the transport.
+/// The number of an output's frames that are encoded ahead of the transport.
 const FRAMES_AHEAD: usize = 4;
 
-/// The engine of one peer.
+/// The query engine of one peer.
 ///
-/// Tasks and planning run on threads of its own, so that whatever else the
-/// peer does never waits behind a query. Outputs are sent by other threads, so
-/// that their readers do not wait behind tasks either.
+/// Tasks and planning run on the engine's own threads, so the peer's other work never waits behind a query. Separate
+/// threads send outputs, so readers do not wait behind tasks either.
 pub struct Engine {
     peer: PeerId,
     worker: Arc<WorkerContext>,
     fragments: Mutex<VecDeque<(FragmentId, Arc<Fragment>)>>,
-    /// There until the engine is dropped.
+    /// `None` only while the engine is dropped.
     threads: Option<Threads>,
 }
 
@@ -52,12 +53,12 @@ struct Threads {
 }
 
 impl Engine {
-    /// An engine for `peer`. Empties its spill directory.
+    /// Creates an engine for `peer`, and empties its spill directory.
     pub fn new(config: EngineConfig, peer: PeerId) -> Result<Arc<Self>> {
         Self::with_front_ends(config, peer, Vec::new())
     }
 
-    /// An engine that also plans the queries of these front ends, beside SQL.
+    /// Creates an engine that accepts queries from these front ends as well as SQL.
     pub fn with_front_ends(
         config: EngineConfig,
         peer: PeerId,
@@ -107,7 +108,7 @@ impl Engine {
         Ok(Arc::new(Self { peer, worker: Arc::new(worker), fragments: Mutex::default(), threads: Some(threads) }))
     }
 
-    /// The fragment in `bytes`, decoded once for all tasks of its stage.
+    /// Decodes a fragment, and caches it for the other tasks of its stage.
     fn fragment(&self, id: FragmentId, bytes: &Bytes) -> Result<Arc<Fragment>> {
         let known = |fragments: &VecDeque<(FragmentId, Arc<Fragment>)>| {
             fragments.iter().find(|(known, _)| *known == id).map(|(_, fragment)| Arc::clone(fragment))
@@ -132,19 +133,19 @@ impl Engine {
         Ok(fragment)
     }
 
-    /// One bucket of an output that is kept here.
+    /// Streams one bucket of a local output.
     fn frames(&self, output: OutputId, bucket: u32, compression: Option<CompressionType>) -> Result<FrameStream> {
         let (kept, bucket) =
             self.worker.outputs.get(output, bucket).ok_or(Error::OutputLost { output, holder: self.peer })?;
         let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
-        // An answer that is made again is compared frame by frame, wherever it is then.
+        // A recomputed answer is compared frame by frame, so its frames must not depend on its holder.
         let compression = if kept.is_answer { Some(CompressionType::LZ4_FRAME) } else { compression };
         let mut frames = output_frames(&kept, bucket, compression)?;
         let (to_reader, mut arrived) = mpsc::channel(FRAMES_AHEAD);
-        // Encoding costs time of a core, so it is done here and not where
-        // the transport polls. It ends with the frames or with the reader.
+        // Encoding costs CPU time, so it runs here and not on the transport's thread. It stops after the last frame,
+        // or when the reader is dropped.
         threads.outputs.spawn(async move {
             for frame in &mut frames {
                 let broken = frame.is_err();
@@ -156,7 +157,7 @@ impl Engine {
         Ok(stream::poll_fn(move |cx| arrived.poll_recv(cx)).boxed())
     }
 
-    /// Runs `work` on the engine's threads; dropping what this gives ends it.
+    /// Runs `work` on the engine's threads. Dropping the returned future aborts it.
     fn spawn<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T>> + Send + 'static,
@@ -179,8 +180,7 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        // Tasks end at their next await; nobody waits for them here, which
-        // may be a thread of another runtime.
+        // Tasks end at their next await. Do not wait for them: this may be a thread of another runtime.
         if let Some(threads) = self.threads.take() {
             threads.tasks.shutdown_background();
             threads.outputs.shutdown_background();
@@ -188,10 +188,10 @@ impl Drop for Engine {
     }
 }
 
-/// Raised with every change of what fragments say, or of what readers make of bytes.
+/// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
 const PLANS: u32 = 10;
 
-/// What must be the same for a fragment to be understood, and to give the same bits.
+/// Returns the version that peers must share to decode a fragment and compute the same bits.
 fn version() -> String {
     format!("shoal {} plans {PLANS} datafusion {}", env!("CARGO_PKG_VERSION"), datafusion::DATAFUSION_VERSION)
 }

@@ -25,7 +25,7 @@ use self::sql::SqlFrontEnd;
 
 pub(crate) use self::sql::SqlQuery;
 
-/// Reads the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
+/// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
 pub trait FrontEnd: Send + Sync {
     /// The name by which a [`QuerySource`] chooses this front end.
     fn name(&self) -> &str;
@@ -40,10 +40,10 @@ pub trait FrontEnd: Send + Sync {
 /// A query whose tables are named and not yet opened.
 #[async_trait]
 pub trait ParsedQuery: Send + Sync {
-    /// The query as people read it, for the job's title and for hints in errors.
+    /// Returns the query as readable text, for the job's title and for hints in errors.
     fn text(&self) -> &str;
 
-    /// The tables that the query reads.
+    /// Returns the tables that the query reads.
     fn tables(&self) -> &[TableRequest];
 
     /// Builds the logical plan in a session that has these tables. It may be called several times.
@@ -62,7 +62,7 @@ pub struct TableRequest {
 }
 
 impl TableRequest {
-    /// Asks for the files that match `patterns`, as the session's table `name`.
+    /// Requests the files that match `patterns`, as the session's table `name`.
     pub fn new(name: impl Into<String>, patterns: Vec<String>) -> Self {
         let (path, options) = (vec![name.into()], ReadOptions::default());
         Self { reference: Reference { path, patterns, kind: TableKind::ByName, options }, fallback: None }

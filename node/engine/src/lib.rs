@@ -1,24 +1,43 @@
-//! SQL over chunks, in tasks that any peer can run.
+//! The query engine: it plans a query as stages of tasks, and runs tasks on any peer.
 //!
-//! [`Engine`] implements [`Compute`](shoal_ports::Compute) over DataFusion,
-//! and is the only thing that knows DataFusion. It does five things:
+//! [`Engine`] implements [`Compute`](shoal_ports::Compute) over DataFusion. It also splits new objects into chunks
+//! where their format allows it, and runs processes as plan operators ([`Programs`](shoal_ports::Programs)).
 //!
-//! - **plan**: a query becomes a job. Tables are pinned to exact versions,
-//!   DataFusion makes a physical plan, and the plan is cut into stages where
-//!   rows must meet. What cannot be cut runs whole, in one task.
-//! - **run**: a task runs one partition of a stage's plan. Its rows are dealt
-//!   into a bucket per consumer and kept.
-//! - **output**: buckets are read in place by tasks of the same peer, and as
-//!   Arrow IPC frames by others, always in the order of their producers.
-//! - **programs**: a step of a plan can be a process that reads rows and writes
-//!   rows ([`Programs`](shoal_ports::Programs)).
-//! - **cut**: the bytes of a new object become chunks, where its format can
-//!   be cut.
+//! The same query over the same objects gives the same rows, bit for bit, on whichever peers its tasks run.
+//! Partition counts depend on bytes alone, inputs are read in a fixed order, a task has a fixed memory budget, and
+//! the job fixes `random()` and `now()`. Compare answers with [`fingerprint()`].
 //!
-//! The same query over the same objects gives the same rows, bit for bit,
-//! whoever runs which task: partition counts follow from bytes alone, inputs
-//! are read in fixed order, a task has a fixed memory budget, and `random()`
-//! and `now()` are fixed by the job. [`fingerprint`] shows it.
+//! # Flow
+//!
+//! ```text
+//! query ─▶ front end ─▶ snapshots ─▶ logical plan ─▶ physical plan ─▶ stages, or a single task
+//! task  ─▶ one partition of a stage ─▶ a bucket for each consumer ─▶ read in place, or as Arrow IPC frames
+//! ```
+//!
+//! See `docs/design/planner.md` and `docs/design/execution.md`.
+//!
+//! # Crates
+//!
+//! Only these six crates know DataFusion. The middle four do not use each other.
+//!
+//! ```text
+//!                       shoal-engine
+//!                       stages, tasks
+//! shoal-sql       shoal-optimizer    shoal-tables       shoal-exec
+//! parse, bind     functions, rules   files to batches   operators, exchange
+//!                       shoal-arrow
+//!                errors, type names, batches
+//! ```
+//!
+//! # Modules
+//!
+//! - `engine` and `config`: [`Engine`] and [`EngineConfig`].
+//! - `front_end`: query languages ([`FrontEnd`]). SQL is built in.
+//! - `statements`: `EXPLAIN`, `DESCRIBE`, `SUMMARIZE` and `SHOW TABLES`.
+//! - `planner`: turns a query into the stages of a job.
+//! - `task`: runs one task within its memory.
+//! - `session`: DataFusion's settings, rules and functions.
+//! - `tpch`: the TPC-H queries.
 
 mod config;
 mod engine;

@@ -1,15 +1,14 @@
-//! From a query to a job.
+//! Turns a query into a job.
+//!
+//! The planner cuts a plan where rows must meet: below a repartition, a coalesce, a sorted merge, and the build side
+//! of a broadcast join. Each task then runs exactly one partition of its stage's plan. If a node is not known to be
+//! correct when cut, the query gets a single-task plan. That is slower and gives the same answer. See
+//! `docs/design/planner.md`.
 //!
 //! ```text
-//! SQL ─▶ statement ─▶ logical plan ─▶ (scalar subqueries evaluated) ─▶ physical plan ─▶ stages ─▶ fragments
-//!            └ tables pinned                                             └ not cut? ─▶ one stage, run whole
+//! query ─▶ snapshots ─▶ logical plan ─▶ scalar subqueries ─▶ physical plan ─▶ stages ─▶ fragments
+//!                                                              └ cannot be cut ─▶ single-task plan
 //! ```
-//!
-//! A plan is cut where rows must meet: below a hash repartition, a coalesce,
-//! a sorted merge, and the build side of a broadcast join. Each task then
-//! runs exactly one partition of its stage's plan. A plan that has a node of
-//! which we do not know that this is right runs whole, in one task: slower,
-//! and the same answer.
 
 mod assign_partitions;
 mod codec;
@@ -61,18 +60,18 @@ use crate::front_end::FrontEnds;
 /// A shuffle has at most this many partitions.
 const SHUFFLE_PARTITIONS_MAX: u64 = 64;
 
-/// A query over more bytes than [`SMALL_BYTES`] has at least this many.
+/// A query over more than [`SMALL_BYTES`] has at least this many shuffle partitions.
 const SHUFFLE_PARTITIONS_MIN: u64 = 4;
 
 /// A query over fewer bytes is not shuffled at all.
 const SMALL_BYTES: u64 = 4 << 20;
 
-/// Characters of a query that its job's title keeps.
+/// A job's title keeps this many characters of its query.
 const TITLE_CHARS_MAX: usize = 200;
 
 /// Why a plan is not distributed.
 pub(crate) enum Fallback {
-    /// It has to run whole; why, for people.
+    /// The query must run in one task. The text gives the user the reason.
     SingleTask(String),
     Failed(Error),
 }
@@ -89,13 +88,13 @@ pub(crate) struct Planner {
     pub footers: Arc<FileMetadataCache>,
     pub version: String,
     pub front_ends: FrontEnds,
-    /// What scans of queries have told of their tables.
+    /// The corrections that scans have made to inferred schemas.
     pub corrections: SchemaCorrections,
     pub plans: PlanCache,
     pub sessions: Sessions,
 }
 
-/// A job, and its stages as people read them.
+/// A job, and a readable text of each stage.
 pub(crate) struct Planned {
     pub job: JobPlan,
     pub displays: Vec<String>,
@@ -103,7 +102,7 @@ pub(crate) struct Planned {
     is_time_independent: bool,
 }
 
-/// What planning one query needs all along.
+/// The state that all steps of planning one query share.
 struct PlanningContext<'a> {
     planner: &'a Planner,
     state: Session,
@@ -125,7 +124,7 @@ impl Planner {
         self.plan_cached(&self.prepare(source, parsed, planning).await?, task_memory_bytes, planning).await
     }
 
-    /// Plans a query, or takes the plan that it had while its tables were the same.
+    /// Plans a query, or returns its cached plan if its tables have not changed.
     pub(crate) async fn plan_cached(
         &self,
         query: &PreparedQuery,
@@ -185,7 +184,7 @@ impl Planner {
 }
 
 impl PlanningContext<'_> {
-    /// A job for a logical plan, which may be a subquery's.
+    /// Plans a job for the logical plan of a query or a subquery.
     async fn job(&self, logical: LogicalPlan) -> Result<Planned, Fallback> {
         self.cut_into_job(self.physical_plan(logical).await?, false)
     }
@@ -203,7 +202,7 @@ impl PlanningContext<'_> {
             .map_err(planning_error)?)
     }
 
-    /// A job for a physical plan.
+    /// Cuts a physical plan into the stages of a job.
     fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Fallback> {
         let drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
         let last = drafts.len() - 1;
@@ -219,12 +218,12 @@ impl PlanningContext<'_> {
     }
 }
 
-/// What a job is called: the beginning of its query.
+/// Returns a job's title: the beginning of its query.
 pub(crate) fn title_of(sql: &str) -> String {
     sql.trim().chars().take(TITLE_CHARS_MAX).collect()
 }
 
-/// The partitions into which so many bytes are shuffled.
+/// Returns the number of shuffle partitions for `total` bytes.
 fn shuffle_partitions(total: u64, target: u64) -> usize {
     if total < SMALL_BYTES.min(target) {
         return 1;

@@ -1,5 +1,4 @@
-//! DataFusion sessions: the one set of settings by which everything is
-//! planned and run, and the plain session that answers are compared with.
+//! Configures DataFusion's sessions for planning and for tasks, and a plain one for comparison.
 
 use std::num::NonZeroUsize;
 use std::path::Path;
@@ -26,21 +25,21 @@ use shoal_tables::snapshot::STORE_URL;
 use crate::config::EngineConfig;
 use crate::task::TaskMemory;
 
-/// A build side of a join up to this size is sent to every task instead of
-/// shuffling both sides. Each peer builds its hash table once.
+/// A join's build side up to this size is broadcast instead of shuffling both sides. Each peer builds its hash table
+/// once.
 const BROADCAST_BYTES_MAX: usize = 8 << 20;
 const BROADCAST_ROWS_MAX: usize = 500_000;
 
-/// The settings of every plan and task. They are a part of the engine's
-/// version: another value may give another order of float additions.
+/// Returns the settings of every plan and task. They are part of the engine's version, since another value may
+/// change the order of float additions.
 pub(crate) fn settings() -> SessionConfig {
     let mut config =
         SessionConfig::new().with_target_partitions(1).with_batch_size(BATCH_ROWS).with_information_schema(false);
     let options = config.options_mut();
     options.sql_parser.collect_spans = true;
 
-    // A task runs one partition alone; whatever makes partitions of one plan
-    // wait for or take work from each other must be off.
+    // A task runs one partition alone. Turn off every feature that makes partitions wait for each other or share
+    // work.
     options.execution.enable_file_stream_work_stealing = false;
     options.execution.enable_nlj_coordinated_fallback = false;
     options.optimizer.enable_dynamic_filter_pushdown = false;
@@ -48,8 +47,7 @@ pub(crate) fn settings() -> SessionConfig {
     options.optimizer.enable_topk_dynamic_filter_pushdown = false;
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
 
-    // Partitions are ours to make: scans come in groups, and a round robin
-    // would deal rows by arrival.
+    // Shoal makes the partitions: scans come in groups, and round robin would partition rows by arrival.
     options.optimizer.enable_round_robin_repartition = false;
     options.optimizer.repartition_file_scans = false;
     options.optimizer.preserve_file_partitions = 0;
@@ -62,14 +60,14 @@ pub(crate) fn settings() -> SessionConfig {
     options.optimizer.prefer_hash_join = true;
     options.optimizer.hash_join_single_partition_threshold = BROADCAST_BYTES_MAX;
     options.optimizer.hash_join_single_partition_threshold_rows = BROADCAST_ROWS_MAX;
-    // Half of a task's memory is free for merges as it is.
+    // Half of a task's memory is already free for merges.
     options.execution.sort_spill_reservation_bytes = 0;
-    // Picking rows one by one costs more than the rest of them.
+    // Decoding only the selected rows costs more than decoding all of them.
     options.execution.parquet.pushdown_filters = false;
     config
 }
 
-/// What a session shares with the engine or gets from its task.
+/// The resources that a session gets from the engine or from its task.
 pub(crate) struct SessionResources<'a> {
     pub store: Arc<dyn ObjectStore>,
     pub footers: Arc<FileMetadataCache>,
@@ -78,7 +76,7 @@ pub(crate) struct SessionResources<'a> {
     pub memory: Option<Arc<TaskMemory>>,
 }
 
-/// The runtime environment of one task or one planning.
+/// Builds the runtime environment for one task, or for planning one query.
 pub(crate) fn runtime_env(resources: &SessionResources<'_>) -> Result<Arc<RuntimeEnv>, DataFusionError> {
     let pool: Arc<dyn MemoryPool> = match &resources.memory {
         Some(memory) => Arc::clone(memory) as _,
@@ -98,7 +96,7 @@ pub(crate) fn runtime_env(resources: &SessionResources<'_>) -> Result<Arc<Runtim
     Ok(env)
 }
 
-/// Makes `store` the one from which tables are read.
+/// Registers `store` as the source of all tables.
 pub(crate) fn read_from(env: &RuntimeEnv, store: Arc<dyn ObjectStore>) -> Result<(), DataFusionError> {
     env.register_object_store(ObjectStoreUrl::parse(STORE_URL)?.as_ref(), store);
     Ok(())
@@ -110,7 +108,7 @@ fn disk(spill_dir: &Path, bytes_max: u64) -> DiskManagerBuilder {
         .with_max_temp_directory_size(bytes_max)
 }
 
-/// The state in which a query is planned.
+/// Builds the session state in which queries are planned.
 pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut rules = PhysicalOptimizer::new().rules;
     let after_join_selection = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
@@ -129,14 +127,13 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
         .build();
     volatile::register(&mut state, volatile::UNSEEDED);
     register_functions(&mut state);
-    // Without it, TIMESTAMP WITH TIME ZONE would be a time without one. It is
-    // set after the functions are made: to_timestamp() would promise a zone
-    // that it does not always give.
+    // Without this, TIMESTAMP WITH TIME ZONE would have no zone. It is set after the functions are created, or
+    // to_timestamp() would declare a zone that it does not always return.
     state.config_mut().options_mut().execution.time_zone = shoal_optimizer::UTC.parse().ok();
     state
 }
 
-/// The state in which a task runs: settings and functions, no planner.
+/// Builds the session state in which tasks run: settings and functions, without Shoal's planner rules.
 pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut state =
         SessionStateBuilder::new().with_config(settings()).with_runtime_env(env).with_default_features().build();
@@ -152,13 +149,13 @@ fn register_functions(state: &mut SessionState) {
     }
 }
 
-/// DataFusion by itself, for those who may not name it.
+/// A DataFusion session, for crates that may not depend on DataFusion.
 pub type PlainSession = SessionContext;
 
-/// A plain DataFusion session, as it comes, with `threads` partitions: what
-/// the engine's answers and times are compared with. It reads local files by
-/// DataFusion's own table providers and knows nothing of a mesh. Averages and
-/// quotients of decimals are as here: DataFusion cuts their digits.
+/// Returns a default DataFusion session with `threads` partitions, as a baseline for answers and times.
+///
+/// It reads local files through DataFusion's own table providers and knows no mesh. Averages and quotients of
+/// decimals follow Shoal's rules, because DataFusion truncates their digits.
 pub fn plain_session(threads: NonZeroUsize) -> SessionContext {
     let config = SessionConfig::new().with_target_partitions(threads.get()).with_information_schema(true);
     let mut state = SessionStateBuilder::new().with_config(config).with_default_features().build();

@@ -43,21 +43,21 @@ use budget::Account;
 use build_sides::{Built, is_shared, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
 
-/// What all tasks of an engine share.
+/// The state that all tasks of an engine share.
 pub(crate) struct WorkerContext {
     pub planner: Planner,
     pub functions: SessionState,
     pub columns: Arc<ColumnCache>,
     pub budget: Arc<Budget>,
     pub build_sides: BuildSides,
-    /// Filters of the keys that stages have published.
+    /// The Bloom filters of the join keys that stages have published.
     pub blooms: PerStage<Option<Arc<BloomFilter>>>,
     pub outputs: Arc<Outputs>,
     pub spill_dir: Arc<SpillDir>,
 }
 
 impl WorkerContext {
-    /// The context of a task: its environment, and the functions of all.
+    /// Builds a task's context from its own environment and the shared functions.
     fn context(&self, env: Arc<RuntimeEnv>) -> Result<TaskContext> {
         let context =
             Arc::into_inner(self.functions.task_ctx()).ok_or_else(|| Error::bug("a task's context is shared"))?;
@@ -81,25 +81,25 @@ struct Bound {
     account: Arc<Account>,
     store: Arc<SnapshotStore>,
     inputs: Arc<TaskInputs>,
-    /// How rows are dealt, and to which bucket the first deal goes.
+    /// Assigns rows to buckets, starting at `bucket_offset`.
     partitioner: Option<Partitioner>,
     bucket_offset: usize,
     buckets: usize,
     answer: bool,
     joins: Joins,
     join_keys: JoinKeys,
-    /// What the task reads, for messages.
+    /// The names of the files that the task reads, for error messages.
     reads: String,
 }
 
-/// What is done for the joins of a plan.
+/// How the joins of a plan get their hash tables.
 #[derive(Clone, Copy)]
 enum Joins {
     /// They share their hash tables with the other tasks of the stage.
     Shared,
-    /// They make their own, as random values are drawn anew in each task.
+    /// They build their own, since each task draws new random values.
     Own,
-    /// They only spill: in a query that runs whole, a recursion may run them again with other rows.
+    /// They only spill. In a single-task plan, a recursive query may run them again with other rows.
     AsPlanned,
 }
 
@@ -109,7 +109,7 @@ impl TaskRunner {
         let start = Instant::now();
         let budget = &self.worker.budget;
         let bound = self.bind(part).await?;
-        // Programs may run for hours, and nobody waits for that.
+        // A program may run for hours, so it must not block a task that needs to run alone.
         let has_program = bound.plan.exists(|node| Ok(node.downcast_ref::<ProgramExec>().is_some())).unwrap_or(false);
         let turn = if has_program { None } else { Some(budget.turn.read().await) };
         let beside_others = self.within_budget(bound).await?;
@@ -127,7 +127,7 @@ impl TaskRunner {
         Ok(report)
     }
 
-    /// Runs it once; `None` if the peer ran out of memory.
+    /// Runs the task once. Returns `None` if the peer ran out of memory.
     async fn within_budget(&self, bound: Bound) -> Result<Option<TaskReport>> {
         let account = Arc::clone(&bound.account);
         let report = self.execute(bound).await;
@@ -227,7 +227,7 @@ impl TaskRunner {
         Arc::new(TaskInputs::new(self.task.inputs.clone(), Arc::clone(&self.io), outputs))
     }
 
-    /// The plan with joins that share, stop and spill, and with stable sorts.
+    /// Adds shared hash tables, cancellation, Grace joins and stable sorts to a plan.
     async fn with_own_operators(
         &self,
         plan: Arc<dyn ExecutionPlan>,
@@ -322,7 +322,7 @@ impl TaskRunner {
     }
 }
 
-/// The plan below a repartition, and the dealer that does what it says.
+/// Splits a root repartition into its input and the equivalent partitioner.
 fn split_off_partitioner(root: &Arc<dyn ExecutionPlan>) -> Result<(Arc<dyn ExecutionPlan>, Option<Partitioner>)> {
     let Some(repartition) = root.downcast_ref::<RepartitionExec>() else {
         return Err(Error::bug("a stage that deals its rows has no repartition at its root"));
@@ -334,7 +334,7 @@ fn split_off_partitioner(root: &Arc<dyn ExecutionPlan>) -> Result<(Arc<dyn Execu
     Ok((Arc::clone(input), Some(partitioner)))
 }
 
-/// Pinned files in a few words.
+/// Names the files of snapshots briefly, for error messages.
 fn names(snapshots: &[FileSnapshot]) -> String {
     match snapshots {
         [] => "the query".into(),

@@ -1,9 +1,10 @@
+//! The tables and queries of the TPC-H benchmark.
+
 /// The tables of TPC-H, as its queries name them.
 pub const TPCH_TABLES: [&str; 8] =
     ["customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier"];
 
-/// The text of TPC-H query `number`, 1 to 22, with the specification's
-/// validation parameters; `None` for another number.
+/// Returns TPC-H query `number`, 1 to 22, with the specification's validation parameters. Other numbers give `None`.
 pub fn tpch_query(number: usize) -> Option<&'static str> {
     const QUERIES: [&str; 22] = [
         include_str!("../queries/tpch/q1.sql"),

@@ -1,4 +1,4 @@
-//! The exchange: what a task makes, kept until its consumers have read it.
+//! The exchange keeps a task's output until its consumers have read it.
 //!
 //! ```text
 //!  producer task                      consumer task

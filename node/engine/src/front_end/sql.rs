@@ -41,7 +41,7 @@ pub(crate) struct SqlQuery {
 }
 
 impl SqlQuery {
-    /// Returns the query within a statement, and what the statement wants of it.
+    /// Parses a statement. Returns the query inside it, and the kind of statement.
     pub(crate) fn parse(sql: &str) -> Result<(Box<Self>, StatementKind)> {
         let ParsedStatement { mut statement, kind } = parse(sql)?;
         desugar(&mut statement)?;

@@ -1,4 +1,11 @@
-//! Which partition of a stage reads what.
+//! Assigns buckets and file ranges to the partitions of a stage.
+//!
+//! ```text
+//! before                           after
+//! UnionExec: 6 partitions          UnionExec
+//!   scan: 2 partitions               scan                           tasks 0 and 1 read its file ranges
+//!   ExchangeReadExec: 4 partitions   ExchangeReadExec: offset 2     tasks 2 to 5 read buckets 2 to 5 of 6
+//! ```
 
 use std::sync::Arc;
 
@@ -13,7 +20,7 @@ use shoal_types::{StageId, StageInput};
 
 use super::cut_into_stages::{partitions, read_whole};
 
-/// A range of a pinned file.
+/// A byte range of a file snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FileRange {
     pub key: String,
@@ -21,27 +28,26 @@ pub(super) struct FileRange {
     pub end: u64,
 }
 
-/// A stage's plan with its readers in their places.
+/// A stage's plan, with the inputs and file ranges that its partitions read.
 pub(super) struct Placed {
     pub plan: Arc<dyn ExecutionPlan>,
     pub inputs: Vec<StageInput>,
     pub reads: Vec<Vec<FileRange>>,
-    /// Producers, with the bucket of the reader's first partition and the
-    /// number of buckets.
+    /// For each producer: the bucket of the reader's first partition, and the number of buckets.
     pub dealt: Vec<(StageId, usize, usize)>,
 }
 
-/// Where in the stage a node is run.
+/// The partitions of the stage that run a node.
 #[derive(Clone, Copy)]
 enum Place {
-    /// Its partition `p` is run by partition `offset + p` of the stage.
+    /// Partition `offset + p` of the stage runs the node's partition `p`.
     At(usize),
-    /// Its one partition is run by every partition of the stage.
+    /// Every partition of the stage runs the node's only partition.
     Everywhere,
 }
 
-/// Finds the place of every leaf. Partition numbers differ between a node
-/// and its stage only below unions, whose branches come one after the other.
+/// Assigns every leaf to partitions of the stage. A node's partition numbers differ from the stage's only below a
+/// union, whose branches are numbered consecutively.
 pub(super) fn place(plan: &Arc<dyn ExecutionPlan>) -> Result<Placed, String> {
     let total = partitions(plan);
     let mut placer = Placer { total, inputs: Vec::new(), reads: vec![Vec::new(); total], dealt: Vec::new() };
@@ -131,7 +137,7 @@ impl Placer {
     }
 }
 
-/// The files that each partition of a leaf reads.
+/// Returns the file ranges that each partition of a leaf reads.
 pub(super) fn file_ranges(leaf: &dyn ExecutionPlan) -> Vec<Vec<FileRange>> {
     if let Some(scan) = leaf.downcast_ref::<RecordScanExec>() {
         let scan = &scan.scan;

@@ -1,4 +1,4 @@
-//! Plans as bytes: DataFusion's encoding, and ours for our own nodes.
+//! Encodes and decodes plans: DataFusion's encoding, extended for Shoal's own nodes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -33,16 +33,16 @@ use shoal_types::{StageId, wire};
 
 use super::cut_into_stages::orderings;
 
-/// What our nodes need besides their bytes, where a plan is decoded.
+/// Encodes Shoal's nodes, and binds decoded ones to a task's store, inputs and seed.
 #[derive(Debug)]
 pub(crate) struct ShoalCodec {
     store: Arc<SnapshotStore>,
     inputs: Option<Arc<TaskInputs>>,
     runner: Option<Arc<Runner>>,
     seed: u64,
-    /// Calls of volatile functions decoded so far: each gets its own seed.
+    /// The number of volatile function calls decoded so far. Each gets its own seed.
     calls: AtomicU64,
-    /// Whether what was encoded draws random values or does more than give rows.
+    /// Whether an encoded plan draws random values or has side effects.
     is_once: AtomicBool,
 }
 
@@ -74,13 +74,13 @@ pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> 
     physical_plan_to_bytes_with_proto_converter(Arc::clone(plan), codec, &DeduplicatingProtoConverter {})
 }
 
-/// The plan in `bytes`, its leaves bound to what `codec` has.
+/// Decodes a plan, and binds its leaves to the resources of `codec`.
 pub(crate) fn decode_plan(bytes: &[u8], context: &TaskContext, codec: &ShoalCodec) -> DfResult<Arc<dyn ExecutionPlan>> {
     let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &CheckedArithmeticDecoder)?;
     with_sanitized_statistics(plan, context)
 }
 
-/// Decodes arithmetic as what fails on overflow, which the encoding does not say.
+/// Makes decoded arithmetic fail on overflow, since the encoding loses that flag.
 struct CheckedArithmeticDecoder;
 
 impl PhysicalProtoConverterExtension for CheckedArithmeticDecoder {
@@ -118,7 +118,7 @@ impl PhysicalProtoConverterExtension for CheckedArithmeticDecoder {
     }
 }
 
-/// One of our nodes.
+/// The encoding of one of Shoal's own nodes.
 #[derive(Serialize, Deserialize)]
 enum Node {
     Read(Read),
@@ -139,7 +139,7 @@ struct Read {
     fetch: Option<u64>,
     schema: Vec<u8>,
     partitions: u32,
-    /// The expressions by which the partitions were dealt, if they were.
+    /// The keys of the hash partitioning, if there is one.
     hash: Option<Vec<Vec<u8>>>,
     orderings: Vec<Vec<Sort>>,
     merge: Option<Vec<Sort>>,
@@ -211,7 +211,7 @@ impl PhysicalExtensionCodec for ShoalCodec {
 
     fn try_encode_udf(&self, function: &ScalarUDF, buf: &mut Vec<u8>) -> DfResult<()> {
         if volatile::is_volatile(function.name()) {
-            // A mark, so that the decoder asks us and not its registry.
+            // This marker makes the decoder ask the codec instead of its function registry.
             buf.push(1);
             self.is_once.store(true, Ordering::Relaxed);
         }
@@ -226,12 +226,12 @@ impl PhysicalExtensionCodec for ShoalCodec {
 }
 
 impl ShoalCodec {
-    /// Whether all that was encoded gives the same rows each time, and does nothing else.
+    /// Whether all encoded plans give the same rows each time and have no side effects.
     pub(super) fn is_repeatable(&self) -> bool {
         !self.is_once.load(Ordering::Relaxed)
     }
 
-    /// Whether what was decoded draws random values.
+    /// Whether a decoded plan draws random values.
     pub(crate) fn has_drawn(&self) -> bool {
         self.calls.load(Ordering::Relaxed) > 0
     }

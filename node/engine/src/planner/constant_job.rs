@@ -13,7 +13,7 @@ use super::fragment::{Fragment, FragmentBody, JoinKeys, StageFragment};
 use super::{Planner, title_of};
 
 impl Planner {
-    /// A job whose answer is these rows, which are known without one.
+    /// Returns a job whose answer is the given rows.
     pub(crate) fn constant_job(
         &self,
         title: &str,

@@ -1,4 +1,12 @@
-//! Cutting a physical plan into stages.
+//! Cuts a physical plan into stages, wherever rows move between partitions.
+//!
+//! ```text
+//! before                             after
+//! AggregateExec: FinalPartitioned    stage 1: AggregateExec: FinalPartitioned
+//!   RepartitionExec: Hash(k, 4)                 ExchangeReadExec: bucket of stage 0
+//!     AggregateExec: Partial         stage 0: AggregateExec: Partial, into 4 buckets by Hash(k)
+//!       scan                                    scan
+//! ```
 
 use std::sync::Arc;
 
@@ -18,26 +26,25 @@ use super::distributable;
 use super::fragment::JoinKeys;
 use super::semi_join_reduction::Reduction;
 
-/// A task merges the rows of at most this many others, as it holds some of
-/// each in memory.
+/// A task merges at most this many producers, since it holds some rows of each in memory.
 const MERGE_WIDTH: usize = 32;
 
-/// A stage before it is written down.
+/// A stage before it is encoded.
 pub(super) struct StageDraft {
     pub plan: Arc<dyn ExecutionPlan>,
-    /// How rows are dealt to buckets; `None`: all go into one.
+    /// How rows are partitioned into buckets. With `None`, all go into one.
     pub partitioning: Option<Partitioning>,
     pub join_keys: JoinKeys,
     pub inputs: Vec<StageInput>,
     /// The files that each partition reads: key and byte range.
     pub reads: Vec<Vec<assign_partitions::FileRange>>,
-    /// The bucket of the consumer's first partition, and how many there are.
+    /// The bucket of the consumer's first partition, and the number of buckets.
     pub bucket_offset: usize,
     pub buckets: usize,
 }
 
 impl StageDraft {
-    /// The operators of a stage, one in each line.
+    /// Formats the stage's operators, one on each line.
     pub(super) fn display(&self) -> String {
         let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);
         match self.join_keys {
@@ -53,12 +60,10 @@ impl StageDraft {
     }
 }
 
-/// The stages of a plan, every producer before its consumer; the answer is
-/// the partitions of the last, one after the other. An error says why the
-/// plan cannot be cut.
+/// Cuts a plan into stages, every producer before its consumer. An error says why the plan cannot be cut.
 ///
-/// Partitions that are sorted each by itself are merged, unless the plan
-/// `is_in_order` as it is.
+/// The answer is the last stage's partitions, concatenated. Individually sorted partitions are merged first, unless
+/// `is_in_order` says that they already follow each other.
 pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
     let mut splitter = Splitter { drafts: Vec::new() };
     let mut root = splitter.cut(&plan)?;
@@ -78,7 +83,7 @@ struct Splitter {
 }
 
 impl Splitter {
-    /// The part of the plan that stays in the stage of its consumer.
+    /// Cuts off the stages below `plan`, and returns the part that stays in the consumer's stage.
     fn cut(&mut self, plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
         let children = match Reduction::of(plan) {
             Some(reduction) => self.cut_reduced(&reduction)?,
@@ -105,9 +110,9 @@ impl Splitter {
         Ok(node)
     }
 
-    /// The readers of a join's sides, of which one is filtered by the keys of the other.
+    /// Cuts both sides of a semi-join reduction, and returns their readers.
     fn cut_reduced(&mut self, reduction: &Reduction) -> Result<Vec<Arc<dyn ExecutionPlan>>, String> {
-        // Each side is a repartition, so the stage that ends last deals its rows.
+        // Each side is a repartition, so the newest stage is the one that partitions its rows.
         let source = self.cut(&reduction.source)?;
         let publisher = self.drafts.len() - 1;
         self.drafts[publisher].join_keys = JoinKeys::Published;
@@ -138,8 +143,7 @@ impl Splitter {
         Ok(read(producer, gather, None, Arc::clone(repartition.properties())))
     }
 
-    /// Build sides that every task of the stage would read become stages,
-    /// so that they are made once.
+    /// Turns broadcast build sides into stages, so that each is computed once and not in every task.
     fn cut_build_sides(&mut self, node: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
         let mut children: Vec<_> = node.children().into_iter().cloned().collect();
         if children.len() < 2 || partitions(&node) == 1 {
@@ -159,7 +163,7 @@ impl Splitter {
         replace_children_if_necessary(node, children).map_err(odd)
     }
 
-    /// A stage of `child`, and the reader of all its rows in one partition.
+    /// Makes `child` a stage, and returns a reader of all its rows in one partition.
     fn gather(
         &mut self,
         child: Arc<dyn ExecutionPlan>,
@@ -182,8 +186,7 @@ impl Splitter {
         Ok(read(producer, gather, fetch, properties(1)))
     }
 
-    /// Ends a stage: its readers learn which buckets are theirs, and the
-    /// producers into how many they deal.
+    /// Ends a stage. Assigns buckets to its readers, and tells each producer how many buckets to write.
     fn finish(&mut self, plan: Arc<dyn ExecutionPlan>, partitioning: Option<Partitioning>) -> Result<StageId, String> {
         let Placed { plan, inputs, reads, dealt } = assign_partitions::place(&plan)?;
         for (producer, offset, total) in dealt {
@@ -206,7 +209,7 @@ impl Splitter {
     }
 }
 
-/// For each input, whether every partition of the node reads it whole.
+/// Returns, for each input, whether every partition of the node reads all of it.
 pub(super) fn read_whole(node: &dyn ExecutionPlan) -> Vec<bool> {
     let count = node.children().len();
     if count < 2 {
@@ -259,7 +262,7 @@ fn odd(error: DataFusionError) -> String {
     error.strip_backtrace()
 }
 
-/// The orderings that a plan's rows are known to have.
+/// Returns the orderings that a plan's rows are known to have.
 pub(super) fn orderings(properties: &PlanProperties) -> Vec<LexOrdering> {
     properties.eq_properties.oeq_class().iter().cloned().collect()
 }

@@ -1,5 +1,7 @@
-//! The nodes of which one partition depends on one partition of each input
-//! (or on a build side that is read whole), and what they are called.
+//! Lists the operators that may run in a stage, and their names in stage titles.
+//!
+//! An operator qualifies if each of its partitions depends on one partition of each input, or on a broadcast build
+//! side.
 
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -12,7 +14,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use shoal_arrow::batches::has_dictionary;
 
-/// Known good: node, and its name in titles (empty: not worth a mention).
+/// The distributable operators, each with its word in titles. An empty word is left out.
 const KNOWN: [(&str, &str); 33] = [
     ("AggregateExec", "aggregate"),
     ("ClearEquivalencesExec", ""),
@@ -49,7 +51,7 @@ const KNOWN: [(&str, &str); 33] = [
     ("WindowAggExec", "window"),
 ];
 
-/// Whether a node may be a part of a stage; why not, if it may not.
+/// Checks that a node may be part of a stage. An error gives the reason why not.
 pub(super) fn check(node: &dyn ExecutionPlan) -> Result<(), String> {
     let name = node.name();
     if !KNOWN.iter().any(|(known, _)| *known == name) {
@@ -93,9 +95,9 @@ impl Partitions for dyn ExecutionPlan + '_ {
     }
 }
 
-/// What a stage does, in a few words: its nodes from the leaves to the root.
+/// Returns a short title for a stage: its operators from the leaves to the root.
 pub(super) fn title(plan: &dyn ExecutionPlan) -> String {
-    /// Words of a title; the rest is left to EXPLAIN.
+    /// A title has at most this many words. `EXPLAIN` shows the rest.
     const WORDS_MAX: usize = 6;
     let mut words: Vec<&str> = Vec::new();
     collect(plan, &mut words);
@@ -118,8 +120,7 @@ fn collect<'a>(plan: &'a dyn ExecutionPlan, words: &mut Vec<&'a str>) {
     }
 }
 
-/// Whether a window function of the plan leaves out some of its rows, by
-/// FILTER, IGNORE NULLS or DISTINCT: the encoding of a plan does not say so.
+/// Whether a window function skips rows by `FILTER`, `IGNORE NULLS` or `DISTINCT`. The plan encoding loses these.
 pub(super) fn has_filtered_windows(plan: &LogicalPlan) -> DfResult<bool> {
     let narrows = |expr: &Expr| match expr {
         Expr::WindowFunction(function) => {

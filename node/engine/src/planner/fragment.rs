@@ -1,4 +1,4 @@
-//! Fragments: the bytes that hold everything a task of a stage needs.
+//! A fragment is an encoded stage: everything that its tasks need to run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use super::reuse_stages::Written;
 use super::roundtrip_check::find_difference;
 use super::{Fallback, PlanningContext, distributable};
 
-/// A stage as its tasks get it.
+/// A stage in the form that is sent to its tasks.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Fragment {
-    /// The version of the engine that made it: no other can read it.
+    /// The version of the engine that planned it. No other version can read it.
     pub engine: String,
     pub part: FragmentBody,
 }
@@ -30,15 +30,14 @@ pub(crate) struct Fragment {
 pub(crate) enum FragmentBody {
     Stage(StageFragment),
     SingleTask(SingleTaskFragment),
-    /// The same, with this done to its rows.
+    /// A single-task plan, and the programs that run on its rows.
     SingleTaskProgram(SingleTaskFragment, Vec<Work>),
 }
 
 /// One stage of a plan that was cut.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct StageFragment {
-    /// The plan in DataFusion's encoding. Where rows are dealt to several
-    /// partitions of the consumer, its root is the repartition that says how.
+    /// The plan in DataFusion's encoding. If the output is partitioned, the root is the repartition that says how.
     pub plan: Bytes,
     pub is_partitioned: bool,
     pub join_keys: JoinKeys,
@@ -49,13 +48,13 @@ pub(crate) struct StageFragment {
     pub snapshots: Vec<FileSnapshot>,
 }
 
-/// The part of a stage in a semi-join reduction. Its keys are those by which it deals its rows.
+/// A stage's role in a semi-join reduction. The join keys are its partitioning keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum JoinKeys {
     Unused,
     /// Its tasks keep their keys beside their rows.
     Published,
-    /// It may drop rows whose keys this input has not published.
+    /// Its tasks may drop rows whose keys this input has not published.
     FilteredBy(usize),
 }
 
@@ -64,11 +63,11 @@ pub(crate) enum JoinKeys {
 pub(crate) struct SingleTaskFragment {
     pub source: QuerySource,
     pub tables: Vec<TableSnapshot>,
-    /// When it was planned, in µs since the epoch: what `now()` gives.
+    /// The value of `now()`: the time of planning, in µs since the epoch.
     pub now_us: i64,
 }
 
-/// Writes a stage down, and makes sure that what is read back is the same plan.
+/// Encodes a stage, and checks that it decodes to the same plan.
 pub(super) fn stage_plan(draft: &StageDraft, context: &PlanningContext<'_>, answer: bool) -> Result<Written, Fallback> {
     let whole = |what: String| Fallback::SingleTask(what);
     let root: Arc<dyn ExecutionPlan> = match &draft.partitioning {

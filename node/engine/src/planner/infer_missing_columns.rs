@@ -1,4 +1,4 @@
-//! Columns that a query names and no sample of a JSON table had.
+//! Searches JSON tables for columns that a query names but sampling did not find.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use shoal_types::Result;
 
 use super::{Fallback, Planner, PlanningContext, title_of};
 
-/// A table of more bytes is not looked through: a slip of the pen is to be told soon.
+/// Larger tables are not searched, so that a typo is reported quickly.
 const BYTES_MAX: u64 = 4 << 30;
 
-/// The names that a query has and its tables do not, if that is what the error says.
+/// Returns the unknown names that a planning error reports, if any.
 pub(super) fn names(error: &DataFusionError) -> Vec<String> {
     let schema = match error.find_root() {
         DataFusionError::SchemaError(schema, _) => schema,
@@ -31,16 +31,16 @@ pub(super) fn names(error: &DataFusionError) -> Vec<String> {
         _ => return Vec::new(),
     };
     let SchemaError::FieldNotFound { field, .. } = schema.as_ref() else { return Vec::new() };
-    // What stands before a dot may be a column with fields.
+    // The name before a dot may be a struct column.
     let before = field.relation.as_ref().map(|relation| relation.table().to_owned());
     [field.name.clone()].into_iter().chain(before).collect()
 }
 
-/// Reads the JSON tables of which samples alone were read, for members of these names.
+/// Scans the JSON tables whose schemas come from samples, for members with these names.
 ///
 /// # Errors
-/// [`WrongGuess`](shoal_types::Error::WrongGuess) where there is one: the query
-/// can be planned with it then.
+/// [`WrongGuess`](shoal_types::Error::WrongGuess) if a member is found. The query can then be planned again with
+/// that column.
 pub(super) async fn look_for(
     planner: &Planner,
     names: Vec<String>,

@@ -34,7 +34,7 @@ impl Planner {
         task: Option<(&Arc<TaskMemory>, u64)>,
     ) -> Result<(Session, Arc<SnapshotStore>, LogicalPlan)> {
         let (mut failure, mut missing) = (None, Vec::new());
-        // Columns without a value are text, and numbers where text does not do.
+        // Columns without any value are tried as text first, then as integers.
         for unseen in [DataType::Utf8View, DataType::Int64] {
             let memory = task.map(|(memory, _)| Arc::clone(memory));
             let (mut state, store, text_fallbacks, has_unseen) =
@@ -65,8 +65,8 @@ impl Planner {
         Err(failure.unwrap_or_else(|| Error::bug("a query was not planned")))
     }
 
-    /// A session in which the tables can be planned with: in as many
-    /// partitions as their bytes ask for, or for a task, in one.
+    /// Opens a session with the tables registered. Their size decides the partition count; a single-task plan has
+    /// one partition.
     pub(super) async fn open_session(
         &self,
         tables: &[TableSnapshot],
@@ -117,8 +117,7 @@ fn check_is_query(plan: &LogicalPlan) -> Result<()> {
     Ok(())
 }
 
-/// Makes a table known under its name, and the schema and catalog in which
-/// the query looks for it.
+/// Registers a table, and creates its catalog and schema if they are missing.
 pub(super) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
     let defaults = &state.config_options().catalog;
     let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);

@@ -1,4 +1,4 @@
-//! Changes to a finished physical plan before it is cut or run.
+//! Rewrites a finished physical plan before it is cut into stages or run.
 
 use std::sync::Arc;
 
@@ -13,11 +13,18 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use shoal_exec::operators::{OrderedCoalesceExec, may_broadcast};
 
-/// First rows that a sort with a limit keeps in memory.
+/// A sort with a limit keeps at most this many rows in memory.
 const TOP_ROWS_MAX: usize = 100_000;
 
-/// Puts the probe side of a join into one partition where its tasks would
-/// have to know of each other's matches.
+/// Coalesces a join's probe side if its tasks would otherwise need each other's matches.
+///
+/// ```text
+/// before                      after
+/// NestedLoopJoinExec: Left    NestedLoopJoinExec: Left
+///   build                       build
+///   probe: 8 partitions         CoalescePartitionsExec
+///                                 probe: 8 partitions
+/// ```
 pub(super) fn coalesce_probe_side(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let shared = if let Some(join) = node.downcast_ref::<HashJoinExec>() {
@@ -39,8 +46,13 @@ pub(super) fn coalesce_probe_side(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<
     .data()
 }
 
-/// Sorts everything where so many first rows are wanted that they may not fit
-/// into memory: keeping only the first rows never spills.
+/// Replaces a large top-k with a full sort and a limit, because a top-k never spills.
+///
+/// ```text
+/// before                     after
+/// SortExec: fetch=500000     LocalLimitExec: fetch=500000
+///                              SortExec
+/// ```
 pub(super) fn spill_large_top_k(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| {
         let Some(sort) = node.downcast_ref::<SortExec>() else { return Ok(Transformed::no(node)) };
@@ -55,8 +67,14 @@ pub(super) fn spill_large_top_k(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dy
     .data()
 }
 
-/// Makes a plan that runs in one task give its rows in the same order every
-/// time: partitions one after the other, equal rows by partition.
+/// Makes the row order of a single-task plan deterministic. Partitions are concatenated in order, and the earlier
+/// partition wins a tie in a merge.
+///
+/// ```text
+/// before                     after
+/// CoalescePartitionsExec     OrderedCoalesceExec
+///   UnionExec                  UnionExec
+/// ```
 pub(super) fn for_one_task(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     let plan = spill_large_top_k(plan)?
         .transform_up(|node| {

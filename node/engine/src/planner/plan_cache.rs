@@ -1,3 +1,5 @@
+//! Caches the plans of queries whose tables have not changed.
+
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{Expr, ScalarFunction};
@@ -8,10 +10,10 @@ use shoal_types::{ChunkId, FragmentId, JobPlan, Result, StagePlan, wire};
 
 use super::PreparedQuery;
 
-/// Bytes of plans that are kept.
+/// The cache holds at most this many bytes of plans.
 const BYTES_MAX: u64 = 32 << 20;
 
-/// Plans of queries, for when they are asked again while their tables have not changed.
+/// Maps a query and its table snapshots to the job that was planned for them.
 pub(crate) struct PlanCache(Option<Cache<FragmentId, JobPlan, Bytes>>);
 
 #[derive(Clone)]
@@ -36,7 +38,7 @@ impl Default for PlanCache {
 }
 
 impl PlanCache {
-    /// What a plan follows from: the query, and the contents of its tables.
+    /// Hashes the inputs of planning: the query, the task memory and the table snapshots.
     pub(super) fn key(query: &PreparedQuery, task_memory_bytes: u64) -> Result<FragmentId> {
         let of = (&query.source, task_memory_bytes, &query.tables);
         Ok(FragmentId::of(&wire::encode(&of)?))
@@ -53,7 +55,7 @@ impl PlanCache {
     }
 }
 
-/// Whether a plan is the same at another time: `now()` and `random()` are not.
+/// Whether a plan calls only immutable functions, unlike `now()` and `random()`.
 pub(super) fn is_time_independent(plan: &LogicalPlan) -> DfResult<bool> {
     let mut timeless = true;
     plan.apply_with_subqueries(|node| {

@@ -23,7 +23,7 @@ pub(crate) struct PreparedQuery {
 }
 
 impl PreparedQuery {
-    /// The files of all tables.
+    /// Returns the file snapshots of all tables.
     pub(crate) fn snapshots(&self) -> impl Iterator<Item = &FileSnapshot> {
         self.tables.iter().flat_map(|table| &table.snapshots)
     }

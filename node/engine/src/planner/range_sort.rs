@@ -1,5 +1,13 @@
-//! Large sorts: rows are dealt by ranges of their keys, so that every task
-//! sorts one part of the answer, and the parts only have to follow each other.
+//! Partitions a large sort by key ranges, so that no final merge is needed.
+//!
+//! Each task sorts one range, and the answer is the ranges in order. A sampling job finds the split points.
+//!
+//! ```text
+//! before                          after
+//! SortPreservingMergeExec: [k]    SortExec: [k]
+//!   SortExec: [k]                   RepartitionExec: Range(k)
+//!     scan                            scan
+//! ```
 
 use std::sync::Arc;
 
@@ -24,10 +32,10 @@ use shoal_types::Result;
 use super::cut_into_stages::partitions;
 use super::{Fallback, PlanningContext};
 
-/// One task merges the rows of fewer sorted partitions than this.
+/// With fewer sorted partitions than this, one task merges them.
 const PARTITIONS_MIN: usize = 8;
 
-/// Ranges that a sort has at most.
+/// A sort has at most this many ranges.
 const RANGES_MAX: usize = 512;
 
 /// The share of a task's memory that a range should take. A sort may use half,
@@ -37,19 +45,18 @@ const RANGE_PERCENT: u64 = 44;
 /// Smaller ranges cost more to exchange than to spill.
 const RANGE_BYTES_MIN: u64 = 8 << 20;
 
-/// With fewer ranges than this, as where a key has few values, merging is as good.
+/// With fewer ranges than this, as when a key has few values, a merge is as good.
 const RANGES_MIN: usize = 4;
 
-/// Rows of each partition that the ranges are drawn from: its first ones, so
-/// that little is read twice.
+/// The sample takes this many rows of each partition. It takes the first ones, so that little is read twice.
 const SAMPLED_ROWS: usize = 1_000;
 
 /// Nodes below a sort that are cheap to run for a sample.
 const CHEAP: [&str; 6] =
     ["CoalesceBatchesExec", "CooperativeExec", "DataSourceExec", "FilterExec", "ProjectionExec", "RecordScanExec"];
 
-/// The plan, its last sort cut into ranges if that pays. Its partitions are
-/// then the answer in order.
+/// Partitions the plan's final sort by range; `None` if that does not pay. The new plan's partitions, concatenated,
+/// are the sorted answer.
 pub(super) async fn plan_range_sort(
     context: &PlanningContext<'_>,
     plan: &Arc<dyn ExecutionPlan>,
@@ -73,8 +80,7 @@ pub(super) async fn plan_range_sort(
     Ok(Some(with_ranges(plan, &ranges).map_err(planning_error)?))
 }
 
-/// The sort of the whole answer, if that is what comes last: below its merge,
-/// and projections around that.
+/// Finds the sort of the whole answer: at the root, below only its merge and projections.
 fn last_sort(plan: &Arc<dyn ExecutionPlan>, is_merged: bool) -> Option<&SortExec> {
     if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
         return last_sort(projection.input(), is_merged);
@@ -92,7 +98,7 @@ fn is_large_scan(plan: &Arc<dyn ExecutionPlan>) -> bool {
     partitions(plan) >= PARTITIONS_MIN && is_cheap(plan)
 }
 
-/// As many ranges as partitions, or more if each can then be sorted in memory.
+/// Returns one range for each partition, or more if each range then fits into memory.
 fn ranges_of(rows: &Arc<dyn ExecutionPlan>, task_memory_bytes: u64) -> usize {
     let estimate = || {
         let statistics = StatisticsContext::new().compute(rows.as_ref(), &StatisticsArgs::new()).ok()?;
@@ -104,7 +110,7 @@ fn ranges_of(rows: &Arc<dyn ExecutionPlan>, task_memory_bytes: u64) -> usize {
     usize::try_from(fitting).unwrap_or(usize::MAX).max(partitions(rows)).min(RANGES_MAX)
 }
 
-/// The keys of the first rows of every partition.
+/// Returns a plan that reads the sort keys of each partition's first rows.
 fn sample_of(sort: &SortExec) -> DfResult<Arc<dyn ExecutionPlan>> {
     let first_rows = |leaf: Arc<dyn ExecutionPlan>| Arc::new(LocalLimitExec::new(leaf, SAMPLED_ROWS)) as _;
     let rows = with_leaf(sort.input(), &first_rows)?;
@@ -125,11 +131,11 @@ fn with_leaf(
     }
 }
 
-/// Keys that cut the rows into `ranges` parts, as even as the sample tells.
+/// Chooses keys that split the sample evenly into `ranges` parts.
 fn split_points(sort: &SortExec, sampled: &RecordBatch, ranges: usize) -> DfResult<Vec<SplitPoint>> {
     let (mut fields, mut columns) = (Vec::new(), Vec::new());
     for (key, column) in sort.expr().iter().zip(sampled.columns()) {
-        // Answers have plainer types than plans.
+        // The sample arrives as an answer, whose types are plainer than the plan's.
         let data_type = key.expr.data_type(&sort.input().schema())?;
         columns.push(cast(column, &data_type)?);
         fields.push(SortField::new_with_options(data_type, key.options));
@@ -139,14 +145,14 @@ fn split_points(sort: &SortExec, sampled: &RecordBatch, ranges: usize) -> DfResu
     let mut order: Vec<usize> = (0..count).collect();
     order.sort_by(|one, other| keys.row(*one).cmp(&keys.row(*other)));
     let mut points: Vec<usize> = (1..ranges).filter_map(|at| order.get(at * count / ranges).copied()).collect();
-    // Nothing comes before the first key.
+    // A split at the smallest key would make an empty range.
     points.retain(|row| keys.row(*row) > keys.row(order[0]));
     points.dedup_by(|one, other| keys.row(*one) == keys.row(*other));
     let point = |row: usize| columns.iter().map(|column| ScalarValue::try_from_array(column, row)).collect();
     points.into_iter().map(|row| DfResult::<Vec<_>>::map(point(row), SplitPoint::new)).collect()
 }
 
-/// The plan without the merge of its last sort, over rows that are dealt by range.
+/// Removes the final merge, and puts a range repartition below the sort.
 fn with_ranges(plan: &Arc<dyn ExecutionPlan>, ranges: &Partitioning) -> DfResult<Arc<dyn ExecutionPlan>> {
     if let Some(sort) = plan.downcast_ref::<SortExec>() {
         let dealt = RepartitionExec::try_new(Arc::clone(sort.input()), ranges.clone())?;

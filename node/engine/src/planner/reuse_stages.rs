@@ -1,4 +1,11 @@
-//! Equal stages run once, such as those of a `WITH` that is read several times.
+//! Runs identical stages once, such as those of a `WITH` query that is read several times.
+//!
+//! ```text
+//! before                       after
+//! stage 0: scan t, by k        stage 0: scan t, by k
+//! stage 1: scan t, by k        stage 1: join of 0 and 0
+//! stage 2: join of 0 and 1
+//! ```
 
 use std::sync::Arc;
 
@@ -11,25 +18,24 @@ use shoal_types::{Result, StageId, StageInput, StagePlan};
 
 use super::cut_into_stages::StageDraft;
 
-/// A stage that is written down.
+/// An encoded stage.
 pub(super) struct Written {
     pub stage: StagePlan,
-    /// Whether one run of it may stand for two: it draws no random values, and
-    /// does nothing but give rows.
+    /// Whether one run can replace two: the stage draws no random values and has no side effects.
     pub is_repeatable: bool,
 }
 
-/// The stages of a job, each once.
+/// Collects the stages of a job without duplicates.
 #[derive(Default)]
 pub(super) struct ReusedStages {
     pub stages: Vec<StagePlan>,
     repeatable: Vec<bool>,
-    /// The stage that gives the rows of each draft.
+    /// For each draft so far, the stage that produces its rows.
     given_by: Vec<StageId>,
 }
 
 impl ReusedStages {
-    /// The draft, reading the stages that give the rows of its producers.
+    /// Points a draft's inputs at the stages that remain after deduplication.
     pub(super) fn redirected(&self, mut draft: StageDraft) -> Result<StageDraft> {
         if self.given_by.len() == self.stages.len() {
             return Ok(draft);
@@ -44,7 +50,7 @@ impl ReusedStages {
         Ok(draft)
     }
 
-    /// Adds the stage of the next draft; `false` if an earlier one is equal.
+    /// Adds the next draft's stage. Returns `false` if an identical earlier stage is reused.
     pub(super) fn add(&mut self, written: Written) -> bool {
         let Written { stage, is_repeatable } = written;
         let mut earlier = self.stages.iter().zip(&self.repeatable);

@@ -1,4 +1,4 @@
-//! Whether a plan is still the same after it was written down and read back.
+//! Checks that a plan is unchanged after encoding and decoding.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, displayable};
 
-/// What is not the same in two plans that should be.
+/// Describes the first difference between two plans, if there is one.
 pub(super) fn find_difference(one: &Arc<dyn ExecutionPlan>, other: &Arc<dyn ExecutionPlan>) -> Option<String> {
     let [one_lines, other_lines] = [one, other].map(|plan| {
         let mut lines = Vec::new();
@@ -26,8 +26,8 @@ pub(super) fn find_difference(one: &Arc<dyn ExecutionPlan>, other: &Arc<dyn Exec
     fields.map(|(one, other)| format!("column '{one}' became '{other}'"))
 }
 
-/// The nodes of a plan with their depths, but for what its encoding may lose
-/// or add without another answer.
+/// Lists a plan's nodes with their depths. It omits details that the encoding may change without changing the
+/// answer.
 fn describe(plan: &Arc<dyn ExecutionPlan>, depth: usize, lines: &mut Vec<(usize, String)>) {
     let mut plan = plan;
     while let Some(projection) = plan.downcast_ref::<ProjectionExec>().filter(|projection| gives_its_input(projection))
@@ -44,8 +44,8 @@ fn describe(plan: &Arc<dyn ExecutionPlan>, depth: usize, lines: &mut Vec<(usize,
     plan.children().into_iter().for_each(|child| describe(child, depth + 1, lines));
 }
 
-/// Whether a projection only says that columns may be NULL, as a union puts it
-/// over its inputs. Decoding a union puts in another.
+/// Whether a projection only marks columns as nullable. A union puts one above its inputs, and decoding the union
+/// adds another.
 fn gives_its_input(projection: &ProjectionExec) -> bool {
     let input = projection.input().schema();
     let same = |(at, item): (usize, &ProjectionExpr)| {
@@ -61,9 +61,8 @@ fn gives_its_input(projection: &ProjectionExec) -> bool {
     projection.expr().len() == input.fields().len() && projection.expr().iter().enumerate().all(same)
 }
 
-/// Whether some keys of an aggregate are the same in all rows: it then counts on
-/// the order of the others alone. Readers of other stages do not know that, and
-/// need not.
+/// Whether an aggregate has constant keys, and so relies on the order of its other keys alone. Exchange readers do
+/// not know of constants, and need not.
 fn has_constant_keys(aggregate: &AggregateExec) -> bool {
     let known = aggregate.input().equivalence_properties();
     aggregate.group_expr().input_exprs().iter().any(|key| known.is_expr_constant(key).is_some())

@@ -1,5 +1,10 @@
-//! Scalar subqueries that do not depend on the rows around them: each is run
-//! as a job of its own first, and its value put in its place.
+//! Runs each uncorrelated scalar subquery as its own job, and substitutes its value.
+//!
+//! ```text
+//! before                                 after
+//! Filter: x > (SELECT avg(x) FROM t)     Filter: x > 12.5
+//!   TableScan: t                           TableScan: t
+//! ```
 
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result as DfResult, ScalarValue};
@@ -14,13 +19,13 @@ use shoal_types::{Error, Result};
 
 use super::{Fallback, PlanningContext};
 
-/// Scalar subqueries that one query may have.
+/// A query with more scalar subqueries than this runs in one task.
 const SUBQUERIES_MAX: usize = 64;
 
-/// Scalar subqueries of one query that run at the same time.
+/// At most this many scalar subqueries of one query run at once.
 const SUBQUERIES_AT_ONCE: usize = 4;
 
-/// The plan with the values of its uncorrelated scalar subqueries in their place.
+/// Replaces a plan's uncorrelated scalar subqueries with their values.
 pub(super) async fn evaluate_scalar_subqueries(
     context: &PlanningContext<'_>,
     plan: LogicalPlan,
@@ -47,8 +52,7 @@ pub(super) async fn evaluate_scalar_subqueries(
     Ok(substituted(plan, &values).map_err(planning_error)?)
 }
 
-/// The outermost uncorrelated scalar subqueries; those within them come up
-/// when they are planned themselves.
+/// Collects the outermost uncorrelated scalar subqueries. Nested ones are evaluated when their parent is planned.
 fn collect(plan: &LogicalPlan, found: &mut Vec<Subquery>) -> DfResult<()> {
     plan.apply(|node| {
         node.apply_expressions(|expr| {
@@ -81,7 +85,7 @@ fn is_uncorrelated(subquery: &Subquery) -> bool {
 }
 
 async fn value_of(context: &PlanningContext<'_>, subquery: &Subquery) -> Result<ScalarValue, Fallback> {
-    // The second row is there to be complained about.
+    // A second row is read only to report it as an error.
     let plan = LogicalPlanBuilder::from(LogicalPlan::clone(&subquery.subquery))
         .limit(0, Some(2))
         .and_then(LogicalPlanBuilder::build)

@@ -1,8 +1,16 @@
-//! Semi-join reduction: which side of a shuffled join filters the other.
+//! Semi-join reduction: chooses the side of a shuffled join that filters the other.
 //!
-//! The side with few rows runs first and publishes its keys. The other drops
-//! rows without a partner before it shuffles them (`run/join_keys`). A wrong
-//! guess here costs time, and changes no row.
+//! The smaller side runs first and publishes its keys. The other side drops unmatched rows before it shuffles them
+//! (`task/join_keys.rs`). A wrong estimate costs time but changes no row.
+//!
+//! ```text
+//! before                            after
+//! HashJoinExec: Partitioned         stage 2: HashJoinExec of stages 0 and 1
+//!   RepartitionExec: Hash(k)        stage 0: small, by Hash(k); publishes its keys
+//!     small
+//!   RepartitionExec: Hash(k)        stage 1: large, by Hash(k); Bloom filter: keys of stage 0
+//!     large
+//! ```
 
 use std::sync::Arc;
 
@@ -20,14 +28,14 @@ use shoal_arrow::bloom::BLOOM_KEYS_MAX;
 use super::assign_partitions::file_ranges;
 use super::cut_into_stages::partitions;
 
-/// Bytes of a file for each row, as a rule of thumb.
+/// The assumed size of a row in a file.
 const ROW_BYTES: f64 = 40.0;
 
-/// Shares of rows that a condition or a grouping leaves.
+/// The assumed selectivities of conditions and groupings.
 const FEW: f64 = 0.1;
 const SOME: f64 = 0.4;
 
-/// The sides of a join, each a repartition by its keys.
+/// The two sides of a reduced join. Each is a repartition by its keys.
 pub(super) struct Reduction {
     /// The side that publishes its keys.
     pub source: Arc<dyn ExecutionPlan>,
@@ -37,7 +45,7 @@ pub(super) struct Reduction {
 }
 
 impl Reduction {
-    /// `None` if the node is no shuffled join, or a filter is unlikely to pay.
+    /// Returns `None` if the node is not a shuffled join, or a filter is unlikely to pay.
     pub(super) fn of(node: &Arc<dyn ExecutionPlan>) -> Option<Self> {
         let join = node.downcast_ref::<HashJoinExec>()?;
         if *join.partition_mode() != PartitionMode::Partitioned || join.null_aware {
@@ -55,7 +63,7 @@ impl Reduction {
         }
         let source = match is_dealt(source, &by) {
             true => Arc::clone(source),
-            // It has the partitions already, but must be a stage of its own to run first.
+            // The side is already partitioned, but must be a stage of its own to run first.
             false if source.output_ordering().is_none() => {
                 Arc::new(RepartitionExec::try_new(Arc::clone(source), by).ok()?)
             }
@@ -81,11 +89,11 @@ fn is_dealt(plan: &Arc<dyn ExecutionPlan>, by: &Partitioning) -> bool {
     plan.downcast_ref::<RepartitionExec>().is_some_and(|repartition| repartition.partitioning() == by)
 }
 
-/// A guess at the rows of a plan. It goes by bytes, which files of all formats have.
+/// Estimates a plan's row count from file sizes, which every format has.
 #[derive(Clone, Copy)]
 struct Size {
     unfiltered: f64,
-    /// The share that conditions let through.
+    /// The selectivity of the plan's conditions.
     share: f64,
 }
 
@@ -108,7 +116,7 @@ impl Size {
             return Self { unfiltered: bytes as f64 / ROW_BYTES, share: 1.0 };
         };
         match plan.downcast_ref::<FilterExec>() {
-            // HAVING looks for exceptions.
+            // `HAVING` usually selects few groups.
             Some(filter) if is_grouped(filter.input()) => Self { share: input.share * FEW, ..input },
             Some(filter) => Self { share: input.share * share_of(filter.predicate()), ..input },
             None if is_grouped(plan) => Self { unfiltered: input.unfiltered * SOME, ..input },
@@ -120,7 +128,7 @@ impl Size {
         self.unfiltered * self.share
     }
 
-    /// Whether its keys are likely to lack many of the other's, or cost little to try.
+    /// Whether this side's keys probably filter out much of the other side, or are cheap to try.
     fn reduces(self, other: Self) -> bool {
         let times = if self.share <= SOME { 2.0 } else { 100.0 };
         self.rows() * times < other.rows() && self.rows() * FEW < BLOOM_KEYS_MAX as f64

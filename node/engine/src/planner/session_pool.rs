@@ -1,5 +1,4 @@
-//! Sessions for planning, kept for the next query: making one registers
-//! hundreds of functions.
+//! Pools planning sessions, because creating one registers hundreds of functions.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,22 +13,22 @@ use object_store::memory::InMemory;
 
 use crate::session::{SessionResources, planning_state, read_from, runtime_env};
 
-/// Sessions that wait for a query, at most.
+/// The pool keeps at most this many idle sessions.
 const IDLE_MAX: usize = 8;
 
-/// The sessions in which no query is planned.
+/// The pool of idle sessions.
 #[derive(Clone, Default)]
 pub(crate) struct Sessions(Arc<Mutex<Vec<SessionState>>>);
 
 /// The session of one query.
 pub(crate) struct Session {
     state: SessionState,
-    /// Where it goes afterwards. That of a task goes nowhere: it has the task's memory.
+    /// The pool that the session returns to. A task's session is not pooled, since it holds the task's memory.
     home: Option<Sessions>,
 }
 
 impl Sessions {
-    /// A session without tables, which plans into `partitions` as of `now`.
+    /// Returns a session without tables, set to `partitions` partitions and the time `now`.
     pub(super) fn open(
         &self,
         resources: &SessionResources<'_>,

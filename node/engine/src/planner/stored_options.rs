@@ -1,7 +1,6 @@
-//! Options that a put has given for its file: `shoal put --read "delim => ';'"`.
+//! Applies the read options that were stored with a file: `shoal put --read "delim => ';'"`.
 //!
-//! They are kept beside the object's manifest as they were written, and count
-//! wherever a query does not say itself how the file is read.
+//! The options are kept as text with the object's manifest. They apply when a query gives no options of its own.
 
 use datafusion::sql::sqlparser::ast::{Expr, FunctionArguments};
 use datafusion::sql::sqlparser::parser::Parser;
@@ -13,7 +12,7 @@ use shoal_tables::scan::Compression;
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, Format, Manifest, Result};
 
-/// Refuses options with which a file of that name and format cannot be read.
+/// Checks that the options are valid for a file of this name and format.
 pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()> {
     if text.len() > Manifest::READING_BYTES_MAX {
         let what = format!("the options for '{name}' have {} bytes", text.len());
@@ -35,11 +34,10 @@ pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()
     parsed(kind, text).map(drop)
 }
 
-/// Whether the first line of such a file names its columns, where that is said,
-/// and how many lines are above it.
+/// Returns whether CSV options declare a header line, if they say, and how many lines they skip above it.
 ///
 /// # Errors
-/// [`Error::Invalid`] where these are no options of a CSV.
+/// [`Error::Invalid`] if the text is not a list of CSV options.
 pub fn lines_above_rows(reading: &str) -> Result<(Option<bool>, usize)> {
     Ok(parsed(TableKind::Csv, reading)?.header_and_skipped_lines())
 }
@@ -98,7 +96,7 @@ pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile
         },
         (kind, ..) => kind,
     };
-    // Those of another format than the query reads it as are not for it.
+    // Options for another format than the one that the query reads are ignored.
     if let Ok(options) = parsed(kind, &reading) {
         reference.options = options;
     }

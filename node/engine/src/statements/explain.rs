@@ -19,10 +19,9 @@ pub(super) async fn plan(
     planner.constant_job(query.parsed.text(), &plan_rows(&planned)?, planning)
 }
 
-/// The text of a job's plan: a row per line, with the number of its stage.
+/// Formats a job's plan as one row for each line, with its stage number.
 ///
-/// Scalar subqueries have been run by then: the plan that follows from their
-/// values is the one that is shown.
+/// Scalar subqueries have already run, so the plan shows their values.
 fn plan_rows(planned: &Planned) -> Result<RecordBatch> {
     let mut numbers = Vec::new();
     let mut lines = Vec::new();

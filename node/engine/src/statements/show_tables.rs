@@ -25,7 +25,7 @@ pub(super) async fn rows(
         })
 }
 
-/// What of a folder or the mesh is one line of SHOW TABLES.
+/// One row of `SHOW TABLES`: a file or a folder.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Listed {
     formats: Vec<&'static str>,
@@ -33,11 +33,11 @@ struct Listed {
     bytes: i64,
 }
 
-/// Folders below each other that are looked into where no prefix is named.
+/// The patterns that are listed first: files, and files one folder down.
 const LOCAL_PATTERNS: [&str; 2] = ["*", "*/*"];
 
-/// The files of the folder, or the objects of the mesh: each by its name, and
-/// those in folders below by the folder's, under which they are one table.
+/// Lists local files or the mesh's objects by name. Files in a subfolder count as one table, under the folder's
+/// name.
 async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTreeMap<String, Listed>> {
     let prefix = below.map_or_else(String::new, |below| format!("{}/", below.trim_end_matches('/')));
     let mut files: Vec<TableFile> = Vec::new();
@@ -56,7 +56,7 @@ async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTr
             Err(error) => return Err(error),
         }
     }
-    // What a query cannot read by its name is no table.
+    // A file that a query cannot read by name is not a table.
     files.retain(|file| format_of(file) != Format::Bytes);
     if let (Some(below), true) = (below, files.is_empty()) {
         return Err(Error::not_found(

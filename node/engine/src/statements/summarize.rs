@@ -1,4 +1,4 @@
-//! `SUMMARIZE`: figures of each column of a query.
+//! `SUMMARIZE`: statistics for each column of a query.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::describe::schema_of_query;
 use crate::planner::{Planner, PreparedQuery, title_of};
 
-/// Quartiles are exact for tables up to this size. They hold all numbers in memory.
+/// Quartiles are exact for tables up to this size. Exact quartiles hold all values in memory.
 const EXACT_BYTES_MAX: u64 = 32 << 20;
 
-/// Plans a query that computes the figures. `subquery` is the text of `query` without the keyword.
+/// Plans a query that computes the statistics. `subquery` is the text of `query` without the keyword.
 pub(super) async fn plan(
     planner: &Planner,
     query: &PreparedQuery,
@@ -30,8 +30,8 @@ pub(super) async fn plan(
     Ok(JobPlan { title: title_of(query.parsed.text()), ..job })
 }
 
-/// The query that gives the figures of each column of another, in one pass
-/// over its rows: one row of aggregates, turned into one for each column.
+/// Writes the SQL that summarizes the query `of` in one pass. It computes one row of aggregates, and unnests it into
+/// a row for each column.
 fn summary(of: &str, schema: &SchemaRef, quantile: &str) -> String {
     let mut aggregates = vec!["count(*) AS n".to_owned()];
     let mut rows = Vec::new();
@@ -85,7 +85,7 @@ fn summary(of: &str, schema: &SchemaRef, quantile: &str) -> String {
         "null_percentage",
     ];
     let outputs: Vec<String> = names.iter().map(|name| format!("figures['{name}'] AS {name}")).collect();
-    // The line break ends a comment in the other query.
+    // The line break ends a trailing comment in the inner query.
     format!(
         "SELECT {} FROM (SELECT unnest(make_array({})) AS figures FROM (SELECT {} FROM ({of}\n) AS source) AS sums) AS rows",
         outputs.join(", "),
@@ -119,7 +119,7 @@ impl Figures {
         match data_type {
             data_type if data_type.is_numeric() => {
                 let value = format!("CAST({column} AS DOUBLE)");
-                // It counts no floats, but their texts.
+                // `approx_distinct` does not take floats, so it counts their text.
                 let unique = match data_type.is_floating() {
                     true => format!("approx_distinct(CAST({column} AS VARCHAR))"),
                     false => format!("approx_distinct({column})"),

@@ -1,8 +1,8 @@
-//! The memory that all tasks of a peer share with its cache of columns.
+//! The memory budget that a peer's tasks share with its column cache.
 //!
-//! The cache gives way to tasks. A task that finds the rest taken stops and
-//! runs again alone. It does not spill instead: spilling changes the order in
-//! which floats are added, so only the query's own limit may cause it.
+//! The cache shrinks to make room for tasks. If memory is still short, a task stops and runs again alone. It does
+//! not spill instead: spilling changes the order in which floats are added, so only the query's own limit may cause
+//! it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,14 +11,14 @@ use shoal_tables::parquet_scan::ColumnCache;
 use shoal_types::{Error, PeerId};
 use tokio::sync::RwLock;
 
-/// What the operators of all tasks may hold together.
+/// Limits the memory that the operators of all tasks hold together.
 #[derive(Debug)]
 pub(crate) struct Budget {
     peer: PeerId,
     bytes: u64,
     used: Mutex<u64>,
     columns: Arc<ColumnCache>,
-    /// Running tasks share it; one that needs all the memory holds it alone.
+    /// Running tasks hold this lock shared. A task that needs all the memory holds it exclusively.
     pub(super) turn: RwLock<()>,
 }
 
@@ -27,7 +27,7 @@ impl Budget {
         Self { peer, bytes, used: Mutex::new(0), columns, turn: RwLock::new(()) }
     }
 
-    /// Changes what is in use; returns whether that is within the budget.
+    /// Updates the bytes in use, and returns whether they are within the budget.
     fn change(&self, change: impl FnOnce(u64) -> u64) -> bool {
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         *used = change(*used);
@@ -35,7 +35,7 @@ impl Budget {
         *used <= self.bytes
     }
 
-    /// The error of a task that does not fit even alone.
+    /// Returns the error for a task that does not fit even alone.
     pub(super) fn exceeded(&self) -> Error {
         let (peer, mib) = (self.peer.short(), self.bytes >> 20);
         Error::invalid(
@@ -45,7 +45,7 @@ impl Budget {
     }
 }
 
-/// One run of a task, as the budget sees it.
+/// Charges one run of a task to the budget.
 #[derive(Debug)]
 pub(crate) struct Account {
     budget: Arc<Budget>,
@@ -57,7 +57,7 @@ impl Account {
         Arc::new(Self { budget: Arc::clone(budget), is_refused: AtomicBool::new(false) })
     }
 
-    /// Takes memory if the peer has it. After one refusal, all are refused.
+    /// Reserves memory if the peer has it. After one refusal, every later request is refused.
     pub(super) fn try_take(&self, bytes: usize) -> bool {
         let is_granted = self.take(bytes) && !self.is_refused();
         if !is_granted {
@@ -67,7 +67,7 @@ impl Account {
         is_granted
     }
 
-    /// Counts memory in any case; returns whether the peer has it.
+    /// Reserves memory unconditionally, and returns whether it is within the budget.
     pub(super) fn take(&self, bytes: usize) -> bool {
         self.budget.change(|used| used + bytes as u64)
     }
@@ -76,7 +76,7 @@ impl Account {
         self.budget.change(|used| used - bytes as u64);
     }
 
-    /// Whether it was ever refused memory. The rows of such a run are not used.
+    /// Whether this run was ever refused memory. The rows of such a run are discarded.
     pub(super) fn is_refused(&self) -> bool {
         self.is_refused.load(Ordering::Relaxed)
     }

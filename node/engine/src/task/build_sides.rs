@@ -1,7 +1,15 @@
-//! Build sides of joins that several tasks of a stage read whole.
+//! Shares the hash tables of broadcast joins among the tasks of a stage.
 //!
-//! The first task on a peer makes the hash table, and the others wait for it.
-//! A side that turns out too large is not shared: each task joins it in parts.
+//! The first task on a peer builds the hash table, and the others wait for it. A build side that proves too large is
+//! not shared: each task joins it in parts.
+//!
+//! ```text
+//! before                         after
+//! HashJoinExec: CollectLeft      HashJoinExec: CollectLeft    reuses the peer's hash table
+//!   ExchangeReadExec: all          BuildSideExec              records the range and Bloom filter of the keys
+//!   scan                             ExchangeReadExec: all
+//!                                  scan                       skips rows that cannot match them
+//! ```
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,11 +37,10 @@ use shoal_types::{JobId, TaskSpec};
 
 use super::per_stage::PerStage;
 
-/// A shared hash table takes at most this share of a task's memory.
+/// A shared hash table takes at most a task's memory divided by this.
 const SHARED_SHARE: u64 = 3;
 
-/// Joins without a probe side whose hash tables are made, by the input of the
-/// stage that they were made of.
+/// Joins that hold a finished hash table and no probe side, by the stage input that they were built from.
 pub(super) type Built = BTreeMap<usize, Arc<HashJoinExec>>;
 
 /// The hash tables of broadcast joins; `None` for those that are too large.
@@ -41,7 +48,7 @@ pub(super) type Built = BTreeMap<usize, Arc<HashJoinExec>>;
 pub(crate) struct BuildSides(PerStage<Option<Arc<HashJoinExec>>>);
 
 impl BuildSides {
-    /// The hash tables of a task's broadcast joins, made now if no other task has.
+    /// Returns the hash tables of a task's broadcast joins, and builds those that no other task has built.
     pub(super) async fn of(
         &self,
         task: &TaskSpec,
@@ -63,7 +70,7 @@ impl BuildSides {
         Ok(built)
     }
 
-    /// Frees the memory of all; tasks make them again.
+    /// Frees all hash tables. Tasks rebuild them on demand.
     pub(super) fn clear(&self) {
         self.0.clear();
     }
@@ -73,16 +80,16 @@ impl BuildSides {
     }
 }
 
-/// The input of the stage that is a join's build side, if tasks can share it.
-/// A join that marks rows of it as matched cannot.
+/// Returns the stage input that is a join's build side, if tasks can share it. They cannot if the join marks build
+/// rows as matched.
 fn broadcast_input(join: &HashJoinExec) -> Option<usize> {
     let reader = join.left().downcast_ref::<ExchangeReadExec>()?;
     let may_share = *join.partition_mode() == PartitionMode::CollectLeft && may_broadcast(*join.join_type());
     (may_share && reader.broadcast && !join.null_aware).then_some(reader.input)
 }
 
-/// Makes the hash table of a join by joining it with nothing; `None` if it
-/// needs more than `bytes_max`.
+/// Builds a join's hash table by running it with an empty probe side. Returns `None` if the table needs more than
+/// `bytes_max`.
 async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) -> DfResult<Option<Arc<HashJoinExec>>> {
     let (side, probe) = BuildSideExec::of(join)?;
     let room = Arc::new(Room { bytes_max, bytes: AtomicU64::new(0) });
@@ -102,8 +109,7 @@ fn build_side(join: &HashJoinExec) -> Option<&BuildSideExec> {
     join.left().downcast_ref()
 }
 
-/// The plan of one task, whose joins take the hash tables that are `built`, and
-/// tell the scans of their probe sides which keys they look for.
+/// Makes a task's joins use the hash tables in `built`, and passes their key ranges to the probe-side scans.
 pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> DfResult<Arc<dyn ExecutionPlan>> {
     let plan = plan.transform_up(|node| {
         let Some(join) = node.downcast_ref::<HashJoinExec>() else { return Ok(Transformed::no(node)) };
@@ -113,7 +119,7 @@ pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> D
         let known = broadcast_input(join).and_then(|input| built.get(&input));
         let mut probe = Arc::clone(join.right());
         let join = match known {
-            // It keeps the hash table, whatever it is joined with.
+            // The join keeps its hash table when its probe side is replaced.
             Some(known) => {
                 for key in build_side(known).into_iter().flat_map(|side| &side.keys) {
                     probe = narrowed(&probe, key.partner, &key.range)?.unwrap_or(probe);
@@ -130,16 +136,16 @@ pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> D
     plan.data()
 }
 
-/// The build side of a join. At its end it tells the least and greatest keys.
+/// Passes a join's build side through, and publishes the range of its keys at the end.
 #[derive(Debug)]
 struct BuildSideExec {
     input: Arc<dyn ExecutionPlan>,
     keys: Vec<Key>,
-    /// There if tasks share the hash table.
+    /// Set if tasks share the hash table.
     shared: Option<Arc<Room>>,
 }
 
-/// The bytes of a hash table, against the most that it may have.
+/// The size of a hash table, and its limit.
 #[derive(Debug)]
 struct Room {
     bytes_max: u64,
@@ -157,7 +163,7 @@ impl Room {
     }
 }
 
-/// A key of which a scan on the probe side wants to know the range.
+/// A join key whose range filters a scan on the probe side.
 #[derive(Debug, Clone)]
 struct Key {
     expr: Arc<dyn PhysicalExpr>,
@@ -167,7 +173,7 @@ struct Key {
 }
 
 impl BuildSideExec {
-    /// The build side of a join, and its probe side, which knows of the ranges.
+    /// Wraps a join's build side. Also returns the probe side, with its scans connected to the key ranges.
     fn of(join: &HashJoinExec) -> DfResult<(Self, Arc<dyn ExecutionPlan>)> {
         let (input, mut probe) = (Arc::clone(join.left()), Arc::clone(join.right()));
         let mut keys = Vec::new();
@@ -195,7 +201,7 @@ impl BuildSideExec {
     }
 }
 
-/// Whether rows of the probe side without a partner play no part.
+/// Whether the join ignores probe rows that have no match.
 fn drops_unmatched(join: &HashJoinExec) -> bool {
     let drops = match join.join_type() {
         JoinType::Inner | JoinType::Left | JoinType::LeftSemi | JoinType::LeftMark | JoinType::RightSemi => true,
@@ -268,12 +274,12 @@ impl ExecutionPlan for BuildSideExec {
     }
 }
 
-/// What has been seen of a key.
+/// Accumulates the minimum, maximum and hashes of a join key.
 struct Seen {
     key: Key,
     least: MinAccumulator,
     greatest: MaxAccumulator,
-    /// `None` if they are too many.
+    /// `None` if there are too many.
     hashes: Option<Vec<u32>>,
 }
 

@@ -1,8 +1,4 @@
-//! The keys of one side of a shuffled join, on their way to the other.
-//!
-//! ```text
-//! source stage ─▶ KeyWriter ─▶ hashes beside each output ─▶ one Bloom filter on each peer ─▶ target stage
-//! ```
+//! Carries the keys of one side of a shuffled join to the other side, as a Bloom filter.
 
 use std::sync::Arc;
 
@@ -21,10 +17,10 @@ use shoal_arrow::error::external;
 use shoal_exec::exchange::{BucketWriter, KEYS_BUCKET, Output, Outputs, SpillDir, TaskInputs};
 use shoal_tables::parquet_scan::{KeyRange, narrowed};
 
-/// A task publishes up to this many times its even share of the keys of a filter.
+/// A task publishes at most this many times its even share of a filter's keys.
 const SKEW_MAX: usize = 2;
 
-/// Hashes of keys. A NULL stands for too many of them.
+/// Returns the schema of published key hashes. A NULL means that there were too many.
 fn schema() -> SchemaRef {
     Arc::new(Schema::new(vec![Field::new("hash", DataType::UInt32, true)]))
 }
@@ -32,13 +28,13 @@ fn schema() -> SchemaRef {
 /// Collects the keys of one task's rows.
 pub(super) struct KeyWriter {
     keys: Vec<Arc<dyn PhysicalExpr>>,
-    /// `None` once they are too many.
+    /// `None` once there are too many.
     hashes: Option<Vec<u32>>,
     hashes_max: usize,
 }
 
 impl KeyWriter {
-    /// For one of so many tasks.
+    /// Creates the writer for one of `tasks` tasks.
     pub(super) fn new(keys: Vec<Arc<dyn PhysicalExpr>>, tasks: usize) -> Self {
         Self { keys, hashes: Some(Vec::new()), hashes_max: BLOOM_KEYS_MAX * SKEW_MAX / tasks.max(SKEW_MAX) }
     }
@@ -61,7 +57,7 @@ impl KeyWriter {
     }
 }
 
-/// The filter of the keys that an input has published; `None` if they are too many.
+/// Builds a Bloom filter of the keys that an input has published. Returns `None` if there are too many.
 pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<BloomFilter>>> {
     let mut batches = inputs.in_order(inputs.producers(input)?, KEYS_BUCKET, &schema());
     let mut hashes = Vec::new();
@@ -75,14 +71,14 @@ pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResul
     Ok(Some(Arc::new(BloomFilter::of(&hashes))))
 }
 
-/// The plan with the filter in the scan that its key comes from, if there is one.
+/// Pushes the filter into the scan that produces its key. Returns `None` if that is not possible.
 pub(super) fn in_scan(
     plan: &Arc<dyn ExecutionPlan>,
     keys: &[Arc<dyn PhysicalExpr>],
     bloom: &Arc<BloomFilter>,
 ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
     let [key] = keys else { return Ok(None) };
-    // An outer join makes NULL of a row that its scan drops, and NULL may be a key.
+    // An outer join turns a row that its scan drops into NULLs, and NULL may be a key.
     let keeps_unmatched = |node: &Arc<dyn ExecutionPlan>| {
         Ok(node.downcast_ref::<HashJoinExec>().is_some_and(|join| join.join_type().is_outer()))
     };

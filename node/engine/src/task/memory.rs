@@ -1,3 +1,5 @@
+//! The memory pool of one task.
+
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -8,12 +10,10 @@ use datafusion::execution::memory_pool::{
 
 use super::budget::Account;
 
-/// The memory that the operators of one task may use.
+/// Limits the memory that the operators of one task use.
 ///
-/// Those that spill share one half of it equally. When one of them spills, it
-/// first merges what it holds, and that takes about as much again. DataFusion's
-/// own pool gives them everything, and a sort of long texts then fails where it
-/// should spill.
+/// Operators that can spill share one half equally. Before one spills, it merges what it holds, which takes about as
+/// much again. DataFusion's own pool gives them everything, so a sort of long texts fails where it should spill.
 #[derive(Debug)]
 pub(crate) struct TaskMemory {
     bytes: usize,

@@ -1,4 +1,4 @@
-//! Values that a peer makes once for all tasks of a stage.
+//! Caches values that a peer computes once for all tasks of a stage.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,10 +7,10 @@ use datafusion::common::Result as DfResult;
 use shoal_types::{InputPin, JobId, StageId, TaskSpec};
 use tokio::sync::OnceCell;
 
-/// Values that are kept, the oldest dropped first. A job's go with it.
+/// The cache holds this many values and evicts the oldest first. Releasing a job drops its values.
 const KEPT_MAX: usize = 64;
 
-/// Values that are made of one input of a stage.
+/// Caches one value for each input of a stage.
 #[derive(Debug)]
 pub(crate) struct PerStage<T>(Mutex<VecDeque<Entry<T>>>);
 
@@ -21,7 +21,7 @@ struct Key {
     job: JobId,
     stage: StageId,
     input: usize,
-    /// A job that is planned again has stages of the same numbers, but other attempts.
+    /// A replanned job has the same stage numbers, but other attempts.
     pins: Option<Vec<InputPin>>,
 }
 
@@ -32,8 +32,8 @@ impl<T> Default for PerStage<T> {
 }
 
 impl<T> PerStage<T> {
-    /// The value of an input. Tasks wait for the one that makes it; if that
-    /// fails or is cancelled, the next one tries.
+    /// Returns the value for an input, and computes it if needed. Other tasks wait meanwhile. If the computation
+    /// fails or is cancelled, the next task tries.
     pub(super) async fn get_or_make(
         &self,
         task: &TaskSpec,

@@ -1,9 +1,8 @@
-//! Gives a consumer the same batches, however they came to it.
+//! Gives a consumer the same batches, whether they were in memory, spilled or sent.
 //!
-//! Floats are added batch by batch, so the borders between batches are a part
-//! of the answer. A batch is split when it is too large for a frame, or when
-//! memory runs short before it is full. The producer notes the rows of each
-//! batch, and the consumer puts the parts together again.
+//! Floats are added batch by batch, so batch boundaries affect the answer. A batch is split when it is too large for
+//! a frame, or when memory runs short before it is full. The producer records each batch's row count, and the
+//! consumer reassembles the parts.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,31 +12,31 @@ use arrow::compute::concat_batches;
 use arrow::datatypes::{Schema, SchemaRef};
 use shoal_types::{Error, Result};
 
-/// The key in a schema's metadata under which the rows of each batch travel.
+/// The schema metadata key that carries the row count of each batch.
 const BATCH_ROWS_KEY: &str = "shoal:batch_rows";
 
-/// The schema with which a bucket of such batches is sent.
+/// Returns the schema with the row count of each batch in its metadata.
 pub(super) fn announcing(schema: &Schema, batch_rows: &[usize]) -> SchemaRef {
     let rows: Vec<String> = batch_rows.iter().map(usize::to_string).collect();
     let metadata = HashMap::from([(BATCH_ROWS_KEY.to_owned(), rows.join(" "))]);
     Arc::new(Schema::new_with_metadata(schema.fields().clone(), metadata))
 }
 
-/// Puts the parts of a bucket's batches together.
+/// Reassembles a bucket's batches from their parts.
 pub(super) struct BatchBoundaries {
     batch_rows: std::vec::IntoIter<usize>,
     parts: Vec<RecordBatch>,
 }
 
 impl BatchBoundaries {
-    /// Those of a bucket that was sent with this schema.
+    /// Reads the boundaries from the schema that a bucket was sent with.
     pub(super) fn announced(schema: &Schema) -> Self {
         let words = schema.metadata().get(BATCH_ROWS_KEY).into_iter().flat_map(|rows| rows.split(' '));
         let batch_rows: Vec<usize> = words.map_while(|rows| rows.parse().ok()).collect();
         Self { batch_rows: batch_rows.into_iter(), parts: Vec::new() }
     }
 
-    /// Takes a part; gives the batch that it completes.
+    /// Adds a part, and returns the batch if it is now complete.
     pub(super) fn push(&mut self, part: RecordBatch, schema: &SchemaRef) -> Result<Option<RecordBatch>> {
         let bad = |what: String| Error::BadFrame { what };
         self.parts.push(part);

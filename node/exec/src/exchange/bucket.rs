@@ -1,3 +1,5 @@
+//! Writes a task's output into buckets, one for each consumer.
+
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -13,12 +15,11 @@ use super::outputs::{Bucket, MemoryShare, Output, Outputs};
 use super::size::row_bytes;
 use super::spill::{SpillDir, SpillWriter};
 
-/// Rows of a bucket are put together into batches of about this many bytes
-/// (or [`BATCH_ROWS`] rows): smaller ones cost more than they hold.
+/// A bucket's rows are concatenated into batches of about this many bytes (or [`BATCH_ROWS`] rows). Smaller batches
+/// have too much overhead.
 pub(crate) const BATCH_BYTES_TARGET: usize = 1 << 20;
 
-/// A task spills no less than this at once, so that each bucket gets a piece
-/// that is worth a read.
+/// A task spills at least this much at once, so that each bucket gets a piece worth a disk read.
 const SPILL_BYTES_MIN: u64 = 16 << 20;
 
 /// Collects a task's rows by bucket, spilling when memory is short.
@@ -35,10 +36,10 @@ pub struct BucketWriter {
 #[derive(Default)]
 struct Open {
     bucket: Bucket,
-    /// Small pieces, not yet put together.
+    /// Small pieces that are not yet concatenated.
     pieces: Vec<RecordBatch>,
     piece_bytes: usize,
-    /// The batch that is being filled, with what was spilled of it.
+    /// The size of the current batch, including its spilled part.
     batch_rows: usize,
     batch_bytes: usize,
     rows: u64,
@@ -55,8 +56,7 @@ impl BucketWriter {
     pub fn push(&mut self, bucket: usize, batch: RecordBatch) -> Result<()> {
         let mut rest = batch;
         loop {
-            // With a row more than operators take at once, a batch is worked on
-            // in two parts, and each counts the memory of both.
+            // Operators process a larger batch in two slices, and each slice is charged the memory of both.
             let room = BATCH_ROWS - self.buckets.get(bucket).map_or(0, |open| open.batch_rows);
             if rest.num_rows() <= room {
                 return self.add(bucket, rest);
@@ -91,7 +91,7 @@ impl BucketWriter {
         Ok(())
     }
 
-    /// The finished output, with rows and bytes per bucket.
+    /// Returns the finished output, with the rows and bytes of each bucket.
     pub fn finish(mut self) -> Result<(Output, Vec<u64>, Vec<u64>)> {
         for bucket in 0..self.buckets.len() {
             self.end_batch(bucket)?;
@@ -162,7 +162,7 @@ impl BucketWriter {
     }
 }
 
-/// One batch of all rows, holding on to no more memory than they need.
+/// Concatenates pieces into one batch that holds no more memory than its rows need.
 fn together(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
     match pieces {
         [one] => compact(one),

@@ -1,4 +1,4 @@
-//! Batches that hold on to no more memory than their rows need.
+//! Compacts batches, so that they hold no more memory than their rows need.
 
 use std::sync::Arc;
 
@@ -6,15 +6,15 @@ use arrow::array::{Array, ArrayRef, AsArray, MutableArrayData, RecordBatch, Reco
 use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 
-/// The same rows, in buffers of their own where they are views of larger ones.
+/// Copies the columns that are slices of larger buffers.
 pub(crate) fn compact(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
     let columns = batch.columns().iter().map(own).collect();
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(batch.schema(), columns, &options)
 }
 
-/// The column, in buffers of its own where it is a view of larger ones. Bitmaps
-/// are copied in any case: their last byte may have bits of other rows.
+/// Copies a column if it is a slice of larger buffers. Bitmaps are always copied: their last byte may hold bits of
+/// other rows.
 fn own(column: &ArrayRef) -> ArrayRef {
     match column.data_type() {
         DataType::Utf8View => {

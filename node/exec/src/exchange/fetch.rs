@@ -1,4 +1,4 @@
-//! Outputs on their way from another peer.
+//! Fetches outputs from another peer.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,14 +11,14 @@ use shoal_ports::FrameStream;
 use shoal_types::{Error, Result};
 use tokio::sync::mpsc;
 
-/// Frames of one peer that wait to be read.
+/// The number of frames that are read ahead from one peer.
 const FRAMES_AHEAD: usize = 4;
 
-/// The frames of several outputs, each followed by an empty one.
+/// Receives the frames of several outputs. An empty frame ends each output.
 pub(super) struct Fetch(Arc<Mutex<mpsc::Receiver<Result<Bytes>>>>);
 
 impl Fetch {
-    /// Receives frames until they end or nobody reads them any more.
+    /// Receives frames in the background, until they end or the reader is dropped.
     pub(super) fn start(frames: BoxFuture<'static, Result<FrameStream>>, fetched_bytes: Arc<AtomicU64>) -> Self {
         let (to_reader, arrived) = mpsc::channel(FRAMES_AHEAD);
         let mut frames = stream::once(frames).try_flatten().chain(stream::iter([Ok(Bytes::new())]));
@@ -37,7 +37,7 @@ impl Fetch {
         Self(Arc::new(Mutex::new(arrived)))
     }
 
-    /// The frames of the next output. Those before it must have been read to their end.
+    /// Returns the frames of the next output. The caller must have read all earlier outputs to their end.
     pub(super) fn next_output(&self) -> FrameStream {
         let arrived = Arc::clone(&self.0);
         let frames = stream::poll_fn(move |cx| {

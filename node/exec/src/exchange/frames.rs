@@ -1,4 +1,4 @@
-//! Batches as frames: an Arrow IPC stream cut at its messages.
+//! Encodes batches as frames: an Arrow IPC stream, split at its messages.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub struct FrameEncoder {
 }
 
 impl FrameEncoder {
-    /// An encoder, and the schema's frames.
+    /// Returns an encoder and the frames of the schema.
     pub fn new(schema: &SchemaRef) -> Result<(Self, Vec<Bytes>)> {
         Self::compressing(schema, Some(CompressionType::LZ4_FRAME))
     }
@@ -37,7 +37,7 @@ impl FrameEncoder {
         Ok((Self { writer }, schema))
     }
 
-    /// The frames of a batch; none for one without rows.
+    /// Encodes a batch. An empty batch gives no frames.
     pub fn encode(&mut self, batch: &RecordBatch) -> Result<Vec<Bytes>> {
         let mut frames = Vec::new();
         let rows = batch.num_rows();
@@ -58,7 +58,7 @@ impl FrameEncoder {
     }
 }
 
-/// A message as frames: one, or more when it is longer than a frame may be.
+/// Splits a message into frames of at most [`wire::FRAME_BYTES_MAX`] bytes.
 pub(crate) fn frames_of(message: Bytes) -> Vec<Bytes> {
     let mut frames = Vec::with_capacity(message.len().div_ceil(wire::FRAME_BYTES_MAX));
     let mut rest = message;
@@ -71,7 +71,7 @@ pub(crate) fn frames_of(message: Bytes) -> Vec<Bytes> {
     frames
 }
 
-/// The frames of a bucket's spilled part, the schema first.
+/// Returns the frames of the schema, then those of a bucket's spilled part.
 pub(super) fn spilled_frames(
     output: &Arc<Output>,
     bucket: u32,
@@ -89,8 +89,7 @@ pub(super) fn spilled_frames(
     Ok(schema.into_iter().map(Ok).chain(spans.into_iter().map(read)))
 }
 
-/// All frames of a bucket of an output, the schema first, encoded as they
-/// are asked for. What was spilled is compressed in any case.
+/// Returns all frames of a bucket, the schema first, and encodes them lazily. Spilled frames are always compressed.
 pub fn output_frames(
     output: &Arc<Output>,
     bucket: u32,

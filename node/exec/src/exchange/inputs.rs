@@ -1,3 +1,5 @@
+//! Reads the outputs of a task's producers, local and remote, in a fixed order.
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -23,13 +25,13 @@ use super::outputs::{Bucket, Output, Outputs};
 /// A group is fetched from at most this many peers, by one flow from each.
 const GROUP_HOLDERS_MAX: usize = 4;
 
-/// Producers that a group has at most.
+/// A group has at most this many producers.
 const GROUP_PINS_MAX: usize = 1024;
 
-/// Groups that are fetched at the same time: the one that is read, and the next.
+/// The number of groups that are fetched at once: the one being read, and the next.
 const GROUPS_AT_ONCE: usize = 2;
 
-/// Producers that follow each other, and are fetched together.
+/// Consecutive producers that are fetched together.
 #[derive(Default)]
 struct Group {
     pins: Vec<InputPin>,
@@ -37,8 +39,9 @@ struct Group {
     remote: BTreeMap<PeerId, Vec<OutputId>>,
 }
 
-/// What a task reads of other tasks: for each input of its stage, the pinned
-/// outputs in the fixed order of their partitions.
+/// A task's access to the outputs of other tasks.
+///
+/// Each input of the stage has a list of pinned outputs, in partition order.
 pub struct TaskInputs {
     pub pins: Vec<Vec<InputPin>>,
     io: Arc<dyn TaskIo>,
@@ -61,15 +64,14 @@ impl TaskInputs {
         self.fetched_bytes.load(Ordering::Relaxed)
     }
 
-    /// The pinned outputs of an input.
+    /// Returns the pinned outputs of an input.
     pub fn producers(&self, input: usize) -> DfResult<&[InputPin]> {
         let pins = self.pins.get(input);
         pins.map(Vec::as_slice)
             .ok_or_else(|| external(Error::bug(format!("a task was given no pins for input {input}"))))
     }
 
-    /// One bucket of every producer, one after the other, the next ones
-    /// being fetched meanwhile.
+    /// Reads one bucket of each producer in turn, and prefetches the next ones.
     pub fn in_order(self: &Arc<Self>, pins: &[InputPin], bucket: u32, schema: &SchemaRef) -> BatchStream {
         let (this, schema) = (Arc::clone(self), Arc::clone(schema));
         stream::iter(self.groups(pins))
@@ -79,12 +81,12 @@ impl TaskInputs {
             .boxed()
     }
 
-    /// One bucket of one producer.
+    /// Reads one bucket of one producer.
     pub(crate) fn one(self: &Arc<Self>, pin: InputPin, bucket: u32, schema: &SchemaRef) -> SendableRecordBatchStream {
         Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), self.in_order(&[pin], bucket, schema)))
     }
 
-    /// The pins in their order, cut into groups of few other holders.
+    /// Splits the pins, in order, into groups with few remote holders.
     fn groups(&self, pins: &[InputPin]) -> Vec<Group> {
         let mut groups: Vec<Group> = Vec::new();
         for pin in pins {
@@ -104,7 +106,7 @@ impl TaskInputs {
         groups
     }
 
-    /// The batches of a group. Its flows begin now.
+    /// Opens the flows of a group at once, and returns its batches.
     fn open(&self, group: Group, bucket: u32, schema: &SchemaRef) -> BatchStream {
         let fetch = |(holder, outputs)| {
             (holder, Fetch::start(self.io.fetch_several(holder, outputs, bucket), Arc::clone(&self.fetched_bytes)))
@@ -123,7 +125,7 @@ impl TaskInputs {
     }
 }
 
-/// The batches of one bucket of an output that is here, by reference.
+/// Reads one bucket of a local output. Batches in memory are not copied.
 pub(crate) fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
     let Some(Bucket { spans, batches, .. }) = output.buckets.get(bucket as usize) else {
         return Err(external(Error::bug(format!("bucket {bucket} of {} was asked for", output.buckets.len()))));
@@ -138,7 +140,7 @@ pub(crate) fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfR
     Ok(rejoined(decoded(frames).chain(batches).boxed(), Arc::clone(schema)))
 }
 
-/// Frames as the parts of batches.
+/// Decodes frames into parts of batches.
 fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
     let parts = stream::try_unfold((frames, AnswerReader::new()), |(mut frames, mut reader)| async move {
         while let Some(frame) = frames.try_next().await? {
@@ -151,7 +153,7 @@ fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
     parts.map_err(external).boxed()
 }
 
-/// Parts as the batches that the first one announces, with the schema that the plan expects.
+/// Reassembles parts into the batches that the first part announces, with the schema that the plan expects.
 fn rejoined(parts: BatchStream, schema: SchemaRef) -> BatchStream {
     let mut borders = None;
     let batches = parts.try_filter_map(move |part| {

@@ -1,3 +1,5 @@
+//! Keeps the outputs of finished tasks, and counts their memory.
+
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,14 +10,14 @@ use shoal_types::{JobId, OutputId};
 
 use super::spill::{FrameSpan, SpillFile};
 
-/// Jobs released lately are remembered, so that the output of a task that
-/// finishes after its job's end is not kept for ever.
+/// The number of released jobs that are remembered. Otherwise the output of a task that finishes after its job would
+/// be kept forever.
 const RELEASED_JOBS_REMEMBERED: usize = 1024;
 
-/// The bucket by which the published keys of an output are asked for.
+/// The bucket number under which consumers request an output's published join keys.
 pub const KEYS_BUCKET: u32 = u32::MAX;
 
-/// The outputs of the tasks that ran here, until their jobs are released.
+/// Holds the outputs of this peer's tasks until their jobs are released.
 #[derive(Debug)]
 pub struct Outputs {
     kept: Mutex<Kept>,
@@ -28,7 +30,7 @@ struct Kept {
     released: VecDeque<JobId>,
 }
 
-/// Bytes of outputs in memory, against the most that there may be.
+/// The bytes of outputs in memory, and their limit.
 #[derive(Debug)]
 pub(crate) struct MemoryUse {
     used: AtomicU64,
@@ -46,7 +48,7 @@ impl MemoryUse {
     }
 }
 
-/// A part of the memory in use, given back when dropped.
+/// A reservation of output memory. Dropping it releases the bytes.
 #[derive(Debug)]
 pub(crate) struct MemoryShare {
     memory: Arc<MemoryUse>,
@@ -86,19 +88,19 @@ pub struct Output {
     pub schema: SchemaRef,
     pub(crate) buckets: Vec<Bucket>,
     pub(crate) spilled: Option<Arc<SpillFile>>,
-    /// Whether clients read it, and not tasks.
+    /// Whether clients read this output, rather than tasks.
     pub is_answer: bool,
-    /// The keys of its rows in one bucket, if its stage publishes them.
+    /// The hashes of its join keys, in one bucket, if its stage publishes them.
     pub keys: Option<Arc<Output>>,
     pub(crate) _memory: MemoryShare,
 }
 
-/// The rows for one consumer: first those that were spilled, then the others.
+/// The rows for one consumer: first the spilled ones, then those in memory.
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
     pub spans: Vec<FrameSpan>,
     pub batches: Vec<RecordBatch>,
-    /// The rows of each batch that the consumer gets; see [`super::borders`].
+    /// The row count of each batch that the consumer gets; see [`super::batch_boundaries`].
     pub batch_rows: Vec<usize>,
 }
 
@@ -119,7 +121,7 @@ impl Outputs {
         }
     }
 
-    /// The output that has a bucket, and its number there.
+    /// Returns the output that holds a bucket, and the bucket's index in it.
     pub fn get(&self, id: OutputId, bucket: u32) -> Option<(Arc<Output>, u32)> {
         let output = self.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
         match &output.keys {
@@ -130,7 +132,7 @@ impl Outputs {
 
     pub fn forget(&self, job: JobId) {
         let dropped = self.lock().jobs.remove(&job);
-        // As below.
+        // Freeing memory and files happens outside the lock.
         drop(dropped);
     }
 

@@ -1,3 +1,5 @@
+//! The operator that reads the output of another stage.
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -20,45 +22,41 @@ use shoal_types::StageId;
 
 use super::inputs::TaskInputs;
 
-/// The consumer's end of an exchange: a leaf that reads what the tasks of
-/// another stage have made.
+/// Reads the outputs of another stage's tasks. This leaf is the consumer's end of an exchange.
 ///
-/// Partition `p` reads bucket `offset + p` of every producer, or bucket 0
-/// when it is read whole by everyone. Producers are read in the order of
-/// their partitions, so the rows come in the same order every time.
+/// Partition `p` reads bucket `offset + p` of every producer, or bucket 0 of a broadcast. Producers are read in
+/// partition order, so the rows come in the same order every time.
 #[derive(Debug, Clone)]
 pub struct ExchangeReadExec {
-    /// Who makes it, while the plan is being cut into stages.
+    /// The producing stage. The planner uses it while it cuts the plan into stages.
     pub producer: StageId,
-    /// Which of the stage's inputs it is.
+    /// The index among the stage's inputs.
     pub input: usize,
-    /// The bucket of the first partition. More than 0 where the reader is a
-    /// later branch of a union.
+    /// The bucket of the first partition. It is above 0 in a later branch of a union.
     pub offset: usize,
     pub broadcast: bool,
-    /// Partition `p` reads bucket 0 of this many producers, from `p` times as
-    /// many on, where several tasks share a large merge.
+    /// Set where several tasks share a large merge. Partition `p` then reads bucket 0 of `share` producers, starting
+    /// at producer `p * share`.
     pub share: Option<usize>,
     pub gather: Gather,
-    /// Rows after which it stops.
+    /// The row limit.
     pub fetch: Option<usize>,
     pub properties: Arc<PlanProperties>,
-    /// There when it runs.
+    /// The task's inputs; `None` during planning.
     pub inputs: Option<Arc<TaskInputs>>,
 }
 
-/// In what order rows of several producers come.
+/// The order in which the rows of several producers are combined.
 #[derive(Debug, Clone)]
 pub enum Gather {
     /// Producer after producer.
     InOrder,
-    /// Merged; each producer's rows are sorted by this. Of equal rows those
-    /// of the earlier producer come first.
+    /// A merge of producers that are each sorted by this ordering. The earlier producer wins a tie.
     Merge(LexOrdering),
 }
 
 impl ExchangeReadExec {
-    /// The properties of a reader.
+    /// Builds the plan properties of a reader.
     pub fn properties_of(
         schema: SchemaRef,
         partitioning: Partitioning,
@@ -99,13 +97,13 @@ impl ExchangeReadExec {
             .with_batch_size(context.session_config().batch_size())
             .with_fetch(self.fetch)
             .with_reservation(reservation)
-            // Taking turns among equal rows would depend on who answers first.
+            // Round robin among equal rows would depend on which producer answers first.
             .with_round_robin_tie_breaker(false)
             .build()
     }
 }
 
-/// The rows up to `fetch`.
+/// Limits a stream to `fetch` rows.
 pub(crate) fn limited(
     stream: SendableRecordBatchStream,
     fetch: Option<usize>,

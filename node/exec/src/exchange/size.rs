@@ -1,15 +1,15 @@
-//! The size of rows by their values, which is the same on every peer.
+//! Measures rows by their values, which gives the same size on every peer.
 //!
-//! The memory of a batch is not: it depends on whether the batch was sliced,
-//! spilled or sent. Decisions that change the order of rows must not use it.
+//! A batch's memory depends on whether it was sliced, spilled or sent. Decisions that change the order of rows must
+//! not use it.
 
 use arrow::array::{Array, AsArray, OffsetSizeTrait, RecordBatch};
 use arrow::datatypes::DataType;
 
-/// A view of text, and the guess for a value of a rare type.
+/// The size of a string view. It is also the estimate for a value of a rare type.
 pub const VIEW_BYTES: usize = 16;
 
-/// The bytes that a batch's rows need, whatever larger buffers they lie in.
+/// Returns the bytes that a batch's rows need, ignoring any larger buffers behind them.
 pub(crate) fn row_bytes(batch: &RecordBatch) -> usize {
     batch.columns().iter().map(|column| value_bytes(column)).sum()
 }
@@ -36,7 +36,7 @@ pub(crate) fn value_bytes(column: &dyn Array) -> usize {
     }
 }
 
-/// The bytes of offsets and of what they span: `items`, or else bytes.
+/// Returns the bytes of offsets plus those of the range that they span, in `items` or else in bytes.
 fn spanned<O: OffsetSizeTrait>(offsets: &[O], items: Option<&dyn Array>) -> usize {
     let [first, .., last] = offsets else { return 0 };
     let (start, count) = (first.as_usize(), last.as_usize() - first.as_usize());

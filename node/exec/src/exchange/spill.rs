@@ -1,3 +1,5 @@
+//! Spill files hold the outputs that do not fit into memory.
+
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
@@ -8,8 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use shoal_types::{Error, PeerId, Result};
 
-/// A file of frames, written once and read at random; it goes when the last
-/// reader has gone.
+/// A file of frames, written once and read at random. Dropping it deletes the file.
 #[derive(Debug)]
 pub(crate) struct SpillFile {
     file: File,
@@ -17,7 +18,7 @@ pub(crate) struct SpillFile {
     peer: PeerId,
 }
 
-/// Where a frame lies in a spill file.
+/// The position of a frame in a spill file.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FrameSpan {
     offset: u64,
@@ -34,12 +35,12 @@ impl SpillFile {
 
 impl Drop for SpillFile {
     fn drop(&mut self) {
-        // Left behind, it goes when the engine next starts.
+        // A file that stays behind is deleted when the engine next starts.
         let _ = std::fs::remove_file(&self.path);
     }
 }
 
-/// Makes spill files in one directory.
+/// Creates spill files in one directory.
 #[derive(Debug)]
 pub struct SpillDir {
     dir: PathBuf,
@@ -48,7 +49,7 @@ pub struct SpillDir {
 }
 
 impl SpillDir {
-    /// The directory, emptied.
+    /// Creates the directory, or empties it.
     pub fn new(dir: PathBuf, peer: PeerId) -> Result<Self> {
         if dir.exists() {
             std::fs::remove_dir_all(&dir).map_err(|error| failed(&error, peer, 0))?;

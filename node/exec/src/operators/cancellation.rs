@@ -1,7 +1,13 @@
-//! Lets a task end soon once nobody waits for it.
+//! Stops the joins of a cancelled task promptly.
 //!
-//! A task ends where it yields, and joins may make rows for hours out of what
-//! they have read, or find none that fit, without ever waiting for anything.
+//! A task can only be aborted where it yields. A join may compute for hours on rows that it has already read, with
+//! or without finding matches, and never yield.
+//!
+//! ```text
+//! before                           after
+//! NestedLoopJoinExec: a.x < b.y    CooperativeExec
+//!                                    NestedLoopJoinExec: CancellableExpr(a.x < b.y)
+//! ```
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -23,12 +29,12 @@ use datafusion::physical_plan::joins::{
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-/// Whether a task is still wanted.
+/// A flag that is set when a task is cancelled.
 #[derive(Debug, Clone, Default)]
 pub struct Cancellation(Arc<AtomicBool>);
 
 impl Cancellation {
-    /// Stops the task when it is dropped.
+    /// Returns a guard that cancels the task when it is dropped.
     pub fn cancel_on_drop(&self) -> CancelOnDrop {
         CancelOnDrop(self.clone())
     }
@@ -43,8 +49,7 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// The plan with joins that yield after some batches, and that look whether
-/// they are wanted while they compare rows.
+/// Makes joins yield after some batches. Nested loop joins also check for cancellation in their filter.
 pub fn with_cancellation(
     plan: Arc<dyn ExecutionPlan>,
     cancellation: &Cancellation,
@@ -70,7 +75,7 @@ pub fn with_cancellation(
     .data()
 }
 
-/// An expression that fails once its task is not wanted any more.
+/// Wraps an expression, and fails once its task is cancelled.
 #[derive(Debug)]
 struct Watching {
     expr: Arc<dyn PhysicalExpr>,

@@ -1,10 +1,15 @@
-//! Columns that are equal below ROLLUP, CUBE and GROUPING SETS, and not above.
+//! Clears known column equivalences below `ROLLUP`, `CUBE` and `GROUPING SETS`.
 //!
-//! After `a JOIN b ON a.k = b.k` both keys are equal, and after `WHERE k = 1`
-//! one is constant. Grouping sets put NULL into one of them and not the other,
-//! but DataFusion believes in what held before, and leaves out of an ORDER BY
-//! what it takes for said already. A node that knows nothing of its rows stands
-//! between, so that nothing is believed.
+//! After `a JOIN b ON a.k = b.k` both keys are equal, and after `WHERE k = 1` the key is constant. Grouping sets
+//! break this, as they put NULL into one column and not the other. DataFusion keeps the equivalence anyway, and
+//! drops `ORDER BY` keys that it considers redundant. A node without equivalences prevents that.
+//!
+//! ```text
+//! before                             after
+//! AggregateExec: ROLLUP(a.k, b.k)    AggregateExec: ROLLUP(a.k, b.k)
+//!   HashJoinExec: a.k = b.k            ClearEquivalencesExec
+//!                                        HashJoinExec: a.k = b.k
+//! ```
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,7 +27,7 @@ use datafusion::physical_plan::{
     ReplaceChildrenOptions,
 };
 
-/// Puts an [`ClearEquivalencesExec`] below each first aggregate of grouping sets.
+/// Puts a [`ClearEquivalencesExec`] below each non-final aggregate of grouping sets.
 #[derive(Debug)]
 pub struct ClearEquivalences;
 
@@ -49,7 +54,7 @@ impl PhysicalOptimizerRule for ClearEquivalences {
     }
 }
 
-/// Its input, of which it is not known that any columns are equal, constant or sorted.
+/// Passes batches through and clears their known equivalences, constants and orderings.
 #[derive(Debug)]
 pub struct ClearEquivalencesExec {
     input: Arc<dyn ExecutionPlan>,

@@ -1,3 +1,10 @@
+//! Turns broadcast joins into partitioned joins where a broadcast would give wrong rows.
+//!
+//! ```text
+//! before                                  after
+//! HashJoinExec: Left, mode=CollectLeft    HashJoinExec: Left, mode=Partitioned
+//! ```
+
 use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
@@ -7,14 +14,13 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 
-/// Joins whose build side is read by every task, but which also give rows of
-/// the build side that found no partner, would give them once per task.
-/// They become partitioned joins.
+/// Partitions the broadcast joins whose output depends on which build rows matched.
+///
+/// Every task reads the whole build side, so each would emit the unmatched build rows again.
 #[derive(Debug)]
 pub struct DemoteBroadcast;
 
-/// Whether a broadcast build side is right for this join: it gives nothing
-/// that has to be known of all probe rows.
+/// Whether this join type allows a broadcast build side: no output row depends on all probe rows.
 pub fn may_broadcast(join: JoinType) -> bool {
     match join {
         JoinType::Inner | JoinType::Right | JoinType::RightSemi | JoinType::RightAnti | JoinType::RightMark => true,

@@ -1,8 +1,15 @@
-//! Joins whose build side does not fit into a task's memory: the Grace hash join.
+//! The Grace hash join handles build sides that do not fit into a task's memory.
 //!
-//! Both sides are split by another hash of their keys and kept as outputs are,
-//! on disk when memory is short. Then one part after the other is joined.
-//! Whether that happens follows from the rows and `--task-memory` alone.
+//! Both sides are split by a second hash of their keys and stored like outputs, on disk when memory is short. The
+//! parts are then joined one by one. Only the rows and `--task-memory` decide whether a join is split.
+//!
+//! ```text
+//! before          after
+//! HashJoinExec    GraceJoinExec      joins in memory, or splits both sides into 16 parts
+//!   build           HashJoinExec
+//!   probe             build
+//!                     probe
+//! ```
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,26 +35,26 @@ use shoal_arrow::error::external;
 use super::demote_broadcast::may_broadcast;
 use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local, row_bytes};
 
-/// A build side takes at most this share of its task's memory. It is copied
-/// once, and a task may have several joins.
+/// A build side takes at most the task's memory divided by this. It is copied once, and a task may have several
+/// joins.
 const BUILD_SHARE: u64 = 6;
 
-/// Rows are split into two to the power of this many parts at once.
+/// One split makes `2^PART_BITS` parts.
 const PART_BITS: u32 = 4;
 
-/// How often parts are split again. Rows of one key never come apart.
+/// Rows are split at most this many times. Rows with equal keys always stay together.
 const DEPTH_MAX: u64 = 3;
 
-/// What a hash table needs for each row.
+/// A hash table's overhead for each row.
 const TABLE_ROW_BYTES: usize = 32;
 
-/// The bytes of these rows in a hash table. They are the same on every peer.
+/// Estimates the bytes of these rows in a hash table. Every peer gets the same estimate.
 pub fn table_bytes(batch: &RecordBatch) -> usize {
     row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
 }
 
-/// The plan with hash joins that spill, unless they must keep an order or `is_shared`
-/// says that their hash table serves several tasks.
+/// Makes hash joins spill. It skips joins that must keep an order, and those whose hash table serves several tasks
+/// according to `is_shared`.
 pub fn with_grace_joins(
     plan: Arc<dyn ExecutionPlan>,
     is_shared: fn(&HashJoinExec) -> bool,
@@ -93,7 +100,7 @@ impl GraceJoinExec {
         self.join.downcast_ref().ok_or_else(|| internal_datafusion_err!("GraceJoinExec is over a hash join"))
     }
 
-    /// The join of two sides that were split `depth` times.
+    /// Joins two sides that were already split `depth` times.
     fn joined(self, mut build: BatchStream, probe: BatchStream, depth: u64, context: Arc<TaskContext>) -> BatchStream {
         let rows = async move {
             let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
@@ -146,7 +153,7 @@ impl GraceJoinExec {
             create_hashes(&evaluate_expressions_to_arrays(keys, &batch)?, &RandomState::with_seed(depth), &mut hashes)?;
             let mut parts = vec![Vec::new(); 1 << PART_BITS];
             for (hash, row) in hashes.into_iter().zip(0u32..) {
-                // Hashes of two seeds are alike in some bits.
+                // Hashes with different seeds are correlated in some bits.
                 let hash = xxhash_rust::xxh3::xxh3_64_with_seed(&hash.to_le_bytes(), depth);
                 parts[(hash >> (u64::BITS - PART_BITS)) as usize].push(row);
             }
@@ -215,7 +222,7 @@ impl ExecutionPlan for GraceJoinExec {
     }
 }
 
-/// Rows as a side of a join, to be read once.
+/// Serves a stream of rows, once, as one side of a join.
 struct Side {
     schema: SchemaRef,
     rows: Mutex<Option<BatchStream>>,

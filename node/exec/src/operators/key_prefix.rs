@@ -2,10 +2,10 @@
 
 use arrow::row::Row;
 
-/// The bytes of a key that a prefix has: two numbers, or 21 bytes of a text.
+/// The length of a prefix: two numbers, or 21 bytes of text.
 pub(super) const PREFIX_BYTES: usize = 24;
 
-/// Prefixes that differ are in the order of their keys.
+/// The start of an encoded sort key. Prefixes that differ compare as their keys do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Prefix(u64, u64, u64);
 

@@ -1,3 +1,5 @@
+//! Coalesces partitions in a deterministic order.
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -15,10 +17,9 @@ use datafusion::physical_plan::{
 };
 use futures::stream::{self, StreamExt, TryStreamExt};
 
-/// All partitions of its input as one, in their order.
+/// Concatenates the partitions of its input, in order.
 ///
-/// For plans that run in one task, in the place of DataFusion's coalesce,
-/// which takes rows as they come.
+/// In single-task plans it replaces DataFusion's coalesce, which takes rows as they arrive.
 #[derive(Debug)]
 pub struct OrderedCoalesceExec {
     input: Arc<dyn ExecutionPlan>,

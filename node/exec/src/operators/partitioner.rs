@@ -1,4 +1,4 @@
-//! Dealing a task's rows to the partitions of the next stage.
+//! Partitions a task's rows for the next stage, by hash or by range.
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use datafusion::physical_plan::repartition::BatchPartitioner;
 use super::key_prefix::Prefix;
 use super::sort::sort_fields;
 
-/// Says for each row to which bucket it goes.
+/// Assigns each row to a bucket.
 pub enum Partitioner {
     Hash(BatchPartitioner, Vec<Arc<dyn PhysicalExpr>>),
     Ranges(Ranges),
 }
 
 impl Partitioner {
-    /// `None` for a partitioning that no stage has.
+    /// Returns `None` for a partitioning that stages never use.
     pub fn new(partitioning: &Partitioning, input: &arrow::datatypes::Schema) -> DfResult<Option<Self>> {
         Ok(match partitioning {
             Partitioning::Hash(exprs, count) => Some(Self::Hash(
@@ -32,14 +32,14 @@ impl Partitioner {
         })
     }
 
-    /// What rows are dealt by.
+    /// Returns the partitioning keys.
     pub fn keys(&self) -> Vec<Arc<dyn PhysicalExpr>> {
         match self {
             Self::Hash(_, keys) | Self::Ranges(Ranges { keys, .. }) => keys.clone(),
         }
     }
 
-    /// The rows of each bucket that gets some, in their order.
+    /// Splits a batch by bucket, keeping the order of rows. Empty buckets are left out.
     pub fn partition(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         match self {
             Self::Hash(hash, _) => hash.partition_iter(batch)?.collect(),
@@ -48,7 +48,7 @@ impl Partitioner {
     }
 }
 
-/// Bucket `n` gets the rows from the `n`th bound on, up to the next.
+/// Partitions by range. Bucket `n` gets the rows from the `n`th bound up to the next.
 pub struct Ranges {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     converter: RowConverter,

@@ -1,8 +1,7 @@
-//! Rows in layouts that every reader understands.
+//! Converts batches to Arrow layouts that every reader supports.
 //!
-//! Between stages, rows have no dictionaries, since those of two producers
-//! differ. An answer has no views either, which many Arrow libraries take in
-//! and then cannot filter, sort or join.
+//! Rows between stages have no dictionaries, since two producers' dictionaries differ. An answer has no views
+//! either: many Arrow libraries load them but cannot filter, sort or join them.
 
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use arrow::error::ArrowError;
 use shoal_arrow::batches::has_dictionary;
 use shoal_arrow::fingerprint::plain_type;
 
-/// The schema of what a task gives to others, or as the answer.
+/// Returns the schema of a task's output, for other tasks or as the answer.
 pub fn plain_schema(schema: &SchemaRef, is_answer: bool) -> SchemaRef {
     let field = |field: &FieldRef| -> FieldRef {
         let plain = if is_answer {
@@ -32,8 +31,7 @@ pub fn plain_schema(schema: &SchemaRef, is_answer: bool) -> SchemaRef {
     if schema.fields()[..] == fields[..] { Arc::clone(schema) } else { Arc::new(Schema::new(fields)) }
 }
 
-/// The rows of a batch under a plain schema: one batch, or more where the
-/// texts of one column are too long for a single one.
+/// Casts a batch to a plain schema. It is split if a column's text is too long for one batch.
 pub fn plain_batches(batch: RecordBatch, schema: &SchemaRef) -> Result<Vec<RecordBatch>, ArrowError> {
     if batch.schema_ref() == schema {
         return Ok(vec![batch]);
@@ -58,7 +56,7 @@ fn plain_batch(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, A
     RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)
 }
 
-/// The type of the same values without dictionaries and views, at any depth.
+/// Returns the equivalent type without dictionaries and views, at any depth.
 fn answer_type(data_type: &DataType) -> DataType {
     let field = |field: &FieldRef| -> FieldRef {
         Arc::new(field.as_ref().clone().with_data_type(answer_type(field.data_type())))

@@ -1,3 +1,12 @@
+//! Computes coarse grouping sets from the groups of finer ones, instead of from all rows.
+//!
+//! ```text
+//! before                                  after
+//! AggregateExec: Partial, ROLLUP(a, b)    RollupExec      rows ─▶ (a, b) ─▶ (a) ─▶ ()
+//!   input                                   AggregateExec: Partial, ROLLUP(a, b)
+//!                                             input
+//! ```
+
 use std::collections::VecDeque;
 use std::fmt;
 use std::mem;
@@ -20,7 +29,7 @@ use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, Stream, StreamExt};
 
-/// Puts a [`RollupExec`] over each first aggregate of grouping sets that it can run.
+/// Puts a [`RollupExec`] above each partial aggregate of grouping sets that it supports.
 pub fn with_rollups(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| match RollupExec::over(&node) {
         Some(rollup) => Ok(Transformed::yes(Arc::new(rollup) as _)),
@@ -29,14 +38,14 @@ pub fn with_rollups(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionP
     .data()
 }
 
-/// Runs the first aggregate of `ROLLUP`, `CUBE` or `GROUPING SETS`: the finest
-/// set from the rows, and each other set from the groups of a finer one.
+/// Runs the partial aggregate of `ROLLUP`, `CUBE` or `GROUPING SETS`.
 ///
-/// DataFusion puts each row into a group of every set. There are mostly far
-/// fewer groups than rows, and fewer still in each coarser set.
+/// It computes the finest set from the rows, and each other set from the groups of a finer one. DataFusion instead
+/// adds each row to a group of every set. There are usually far fewer groups than rows, and fewer still in each
+/// coarser set.
 #[derive(Debug)]
 pub struct RollupExec {
-    /// What is to be computed. It is not run itself.
+    /// The aggregate that defines the result. It is never executed itself.
     aggregate: Arc<dyn ExecutionPlan>,
     sets: Vec<Set>,
 }
@@ -46,12 +55,12 @@ pub struct RollupExec {
 struct Set {
     /// For each grouping expression, whether it is NULL in this set.
     is_null: Vec<bool>,
-    /// The set whose groups it is computed from; the first has none.
+    /// The finer set that this one is computed from; `None` for the finest.
     from: Option<usize>,
 }
 
 impl Set {
-    /// The grouping expressions that it keeps.
+    /// Returns the indices of the grouping expressions that this set keeps.
     fn kept(&self) -> Vec<usize> {
         (0..self.is_null.len()).filter(|at| !self.is_null[*at]).collect()
     }
@@ -61,8 +70,8 @@ impl Set {
     }
 }
 
-/// The finest set first, each other one from the smallest that has all of its
-/// columns. `None` if some set is in no other, or is there twice.
+/// Orders the sets, finest first, and derives each from the smallest set that has all its columns. Returns `None` if
+/// a later set has no such source, or a set occurs twice.
 fn sets(groups: &[Vec<bool>]) -> Option<Vec<Set>> {
     let mut sets: Vec<Set> = groups.iter().map(|group| Set { is_null: group.clone(), from: None }).collect();
     sets.sort_by_key(|set| set.is_null.iter().filter(|is_null| **is_null).count());
@@ -78,8 +87,8 @@ fn sets(groups: &[Vec<bool>]) -> Option<Vec<Set>> {
 }
 
 impl RollupExec {
-    /// `None` where the aggregate must see all rows for each set, as for
-    /// `count(DISTINCT x)` and those that depend on the order of rows.
+    /// Wraps an aggregate. Returns `None` if it must see all rows for each set, as `count(DISTINCT x)` and
+    /// order-sensitive functions do.
     pub fn over(node: &Arc<dyn ExecutionPlan>) -> Option<Self> {
         let aggregate = node.downcast_ref::<AggregateExec>()?;
         let is_first = *aggregate.mode() == AggregateMode::Partial && aggregate.group_expr().has_grouping_set();
@@ -102,7 +111,7 @@ impl RollupExec {
         }
     }
 
-    /// The stream of each set's groups, and how they are fed.
+    /// Starts an aggregate for each set, and connects it to its source.
     fn levels(&self, aggregate: &AggregateExec, partition: usize, context: &Arc<TaskContext>) -> DfResult<Vec<Level>> {
         let group_by = aggregate.group_expr();
         let functions = aggregate.aggr_expr();
@@ -160,13 +169,12 @@ fn name(group_by: &PhysicalGroupBy, expr: usize) -> String {
     group_by.expr()[expr].1.clone()
 }
 
-/// The column in which the groups of a set have that expression.
+/// Returns a reference to column `at`, named after the grouping expression `expr`.
 fn column(group_by: &PhysicalGroupBy, expr: usize, at: usize) -> Arc<dyn PhysicalExpr> {
     Arc::new(Column::new(&group_by.expr()[expr].1, at))
 }
 
-/// What gives all grouping columns and the number of the set, from the groups
-/// of a set with only those that it keeps.
+/// Returns the expressions that expand a set's kept columns to all grouping columns and the grouping id.
 fn layout(group_by: &PhysicalGroupBy, set: &Set, kept: &[usize]) -> PhysicalGroupBy {
     let nulls = group_by.null_expr().to_vec();
     let mut all = nulls.clone();
@@ -223,7 +231,7 @@ impl ExecutionPlan for RollupExec {
     }
 }
 
-/// Groups of a finer set on their way to a coarser one.
+/// A queue that carries groups from a finer set to a coarser one.
 #[derive(Debug, Clone, Default)]
 struct Feed(Arc<Mutex<Fodder>>);
 
@@ -239,8 +247,7 @@ impl Feed {
     }
 }
 
-/// The reader's end of a [`Feed`]. It wakes no task: [`Rollup`] polls it after
-/// each batch that it adds.
+/// The reading end of a [`Feed`]. It wakes no task: [`Rollup`] polls it after adding each batch.
 #[derive(Debug)]
 struct Fed {
     schema: SchemaRef,
@@ -266,22 +273,22 @@ impl PartitionStream for Fed {
     }
 }
 
-/// One grouping set while it runs.
+/// The running aggregate of one grouping set.
 struct Level {
-    /// Grouping expressions that it keeps: the first columns of its groups.
+    /// The grouping expressions that this set keeps. They are the first columns of its groups.
     kept: Vec<usize>,
     schema: SchemaRef,
     groups: SendableRecordBatchStream,
     layout: PhysicalGroupBy,
     feed: Feed,
-    /// Sets that are computed from it, and the columns that they want.
+    /// The sets that are computed from this one, and the columns that each needs.
     coarser: Vec<(usize, Vec<usize>)>,
 }
 
 struct Rollup {
     schema: SchemaRef,
     levels: Vec<Level>,
-    /// The set that gives its groups; those before it have given all.
+    /// The set that is emitting its groups. Earlier sets are finished.
     current: usize,
     ready: VecDeque<RecordBatch>,
 }
@@ -291,7 +298,7 @@ impl Rollup {
     fn pass_on(&mut self, from: usize, groups: &RecordBatch, context: &mut Context<'_>) -> DfResult<()> {
         for (at, columns) in self.levels[from].coarser.clone() {
             self.levels[at].feed.lock().batches.push_back(groups.project(&columns)?);
-            // It takes them in; short of memory, it gives some groups early.
+            // The coarser set consumes the groups. It emits some early if memory is short.
             while let Poll::Ready(Some(early)) = self.levels[at].groups.poll_next_unpin(context) {
                 self.pass_on(at, &early?, context)?;
             }
@@ -304,7 +311,7 @@ impl Rollup {
         Ok(())
     }
 
-    /// Ends the current set: those that are computed from it have all they get.
+    /// Ends the current set, and closes the feeds of the sets that are computed from it.
     fn finish_set(&mut self) {
         let level = &mut self.levels[self.current];
         level.groups = Box::pin(EmptyRecordBatchStream::new(Arc::clone(&level.schema)));

@@ -1,8 +1,13 @@
 //! A stable external merge sort.
 //!
-//! Rows are sorted in memory as long as they fit. Beyond that, sorted runs are
-//! kept as outputs are, on disk when memory is short, and merged. Equal rows
-//! stay in the order in which they came, so it does not show where runs ended.
+//! Rows are sorted in memory while they fit. Beyond that, sorted runs are stored like outputs, on disk when memory
+//! is short, and then merged. Equal rows keep their input order, so the result does not depend on where runs end.
+//!
+//! ```text
+//! before              after
+//! SortExec: [k]       StableSortExec: [k]
+//!   input               input
+//! ```
 
 mod buffer;
 
@@ -33,13 +38,13 @@ pub(super) use self::buffer::sort_fields;
 use self::buffer::Buffer;
 use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, Outputs, SpillDir, local, row_bytes};
 
-/// What a merge holds of each run: two batches, and their keys.
+/// The memory that a merge holds for each run: two batches and their keys.
 const MERGED_RUN_BYTES: usize = 4 * BATCH_BYTES_TARGET;
 
-/// Runs that are merged at once, at most.
+/// At most this many runs are merged at once.
 const MERGE_WIDTH_MAX: usize = 64;
 
-/// The plan with stable sorts. Those with a limit stay, as they keep few rows.
+/// Replaces sorts with stable ones. Sorts with a limit stay, as they keep few rows.
 pub fn with_stable_sorts(
     plan: Arc<dyn ExecutionPlan>,
     task_memory_bytes: u64,
@@ -79,7 +84,7 @@ struct StableSortExec {
     spill_dir: Arc<SpillDir>,
 }
 
-/// Sorted rows, and how many merges they have been through.
+/// A sorted run, and the number of merges that it has been through.
 struct Run {
     rows: BatchStream,
     merges: usize,
@@ -126,12 +131,12 @@ impl StableSortExec {
             memory.resize((memory.size() + runs.len() * MERGED_RUN_BYTES).min(self.merge_bytes_max));
             sorted = self.merged(runs.into_iter().map(|run| run.rows).chain([sorted]), batch_rows)?;
         }
-        // The memory is given back with the last row.
+        // The memory is released after the last row.
         let end = stream::once(async move { drop(memory) }).filter_map(async |()| None);
         Ok(sorted.chain(end).boxed())
     }
 
-    /// Makes one run of those from `first` on.
+    /// Merges the runs from `first` on into one.
     async fn merge_from(&self, first: usize, runs: &mut Vec<Run>, batch_rows: usize) -> DfResult<()> {
         let merges = runs[first].merges + 1;
         let merged = self.merged(runs.drain(first..).map(|run| run.rows), batch_rows)?;
@@ -149,7 +154,7 @@ impl StableSortExec {
         Ok(Run { rows: local(Arc::new(output), 0, &self.schema())?, merges })
     }
 
-    /// Of equal rows, those of the earlier run come first.
+    /// Merges sorted runs. The earlier run wins a tie.
     fn merged(&self, runs: impl Iterator<Item = BatchStream>, batch_rows: usize) -> DfResult<BatchStream> {
         let runs = runs.map(|rows| Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)) as _);
         // The sort counts this memory: the merge would count shared buffers once for each batch.
@@ -173,7 +178,7 @@ impl StableSortExec {
     }
 }
 
-/// The rows of a sorted batch, where so many rows have so many bytes.
+/// Returns the number of rows for an output batch, given the input's rows and bytes.
 fn batch_rows(rows: usize, bytes: usize) -> usize {
     BATCH_BYTES_TARGET.div_ceil((bytes / rows.max(1)).max(1)).min(BATCH_ROWS)
 }

@@ -16,10 +16,10 @@ use shoal_arrow::batches::BatchStream;
 use crate::exchange::{compact, row_bytes, value_bytes};
 use crate::operators::key_prefix::{PREFIX_BYTES, Prefix};
 
-/// What sorting a row takes besides its values.
+/// The memory that sorting needs for each row, besides its values.
 pub const SORTED_ROW_BYTES: usize = size_of::<Entry>();
 
-/// A row. Those of one prefix are in the order in which they came.
+/// A row's key prefix and position. Entries with equal prefixes compare in input order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
     prefix: Prefix,
@@ -27,7 +27,7 @@ struct Entry {
     row: u32,
 }
 
-/// Collects rows, and gives them in the order of their keys.
+/// Collects rows, and returns them in key order.
 pub(super) struct Buffer {
     schema: SchemaRef,
     ordering: LexOrdering,
@@ -56,7 +56,7 @@ impl Buffer {
         })
     }
 
-    /// The memory that it holds, by values alone. Sorting takes up to as much again.
+    /// Returns the memory held, measured by values alone. Sorting takes up to as much again.
     pub(super) fn bytes(&self) -> usize {
         (self.row_bytes + self.entries.len() * SORTED_ROW_BYTES).max(self.encoded_key_bytes)
     }
@@ -87,7 +87,7 @@ impl Buffer {
         Ok(())
     }
 
-    /// The rows in order, in batches of `batch_rows`.
+    /// Sorts the rows, and returns them in batches of `batch_rows`.
     pub(super) fn sorted(mut self, batch_rows: usize, memory: &MemoryReservation) -> DfResult<BatchStream> {
         self.entries.sort_unstable();
         if self.has_long_keys && self.entries.windows(2).any(|pair| pair[0].prefix == pair[1].prefix) {
@@ -108,7 +108,7 @@ impl Buffer {
         Ok(stream::iter(sorted).boxed())
     }
 
-    /// Sorts the rows of each prefix by their whole keys.
+    /// Sorts rows with equal prefixes by their full keys.
     fn break_ties(&mut self) -> DfResult<()> {
         let keys = self.keys.iter().map(|keys| self.converter.convert_columns(keys));
         let keys = keys.collect::<Result<Vec<Rows>, _>>()?;
@@ -119,7 +119,7 @@ impl Buffer {
     }
 }
 
-/// How the keys of an ordering are encoded as bytes in their order.
+/// Returns the fields that encode an ordering's keys as comparable bytes.
 pub(in crate::operators) fn sort_fields(ordering: &LexOrdering, schema: &Schema) -> DfResult<Vec<SortField>> {
     ordering.iter().map(|key| Ok(SortField::new_with_options(key.expr.data_type(schema)?, key.options))).collect()
 }
@@ -138,7 +138,7 @@ mod tests {
 
     type Key = (Option<String>, Option<i64>);
 
-    /// The places of the keys once they are sorted, NULL first or all the other way round.
+    /// Returns the input positions of the keys in sorted order: ascending with NULL first, or the reverse.
     fn sorted(keys: &[Key], descending: bool, batch_rows: usize) -> Vec<u32> {
         let columns: [(&str, ArrayRef, bool); 3] = [
             ("text", Arc::new(keys.iter().map(|key| key.0.clone()).collect::<StringViewArray>()), true),
