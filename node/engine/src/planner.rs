@@ -208,7 +208,7 @@ impl PlanningContext<'_> {
         let last = drafts.len() - 1;
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
-            let draft = distinct.redirected(draft)?;
+            let draft = distinct.redirect_inputs(draft)?;
             if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
                 displays.push(draft.display());
             }

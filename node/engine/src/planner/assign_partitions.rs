@@ -29,17 +29,17 @@ pub(super) struct FileRange {
 }
 
 /// A stage's plan, with the inputs and file ranges that its partitions read.
-pub(super) struct Placed {
+pub(super) struct AssignedStage {
     pub plan: Arc<dyn ExecutionPlan>,
     pub inputs: Vec<StageInput>,
     pub reads: Vec<Vec<FileRange>>,
     /// For each producer: the bucket of the reader's first partition, and the number of buckets.
-    pub dealt: Vec<(StageId, usize, usize)>,
+    pub producer_buckets: Vec<(StageId, usize, usize)>,
 }
 
 /// The partitions of the stage that run a node.
 #[derive(Clone, Copy)]
-enum Place {
+enum Assignment {
     /// Partition `offset + p` of the stage runs the node's partition `p`.
     At(usize),
     /// Every partition of the stage runs the node's only partition.
@@ -48,27 +48,37 @@ enum Place {
 
 /// Assigns every leaf to partitions of the stage. A node's partition numbers differ from the stage's only below a
 /// union, whose branches are numbered consecutively.
-pub(super) fn place(plan: &Arc<dyn ExecutionPlan>) -> Result<Placed, String> {
+pub(super) fn assign_leaves(plan: &Arc<dyn ExecutionPlan>) -> Result<AssignedStage, String> {
     let total = partitions(plan);
-    let mut placer = Placer { total, inputs: Vec::new(), reads: vec![Vec::new(); total], dealt: Vec::new() };
-    let plan = placer.node(plan, Place::At(0))?;
-    Ok(Placed { plan, inputs: placer.inputs, reads: placer.reads, dealt: placer.dealt })
+    let mut assigner =
+        LeafAssigner { total, inputs: Vec::new(), reads: vec![Vec::new(); total], producer_buckets: Vec::new() };
+    let plan = assigner.node(plan, Assignment::At(0))?;
+    Ok(AssignedStage {
+        plan,
+        inputs: assigner.inputs,
+        reads: assigner.reads,
+        producer_buckets: assigner.producer_buckets,
+    })
 }
 
-struct Placer {
+struct LeafAssigner {
     total: usize,
     inputs: Vec<StageInput>,
     reads: Vec<Vec<FileRange>>,
-    dealt: Vec<(StageId, usize, usize)>,
+    producer_buckets: Vec<(StageId, usize, usize)>,
 }
 
-impl Placer {
-    fn node(&mut self, plan: &Arc<dyn ExecutionPlan>, place: Place) -> Result<Arc<dyn ExecutionPlan>, String> {
+impl LeafAssigner {
+    fn node(
+        &mut self,
+        plan: &Arc<dyn ExecutionPlan>,
+        assignment: Assignment,
+    ) -> Result<Arc<dyn ExecutionPlan>, String> {
         if let Some(reader) = plan.downcast_ref::<ExchangeReadExec>() {
-            return self.reader(reader, place);
+            return self.reader(reader, assignment);
         }
         if plan.children().is_empty() {
-            self.scan(plan, place)?;
+            self.scan(plan, assignment)?;
             return Ok(Arc::clone(plan));
         }
         let union = plan.downcast_ref::<UnionExec>().is_some();
@@ -76,55 +86,57 @@ impl Placer {
         let mut children = Vec::new();
         let mut before = 0;
         for (child, whole) in plan.children().into_iter().zip(whole) {
-            let place = match place {
-                Place::Everywhere => Place::Everywhere,
-                Place::At(_) if whole && self.total > 1 => Place::Everywhere,
-                Place::At(offset) if union => Place::At(offset + before),
-                Place::At(offset) => {
+            let assignment = match assignment {
+                Assignment::Everywhere => Assignment::Everywhere,
+                Assignment::At(_) if whole && self.total > 1 => Assignment::Everywhere,
+                Assignment::At(offset) if union => Assignment::At(offset + before),
+                Assignment::At(offset) => {
                     if partitions(child) != partitions(plan) && !whole {
                         return Err(format!("{} has other partitions than its input", plan.name()));
                     }
-                    Place::At(offset)
+                    Assignment::At(offset)
                 }
             };
             before += partitions(child);
-            children.push(self.node(child, place)?);
+            children.push(self.node(child, assignment)?);
         }
         replace_children_if_necessary(Arc::clone(plan), children).map_err(|error| error.strip_backtrace())
     }
 
-    fn reader(&mut self, reader: &ExchangeReadExec, place: Place) -> Result<Arc<dyn ExecutionPlan>, String> {
+    fn reader(&mut self, reader: &ExchangeReadExec, assignment: Assignment) -> Result<Arc<dyn ExecutionPlan>, String> {
         let mut reader = reader.clone();
         reader.input = self.inputs.len();
-        match place {
-            Place::Everywhere if reader.partitions() != 1 => return Err("a broadcast of several partitions".into()),
-            Place::Everywhere => {
+        match assignment {
+            Assignment::Everywhere if reader.partitions() != 1 => {
+                return Err("a broadcast of several partitions".into());
+            }
+            Assignment::Everywhere => {
                 reader.broadcast = true;
                 self.inputs.push(StageInput::Broadcast(reader.producer));
-                self.dealt.push((reader.producer, 0, 1));
+                self.producer_buckets.push((reader.producer, 0, 1));
             }
-            Place::At(offset) if offset + reader.partitions() > self.total => {
+            Assignment::At(offset) if offset + reader.partitions() > self.total => {
                 return Err("an exchange with more partitions than its stage".into());
             }
-            Place::At(_) if reader.share.is_some() => {
+            Assignment::At(_) if reader.share.is_some() => {
                 self.inputs.push(StageInput::Broadcast(reader.producer));
-                self.dealt.push((reader.producer, 0, 1));
+                self.producer_buckets.push((reader.producer, 0, 1));
             }
-            Place::At(offset) => {
+            Assignment::At(offset) => {
                 reader.offset = offset;
                 self.inputs.push(StageInput::Partitioned(reader.producer));
-                self.dealt.push((reader.producer, offset, self.total));
+                self.producer_buckets.push((reader.producer, offset, self.total));
             }
         }
         Ok(Arc::new(reader))
     }
 
-    fn scan(&mut self, leaf: &Arc<dyn ExecutionPlan>, place: Place) -> Result<(), String> {
+    fn scan(&mut self, leaf: &Arc<dyn ExecutionPlan>, assignment: Assignment) -> Result<(), String> {
         let groups = file_ranges(leaf.as_ref());
         if groups.is_empty() {
             return Ok(());
         }
-        let Place::At(offset) = place else {
+        let Assignment::At(offset) = assignment else {
             return Err("a scan that every task would repeat".into());
         };
         for (at, group) in groups.into_iter().enumerate() {

@@ -21,10 +21,10 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProp
 use shoal_exec::exchange::{ExchangeReadExec, Gather};
 use shoal_types::{StageId, StageInput};
 
-use super::assign_partitions::{self, Placed};
+use super::assign_partitions::{self, AssignedStage};
 use super::distributable;
 use super::fragment::JoinKeys;
-use super::semi_join_reduction::Reduction;
+use super::semi_join_reduction::SemiJoinReduction;
 
 /// A task merges at most this many producers, since it holds some rows of each in memory.
 const MERGE_WIDTH: usize = 32;
@@ -65,27 +65,27 @@ impl StageDraft {
 /// The answer is the last stage's partitions, concatenated. Individually sorted partitions are merged first, unless
 /// `is_in_order` says that they already follow each other.
 pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
-    let mut splitter = Splitter { drafts: Vec::new() };
-    let mut root = splitter.cut(&plan)?;
+    let mut cutter = StageCutter { drafts: Vec::new() };
+    let mut root = cutter.cut(&plan)?;
     if partitions(&root) > 1
         && !is_in_order
         && let Some(ordering) = root.output_ordering().cloned()
     {
         let properties = Arc::clone(root.properties());
-        root = splitter.gather(root, Gather::Merge(ordering), None, &properties)?;
+        root = cutter.gather(root, Gather::Merge(ordering), None, &properties)?;
     }
-    splitter.finish(root, None)?;
-    Ok(splitter.drafts)
+    cutter.finish(root, None)?;
+    Ok(cutter.drafts)
 }
 
-struct Splitter {
+struct StageCutter {
     drafts: Vec<StageDraft>,
 }
 
-impl Splitter {
+impl StageCutter {
     /// Cuts off the stages below `plan`, and returns the part that stays in the consumer's stage.
     fn cut(&mut self, plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
-        let children = match Reduction::of(plan) {
+        let children = match SemiJoinReduction::of(plan) {
             Some(reduction) => self.cut_reduced(&reduction)?,
             None => plan.children().into_iter().map(|child| self.cut(child)).collect::<Result<_, _>>()?,
         };
@@ -96,22 +96,22 @@ impl Splitter {
             && partitions(child) > 1
         {
             let fetch = coalesce.fetch();
-            return self.gather(limited(child, fetch), Gather::InOrder, fetch, plan.properties());
+            return self.gather(with_local_limit(child, fetch), Gather::InOrder, fetch, plan.properties());
         }
         if let (Some(merge), [child]) = (plan.downcast_ref::<SortPreservingMergeExec>(), &children[..])
             && partitions(child) > 1
         {
             let (gather, fetch) = (Gather::Merge(merge.expr().clone()), merge.fetch());
-            return self.gather(limited(child, fetch), gather, fetch, plan.properties());
+            return self.gather(with_local_limit(child, fetch), gather, fetch, plan.properties());
         }
-        let node = replace_children_if_necessary(Arc::clone(plan), children).map_err(odd)?;
+        let node = replace_children_if_necessary(Arc::clone(plan), children).map_err(error_text)?;
         let node = self.cut_build_sides(node)?;
         distributable::check(node.as_ref())?;
         Ok(node)
     }
 
     /// Cuts both sides of a semi-join reduction, and returns their readers.
-    fn cut_reduced(&mut self, reduction: &Reduction) -> Result<Vec<Arc<dyn ExecutionPlan>>, String> {
+    fn cut_reduced(&mut self, reduction: &SemiJoinReduction) -> Result<Vec<Arc<dyn ExecutionPlan>>, String> {
         // Each side is a repartition, so the newest stage is the one that partitions its rows.
         let source = self.cut(&reduction.source)?;
         let publisher = self.drafts.len() - 1;
@@ -160,7 +160,7 @@ impl Splitter {
             let properties = Arc::clone(child.properties());
             *child = self.gather(Arc::clone(child), Gather::InOrder, None, &properties)?;
         }
-        replace_children_if_necessary(node, children).map_err(odd)
+        replace_children_if_necessary(node, children).map_err(error_text)
     }
 
     /// Makes `child` a stage, and returns a reader of all its rows in one partition.
@@ -188,8 +188,8 @@ impl Splitter {
 
     /// Ends a stage. Assigns buckets to its readers, and tells each producer how many buckets to write.
     fn finish(&mut self, plan: Arc<dyn ExecutionPlan>, partitioning: Option<Partitioning>) -> Result<StageId, String> {
-        let Placed { plan, inputs, reads, dealt } = assign_partitions::place(&plan)?;
-        for (producer, offset, total) in dealt {
+        let AssignedStage { plan, inputs, reads, producer_buckets } = assign_partitions::assign_leaves(&plan)?;
+        for (producer, offset, total) in producer_buckets {
             let Some(draft) = self.drafts.get_mut(producer.0 as usize) else {
                 return Err("a reader of a stage that is not there".into());
             };
@@ -223,7 +223,7 @@ pub(super) fn partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
     plan.output_partitioning().partition_count()
 }
 
-fn limited(plan: &Arc<dyn ExecutionPlan>, fetch: Option<usize>) -> Arc<dyn ExecutionPlan> {
+fn with_local_limit(plan: &Arc<dyn ExecutionPlan>, fetch: Option<usize>) -> Arc<dyn ExecutionPlan> {
     match fetch {
         Some(fetch) => Arc::new(LocalLimitExec::new(Arc::clone(plan), fetch)),
         None => Arc::clone(plan),
@@ -258,7 +258,7 @@ fn reader(
     }
 }
 
-fn odd(error: DataFusionError) -> String {
+fn error_text(error: DataFusionError) -> String {
     error.strip_backtrace()
 }
 

@@ -14,7 +14,7 @@ use shoal_types::{Error, QuerySource, StagePlan, wire};
 
 use super::codec::{ShoalCodec, decode_plan, encode_plan};
 use super::cut_into_stages::StageDraft;
-use super::reuse_stages::Written;
+use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
 use super::{Fallback, PlanningContext, distributable};
 
@@ -68,7 +68,11 @@ pub(crate) struct SingleTaskFragment {
 }
 
 /// Encodes a stage, and checks that it decodes to the same plan.
-pub(super) fn stage_plan(draft: &StageDraft, context: &PlanningContext<'_>, answer: bool) -> Result<Written, Fallback> {
+pub(super) fn stage_plan(
+    draft: &StageDraft,
+    context: &PlanningContext<'_>,
+    answer: bool,
+) -> Result<EncodedStage, Fallback> {
     let whole = |what: String| Fallback::SingleTask(what);
     let root: Arc<dyn ExecutionPlan> = match &draft.partitioning {
         Some(partitioning) => {
@@ -115,7 +119,7 @@ pub(super) fn stage_plan(draft: &StageDraft, context: &PlanningContext<'_>, answ
     let fragment = wire::encode(&Fragment { engine: context.planner.version.clone(), part })?;
     let title = distributable::title(draft.plan.as_ref());
     let stage = StagePlan { title, fragment, partitions, buckets, inputs: draft.inputs.clone(), chunks };
-    Ok(Written { stage, is_repeatable: codec.is_repeatable() })
+    Ok(EncodedStage { stage, is_repeatable: codec.is_repeatable() })
 }
 
 fn root_partitions(draft: &StageDraft) -> usize {

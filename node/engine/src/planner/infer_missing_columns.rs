@@ -20,7 +20,7 @@ use super::{Fallback, Planner, PlanningContext, title_of};
 const BYTES_MAX: u64 = 4 << 30;
 
 /// Returns the unknown names that a planning error reports, if any.
-pub(super) fn names(error: &DataFusionError) -> Vec<String> {
+pub(super) fn unknown_names(error: &DataFusionError) -> Vec<String> {
     let schema = match error.find_root() {
         DataFusionError::SchemaError(schema, _) => schema,
         // A field of a struct.
@@ -41,7 +41,7 @@ pub(super) fn names(error: &DataFusionError) -> Vec<String> {
 /// # Errors
 /// [`WrongGuess`](shoal_types::Error::WrongGuess) if a member is found. The query can then be planned again with
 /// that column.
-pub(super) async fn look_for(
+pub(super) async fn search_json_tables(
     planner: &Planner,
     names: Vec<String>,
     tables: &[TableSnapshot],

@@ -45,7 +45,7 @@ impl Planner {
             match query.parsed.logical_plan(&state).await {
                 Ok(plan) => return check_is_query(&plan).map(|()| (state, store, plan)),
                 Err(error) if failure.is_none() => {
-                    missing = infer_missing_columns::names(&error);
+                    missing = infer_missing_columns::unknown_names(&error);
                     let error = planning_error(error);
                     failure = Some(
                         explain_text_fallback(error, query.parsed.text(), &query.tables, &text_fallbacks, &store).await,
@@ -60,7 +60,8 @@ impl Planner {
         if !missing.is_empty()
             && let ByteSource::Planning(planning) = &source
         {
-            Box::pin(infer_missing_columns::look_for(self, missing, &query.tables, planning, query.now_us)).await?;
+            Box::pin(infer_missing_columns::search_json_tables(self, missing, &query.tables, planning, query.now_us))
+                .await?;
         }
         Err(failure.unwrap_or_else(|| Error::bug("a query was not planned")))
     }

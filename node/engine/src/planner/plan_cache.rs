@@ -14,12 +14,12 @@ use super::PreparedQuery;
 const BYTES_MAX: u64 = 32 << 20;
 
 /// Maps a query and its table snapshots to the job that was planned for them.
-pub(crate) struct PlanCache(Option<Cache<FragmentId, JobPlan, Bytes>>);
+pub(crate) struct PlanCache(Option<Cache<FragmentId, JobPlan, PlanWeighter>>);
 
 #[derive(Clone)]
-struct Bytes;
+struct PlanWeighter;
 
-impl Weighter<FragmentId, JobPlan> for Bytes {
+impl Weighter<FragmentId, JobPlan> for PlanWeighter {
     fn weight(&self, _: &FragmentId, job: &JobPlan) -> u64 {
         let bytes = |stage: &StagePlan| {
             let chunks: usize = stage.chunks.iter().map(Vec::len).sum();
@@ -32,7 +32,8 @@ impl Weighter<FragmentId, JobPlan> for Bytes {
 impl Default for PlanCache {
     fn default() -> Self {
         let options = OptionsBuilder::new().shards(1).weight_capacity(BYTES_MAX).build().ok();
-        let cache = |options| Cache::with_options(options, Bytes, DefaultHashBuilder::default(), Default::default());
+        let cache =
+            |options| Cache::with_options(options, PlanWeighter, DefaultHashBuilder::default(), Default::default());
         Self(options.map(cache))
     }
 }

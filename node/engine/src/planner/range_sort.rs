@@ -155,8 +155,8 @@ fn split_points(sort: &SortExec, sampled: &RecordBatch, ranges: usize) -> DfResu
 /// Removes the final merge, and puts a range repartition below the sort.
 fn with_ranges(plan: &Arc<dyn ExecutionPlan>, ranges: &Partitioning) -> DfResult<Arc<dyn ExecutionPlan>> {
     if let Some(sort) = plan.downcast_ref::<SortExec>() {
-        let dealt = RepartitionExec::try_new(Arc::clone(sort.input()), ranges.clone())?;
-        return replace_children_if_necessary(Arc::clone(plan), vec![Arc::new(dealt)]);
+        let by_range = RepartitionExec::try_new(Arc::clone(sort.input()), ranges.clone())?;
+        return replace_children_if_necessary(Arc::clone(plan), vec![Arc::new(by_range)]);
     }
     let children: DfResult<Vec<_>> = plan.children().into_iter().map(|child| with_ranges(child, ranges)).collect();
     let mut children = children?;

@@ -19,7 +19,7 @@ use shoal_types::{Result, StageId, StageInput, StagePlan};
 use super::cut_into_stages::StageDraft;
 
 /// An encoded stage.
-pub(super) struct Written {
+pub(super) struct EncodedStage {
     pub stage: StagePlan,
     /// Whether one run can replace two: the stage draws no random values and has no side effects.
     pub is_repeatable: bool,
@@ -36,7 +36,7 @@ pub(super) struct ReusedStages {
 
 impl ReusedStages {
     /// Points a draft's inputs at the stages that remain after deduplication.
-    pub(super) fn redirected(&self, mut draft: StageDraft) -> Result<StageDraft> {
+    pub(super) fn redirect_inputs(&self, mut draft: StageDraft) -> Result<StageDraft> {
         if self.given_by.len() == self.stages.len() {
             return Ok(draft);
         }
@@ -46,13 +46,13 @@ impl ReusedStages {
                 StageInput::Partitioned(producer) | StageInput::Broadcast(producer) => *producer = given_by(*producer),
             }
         }
-        draft.plan = readers(&draft.plan, given_by).map_err(planning_error)?;
+        draft.plan = redirect_readers(&draft.plan, given_by).map_err(planning_error)?;
         Ok(draft)
     }
 
     /// Adds the next draft's stage. Returns `false` if an identical earlier stage is reused.
-    pub(super) fn add(&mut self, written: Written) -> bool {
-        let Written { stage, is_repeatable } = written;
+    pub(super) fn add(&mut self, encoded: EncodedStage) -> bool {
+        let EncodedStage { stage, is_repeatable } = encoded;
         let mut earlier = self.stages.iter().zip(&self.repeatable);
         let equal = earlier.position(|(known, repeatable)| *repeatable && *known == stage);
         self.given_by.push(StageId(equal.unwrap_or(self.stages.len()) as u32));
@@ -64,7 +64,10 @@ impl ReusedStages {
     }
 }
 
-fn readers(plan: &Arc<dyn ExecutionPlan>, given_by: impl Fn(StageId) -> StageId) -> DfResult<Arc<dyn ExecutionPlan>> {
+fn redirect_readers(
+    plan: &Arc<dyn ExecutionPlan>,
+    given_by: impl Fn(StageId) -> StageId,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
     Arc::clone(plan)
         .transform_up(|node| {
             let Some(reader) = node.downcast_ref::<ExchangeReadExec>() else { return Ok(Transformed::no(node)) };

@@ -49,7 +49,7 @@ pub(super) async fn evaluate_scalar_subqueries(
         Ok::<_, Fallback>((subquery, value))
     });
     let values: Vec<(Subquery, ScalarValue)> = values.buffered(SUBQUERIES_AT_ONCE).try_collect().await?;
-    Ok(substituted(plan, &values).map_err(planning_error)?)
+    Ok(substitute_values(plan, &values).map_err(planning_error)?)
 }
 
 /// Collects the outermost uncorrelated scalar subqueries. Nested ones are evaluated when their parent is planned.
@@ -113,7 +113,7 @@ async fn value_of(context: &PlanningContext<'_>, subquery: &Subquery) -> Result<
     Ok(value.map_err(planning_error)?)
 }
 
-fn substituted(plan: LogicalPlan, values: &[(Subquery, ScalarValue)]) -> DfResult<LogicalPlan> {
+fn substitute_values(plan: LogicalPlan, values: &[(Subquery, ScalarValue)]) -> DfResult<LogicalPlan> {
     plan.transform_up_with_subqueries(|node| {
         let names = NamePreserver::new(&node);
         node.map_expressions(|expr| {

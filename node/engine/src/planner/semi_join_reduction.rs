@@ -36,7 +36,7 @@ const FEW: f64 = 0.1;
 const SOME: f64 = 0.4;
 
 /// The two sides of a reduced join. Each is a repartition by its keys.
-pub(super) struct Reduction {
+pub(super) struct SemiJoinReduction {
     /// The side that publishes its keys.
     pub source: Arc<dyn ExecutionPlan>,
     /// The side that is filtered by them.
@@ -44,7 +44,7 @@ pub(super) struct Reduction {
     pub is_source_left: bool,
 }
 
-impl Reduction {
+impl SemiJoinReduction {
     /// Returns `None` if the node is not a shuffled join, or a filter is unlikely to pay.
     pub(super) fn of(node: &Arc<dyn ExecutionPlan>) -> Option<Self> {
         let join = node.downcast_ref::<HashJoinExec>()?;
@@ -52,16 +52,16 @@ impl Reduction {
             return None;
         }
         let (left_keys, right_keys): (Vec<_>, Vec<_>) = join.on().iter().cloned().unzip();
-        let side = |plan, keys| (plan, Partitioning::Hash(keys, partitions(node)), Size::of(plan));
+        let side = |plan, keys| (plan, Partitioning::Hash(keys, partitions(node)), RowEstimate::of(plan));
         let (left, right) = (side(join.left(), left_keys), side(join.right(), right_keys));
         let is_source_left = left.2.rows() <= right.2.rows();
         let ((source, by, small), (target, target_by, large)) =
             if is_source_left { (left, right) } else { (right, left) };
         let join_type = if is_source_left { *join.join_type() } else { join.join_type().swap() };
-        if !drops_unmatched_right(join_type) || !is_dealt(target, &target_by) || !small.reduces(large) {
+        if !drops_unmatched_right(join_type) || !is_partitioned_by(target, &target_by) || !small.reduces(large) {
             return None;
         }
-        let source = match is_dealt(source, &by) {
+        let source = match is_partitioned_by(source, &by) {
             true => Arc::clone(source),
             // The side is already partitioned, but must be a stage of its own to run first.
             false if source.output_ordering().is_none() => {
@@ -85,19 +85,19 @@ fn drops_unmatched_right(join: JoinType) -> bool {
     }
 }
 
-fn is_dealt(plan: &Arc<dyn ExecutionPlan>, by: &Partitioning) -> bool {
+fn is_partitioned_by(plan: &Arc<dyn ExecutionPlan>, by: &Partitioning) -> bool {
     plan.downcast_ref::<RepartitionExec>().is_some_and(|repartition| repartition.partitioning() == by)
 }
 
 /// Estimates a plan's row count from file sizes, which every format has.
 #[derive(Clone, Copy)]
-struct Size {
+struct RowEstimate {
     unfiltered: f64,
     /// The selectivity of the plan's conditions.
     share: f64,
 }
 
-impl Size {
+impl RowEstimate {
     fn of(plan: &Arc<dyn ExecutionPlan>) -> Self {
         let inputs: Vec<Self> = plan.children().into_iter().map(Self::of).collect();
         if let (Some(join), [left, right]) = (plan.downcast_ref::<HashJoinExec>(), &inputs[..]) {

@@ -31,7 +31,7 @@ pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()
             return Err(Error::invalid(what, "CSV, JSON and text have some; --format csv says that a file is one"));
         }
     };
-    parsed(kind, text).map(drop)
+    parse_options(kind, text).map(drop)
 }
 
 /// Returns whether CSV options declare a header line, if they say, and how many lines they skip above it.
@@ -39,10 +39,10 @@ pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()
 /// # Errors
 /// [`Error::Invalid`] if the text is not a list of CSV options.
 pub fn lines_above_rows(reading: &str) -> Result<(Option<bool>, usize)> {
-    Ok(parsed(TableKind::Csv, reading)?.header_and_skipped_lines())
+    Ok(parse_options(TableKind::Csv, reading)?.header_and_skipped_lines())
 }
 
-fn parsed(kind: TableKind, text: &str) -> Result<ReadOptions> {
+fn parse_options(kind: TableKind, text: &str) -> Result<ReadOptions> {
     let function = match kind {
         TableKind::Json => "read_json",
         TableKind::Text => "read_text",
@@ -63,24 +63,25 @@ fn parsed(kind: TableKind, text: &str) -> Result<ReadOptions> {
 
 /// Gives a table the options of its files, if the query gives none.
 pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile]) -> Result<()> {
-    let may_be_told = matches!(reference.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
-    if !may_be_told || reference.options != ReadOptions::default() {
+    let takes_options =
+        matches!(reference.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
+    if !takes_options || reference.options != ReadOptions::default() {
         return Ok(());
     }
-    let told = |file: &TableFile| match &file.source {
+    let options_of = |file: &TableFile| match &file.source {
         TableSource::Object(_, manifest) => manifest.reading.clone(),
         TableSource::Local { .. } => None,
     };
     let Some((first, others)) = files.split_first() else { return Ok(()) };
-    let reading = told(first);
-    if let Some(other) = others.iter().find(|other| told(other) != reading) {
+    let reading = options_of(first);
+    if let Some(other) = others.iter().find(|other| options_of(other) != reading) {
         let said = |reading: Option<String>| reading.map_or("no options".into(), |reading| format!("({reading})"));
         let what = format!(
             "{} was put with {}, and {} with {}: no table of both",
             first.name,
             said(reading),
             other.name,
-            said(told(other))
+            said(options_of(other))
         );
         return Err(Error::invalid(what, "say how all are read: read_csv('…', delim => ';'); or put them again alike"));
     }
@@ -97,7 +98,7 @@ pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile
         (kind, ..) => kind,
     };
     // Options for another format than the one that the query reads are ignored.
-    if let Ok(options) = parsed(kind, &reading) {
+    if let Ok(options) = parse_options(kind, &reading) {
         reference.options = options;
     }
     Ok(())

@@ -16,7 +16,7 @@ pub(super) async fn rows(
     pattern: Option<&str>,
     planning: &Arc<dyn Planning>,
 ) -> Result<RecordBatch> {
-    let rows = listed(tables(below, planning).await?.into_iter().collect())?;
+    let rows = entry_rows(tables(below, planning).await?.into_iter().collect())?;
     let Some(pattern) = pattern else { return Ok(rows) };
     like(rows.column(0), &StringArray::new_scalar(pattern))
         .and_then(|matches| filter_record_batch(&rows, &matches))
@@ -27,7 +27,7 @@ pub(super) async fn rows(
 
 /// One row of `SHOW TABLES`: a file or a folder.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Listed {
+struct TableEntry {
     formats: Vec<&'static str>,
     files: i64,
     bytes: i64,
@@ -38,7 +38,7 @@ const LOCAL_PATTERNS: [&str; 2] = ["*", "*/*"];
 
 /// Lists local files or the mesh's objects by name. Files in a subfolder count as one table, under the folder's
 /// name.
-async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTreeMap<String, Listed>> {
+async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTreeMap<String, TableEntry>> {
     let prefix = below.map_or_else(String::new, |below| format!("{}/", below.trim_end_matches('/')));
     let mut files: Vec<TableFile> = Vec::new();
     let mut patterns: Vec<String> = LOCAL_PATTERNS.iter().map(|pattern| format!("{prefix}{pattern}")).collect();
@@ -67,7 +67,7 @@ async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTr
     if below.is_none() && files.iter().any(|file| file.manifest().is_some()) {
         depth = 2;
     }
-    let mut listed: BTreeMap<String, Listed> = BTreeMap::new();
+    let mut listed: BTreeMap<String, TableEntry> = BTreeMap::new();
     for file in files {
         let (format, bytes) = (format_of(&file), bytes_of(&file));
         let rest = file.name.strip_prefix(&prefix).unwrap_or(&file.name);
@@ -97,7 +97,7 @@ fn bytes_of(file: &TableFile) -> u64 {
     }
 }
 
-fn listed(tables: Vec<(String, Listed)>) -> Result<RecordBatch> {
+fn entry_rows(tables: Vec<(String, TableEntry)>) -> Result<RecordBatch> {
     let names = StringArray::from_iter_values(tables.iter().map(|(name, _)| name));
     let formats = StringArray::from_iter_values(tables.iter().map(|(_, listed)| listed.formats.join(", ")));
     let files = Int64Array::from_iter_values(tables.iter().map(|(_, listed)| listed.files));

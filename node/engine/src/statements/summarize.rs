@@ -37,7 +37,7 @@ fn summary(of: &str, schema: &SchemaRef, quantile: &str) -> String {
     let mut rows = Vec::new();
     for (at, field) in schema.fields().iter().enumerate() {
         let column = format!("\"{}\"", field.name().replace('"', "\"\""));
-        let figures = Figures::of(&column, field.data_type(), quantile);
+        let figures = ColumnAggregates::of(&column, field.data_type(), quantile);
         let named = [
             ("min", &figures.min),
             ("max", &figures.max),
@@ -96,7 +96,7 @@ fn summary(of: &str, schema: &SchemaRef, quantile: &str) -> String {
 
 /// The aggregates that describe a column, where its type has them.
 #[derive(Default)]
-struct Figures {
+struct ColumnAggregates {
     min: Option<String>,
     max: Option<String>,
     unique: Option<String>,
@@ -105,7 +105,7 @@ struct Figures {
     quartiles: [Option<String>; 3],
 }
 
-impl Figures {
+impl ColumnAggregates {
     fn of(column: &str, data_type: &DataType, quantile: &str) -> Self {
         let extremes = Self {
             min: Some(format!("min({column})")),

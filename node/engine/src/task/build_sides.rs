@@ -92,12 +92,12 @@ fn broadcast_input(join: &HashJoinExec) -> Option<usize> {
 /// `bytes_max`.
 async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) -> DfResult<Option<Arc<HashJoinExec>>> {
     let (side, probe) = BuildSideExec::of(join)?;
-    let room = Arc::new(Room { bytes_max, bytes: AtomicU64::new(0) });
-    let side = BuildSideExec { shared: Some(Arc::clone(&room)), ..side };
+    let table_size = Arc::new(HashTableSize { bytes_max, bytes: AtomicU64::new(0) });
+    let side = BuildSideExec { shared: Some(Arc::clone(&table_size)), ..side };
     let nothing = EmptyExec::new(probe.schema());
     let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
     let made = join.execute(0, Arc::clone(context))?.try_next().await;
-    if room.is_exceeded() { Ok(None) } else { made.map(|_| Some(Arc::new(join))) }
+    if table_size.is_exceeded() { Ok(None) } else { made.map(|_| Some(Arc::new(join))) }
 }
 
 /// Whether a join uses a hash table that was made for all tasks of its stage.
@@ -140,19 +140,19 @@ pub(super) fn with_build_sides(plan: Arc<dyn ExecutionPlan>, built: &Built) -> D
 #[derive(Debug)]
 struct BuildSideExec {
     input: Arc<dyn ExecutionPlan>,
-    keys: Vec<Key>,
+    keys: Vec<ProbeFilterKey>,
     /// Set if tasks share the hash table.
-    shared: Option<Arc<Room>>,
+    shared: Option<Arc<HashTableSize>>,
 }
 
 /// The size of a hash table, and its limit.
 #[derive(Debug)]
-struct Room {
+struct HashTableSize {
     bytes_max: u64,
     bytes: AtomicU64,
 }
 
-impl Room {
+impl HashTableSize {
     fn add(&self, batch: &RecordBatch) -> DfResult<()> {
         self.bytes.fetch_add(table_bytes(batch) as u64, Ordering::Relaxed);
         if self.is_exceeded() { resources_err!("the build side of a join is too large to share") } else { Ok(()) }
@@ -165,7 +165,7 @@ impl Room {
 
 /// A join key whose range filters a scan on the probe side.
 #[derive(Debug, Clone)]
-struct Key {
+struct ProbeFilterKey {
     expr: Arc<dyn PhysicalExpr>,
     /// The column of the probe side that it is compared with.
     partner: usize,
@@ -187,7 +187,7 @@ impl BuildSideExec {
             let range = Arc::new(KeyRange::default());
             if let Some(narrowed) = narrowed(&probe, column.index(), &range)? {
                 probe = narrowed;
-                keys.push(Key { expr: Arc::clone(expr), partner: column.index(), range });
+                keys.push(ProbeFilterKey { expr: Arc::clone(expr), partner: column.index(), range });
             }
         }
         Ok((Self { input, keys, shared: None }, probe))
@@ -255,7 +255,7 @@ impl ExecutionPlan for BuildSideExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let rows = self.input.execute(partition, context)?;
-        let mut keys = self.keys.iter().map(|key| Seen::new(key, self)).collect::<DfResult<Vec<_>>>()?;
+        let mut keys = self.keys.iter().map(|key| KeyAccumulator::new(key, self)).collect::<DfResult<Vec<_>>>()?;
         let shared = self.shared.clone();
         // `None` marks the end of the rows, when the ranges of the keys are known.
         let items = rows.map(Some).chain(stream::iter([None]));
@@ -263,10 +263,10 @@ impl ExecutionPlan for BuildSideExec {
             let seen = match &item {
                 Some(Ok(batch)) => shared
                     .iter()
-                    .try_for_each(|room| room.add(batch))
+                    .try_for_each(|table_size| table_size.add(batch))
                     .and_then(|()| keys.iter_mut().try_for_each(|key| key.see(batch))),
                 Some(Err(_)) => Ok(()),
-                None => keys.iter_mut().try_for_each(Seen::tell),
+                None => keys.iter_mut().try_for_each(KeyAccumulator::tell),
             };
             std::future::ready(seen.map_or_else(|error| Some(Err(error)), |()| item))
         });
@@ -275,16 +275,16 @@ impl ExecutionPlan for BuildSideExec {
 }
 
 /// Accumulates the minimum, maximum and hashes of a join key.
-struct Seen {
-    key: Key,
+struct KeyAccumulator {
+    key: ProbeFilterKey,
     least: MinAccumulator,
     greatest: MaxAccumulator,
     /// `None` if there are too many.
     hashes: Option<Vec<u32>>,
 }
 
-impl Seen {
-    fn new(key: &Key, side: &BuildSideExec) -> DfResult<Self> {
+impl KeyAccumulator {
+    fn new(key: &ProbeFilterKey, side: &BuildSideExec) -> DfResult<Self> {
         let data_type = key.expr.data_type(&side.schema())?;
         let (least, greatest) = (MinAccumulator::try_new(&data_type)?, MaxAccumulator::try_new(&data_type)?);
         Ok(Self { key: key.clone(), least, greatest, hashes: Some(Vec::new()) })

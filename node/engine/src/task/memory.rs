@@ -17,18 +17,18 @@ use super::budget::Account;
 #[derive(Debug)]
 pub(crate) struct TaskMemory {
     bytes: usize,
-    used: Mutex<Used>,
+    used: Mutex<BytesInUse>,
     account: Arc<Account>,
 }
 
 #[derive(Debug, Default)]
-struct Used {
+struct BytesInUse {
     by_spilling: usize,
     by_others: usize,
     spilling: usize,
 }
 
-impl Used {
+impl BytesInUse {
     fn of(&mut self, consumer: &MemoryConsumer) -> &mut usize {
         if consumer.can_spill() { &mut self.by_spilling } else { &mut self.by_others }
     }
@@ -39,7 +39,7 @@ impl TaskMemory {
         Self { bytes: usize::try_from(bytes).unwrap_or(usize::MAX), used: Mutex::default(), account }
     }
 
-    fn used(&self) -> MutexGuard<'_, Used> {
+    fn used(&self) -> MutexGuard<'_, BytesInUse> {
         self.used.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -14,10 +14,10 @@ const KEPT_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct PerStage<T>(Mutex<VecDeque<Entry<T>>>);
 
-type Entry<T> = (Key, Arc<OnceCell<Arc<T>>>);
+type Entry<T> = (StageInputKey, Arc<OnceCell<Arc<T>>>);
 
 #[derive(Debug, PartialEq)]
-struct Key {
+struct StageInputKey {
     job: JobId,
     stage: StageId,
     input: usize,
@@ -41,7 +41,8 @@ impl<T> PerStage<T> {
         make: impl Future<Output = DfResult<T>>,
     ) -> DfResult<Arc<T>> {
         let id = task.output.task;
-        let cell = self.cell(Key { job: id.job, stage: id.stage, input, pins: task.inputs.get(input).cloned() });
+        let cell =
+            self.cell(StageInputKey { job: id.job, stage: id.stage, input, pins: task.inputs.get(input).cloned() });
         cell.get_or_try_init(|| async { make.await.map(Arc::new) }).await.cloned()
     }
 
@@ -53,7 +54,7 @@ impl<T> PerStage<T> {
         self.lock().retain(|(key, _)| key.job != job);
     }
 
-    fn cell(&self, key: Key) -> Arc<OnceCell<Arc<T>>> {
+    fn cell(&self, key: StageInputKey) -> Arc<OnceCell<Arc<T>>> {
         let mut kept = self.lock();
         if let Some((_, cell)) = kept.iter().find(|(known, _)| *known == key) {
             return Arc::clone(cell);

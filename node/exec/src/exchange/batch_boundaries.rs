@@ -16,7 +16,7 @@ use shoal_types::{Error, Result};
 const BATCH_ROWS_KEY: &str = "shoal:batch_rows";
 
 /// Returns the schema with the row count of each batch in its metadata.
-pub(super) fn announcing(schema: &Schema, batch_rows: &[usize]) -> SchemaRef {
+pub(super) fn with_batch_rows(schema: &Schema, batch_rows: &[usize]) -> SchemaRef {
     let rows: Vec<String> = batch_rows.iter().map(usize::to_string).collect();
     let metadata = HashMap::from([(BATCH_ROWS_KEY.to_owned(), rows.join(" "))]);
     Arc::new(Schema::new_with_metadata(schema.fields().clone(), metadata))
@@ -30,7 +30,7 @@ pub(super) struct BatchBoundaries {
 
 impl BatchBoundaries {
     /// Reads the boundaries from the schema that a bucket was sent with.
-    pub(super) fn announced(schema: &Schema) -> Self {
+    pub(super) fn from_schema(schema: &Schema) -> Self {
         let words = schema.metadata().get(BATCH_ROWS_KEY).into_iter().flat_map(|rows| rows.split(' '));
         let batch_rows: Vec<usize> = words.map_while(|rows| rows.parse().ok()).collect();
         Self { batch_rows: batch_rows.into_iter(), parts: Vec::new() }

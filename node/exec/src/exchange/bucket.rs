@@ -25,7 +25,7 @@ const SPILL_BYTES_MIN: u64 = 16 << 20;
 /// Collects a task's rows by bucket, spilling when memory is short.
 pub struct BucketWriter {
     schema: SchemaRef,
-    buckets: Vec<Open>,
+    buckets: Vec<OpenBucket>,
     memory: MemoryShare,
     outputs: Arc<Outputs>,
     spill_dir: Arc<SpillDir>,
@@ -34,7 +34,7 @@ pub struct BucketWriter {
 
 /// A bucket being filled.
 #[derive(Default)]
-struct Open {
+struct OpenBucket {
     bucket: Bucket,
     /// Small pieces that are not yet concatenated.
     pieces: Vec<RecordBatch>,
@@ -49,7 +49,7 @@ struct Open {
 impl BucketWriter {
     pub fn new(schema: SchemaRef, buckets: usize, outputs: Arc<Outputs>, spill_dir: Arc<SpillDir>) -> Self {
         let memory = outputs.memory().add(0);
-        let buckets = (0..buckets).map(|_| Open::default()).collect();
+        let buckets = (0..buckets).map(|_| OpenBucket::default()).collect();
         Self { schema, buckets, memory, outputs, spill_dir, spill: None }
     }
 
@@ -118,17 +118,17 @@ impl BucketWriter {
             open.bucket.batch_rows.push(open.batch_rows);
         }
         (open.batch_rows, open.batch_bytes) = (0, 0);
-        self.put_together(bucket)
+        self.concat_pieces(bucket)
     }
 
-    fn put_together(&mut self, bucket: usize) -> Result<()> {
+    fn concat_pieces(&mut self, bucket: usize) -> Result<()> {
         let open = &mut self.buckets[bucket];
         if open.pieces.is_empty() {
             return Ok(());
         }
         let pieces = std::mem::take(&mut open.pieces);
         let piece_bytes = std::mem::take(&mut open.piece_bytes);
-        let batch = together(&self.schema, &pieces)
+        let batch = concat_compacted(&self.schema, &pieces)
             .map_err(|error| Error::bug(format!("putting batches of an output together: {error}")))?;
         let bytes = batch.get_array_memory_size() as u64;
         open.rows += batch.num_rows() as u64;
@@ -142,7 +142,7 @@ impl BucketWriter {
     /// Moves everything that is in memory to the spill file.
     fn spill(&mut self) -> Result<()> {
         for bucket in 0..self.buckets.len() {
-            self.put_together(bucket)?;
+            self.concat_pieces(bucket)?;
             let (writer, encoder) = match &mut self.spill {
                 Some(spill) => spill,
                 None => {
@@ -163,7 +163,7 @@ impl BucketWriter {
 }
 
 /// Concatenates pieces into one batch that holds no more memory than its rows need.
-fn together(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
+fn concat_compacted(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
     match pieces {
         [one] => compact(one),
         several => compact(&concat_batches(schema, several)?),

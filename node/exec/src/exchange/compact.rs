@@ -8,14 +8,14 @@ use arrow::error::ArrowError;
 
 /// Copies the columns that are slices of larger buffers.
 pub(crate) fn compact(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
-    let columns = batch.columns().iter().map(own).collect();
+    let columns = batch.columns().iter().map(compact_column).collect();
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(batch.schema(), columns, &options)
 }
 
 /// Copies a column if it is a slice of larger buffers. Bitmaps are always copied: their last byte may hold bits of
 /// other rows.
-fn own(column: &ArrayRef) -> ArrayRef {
+fn compact_column(column: &ArrayRef) -> ArrayRef {
     match column.data_type() {
         DataType::Utf8View => {
             let view = column.as_string_view();

@@ -15,9 +15,9 @@ use tokio::sync::mpsc;
 const FRAMES_AHEAD: usize = 4;
 
 /// Receives the frames of several outputs. An empty frame ends each output.
-pub(super) struct Fetch(Arc<Mutex<mpsc::Receiver<Result<Bytes>>>>);
+pub(super) struct RemoteFetch(Arc<Mutex<mpsc::Receiver<Result<Bytes>>>>);
 
-impl Fetch {
+impl RemoteFetch {
     /// Receives frames in the background, until they end or the reader is dropped.
     pub(super) fn start(frames: BoxFuture<'static, Result<FrameStream>>, fetched_bytes: Arc<AtomicU64>) -> Self {
         let (to_reader, arrived) = mpsc::channel(FRAMES_AHEAD);

@@ -10,7 +10,7 @@ use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
 use bytes::Bytes;
 use shoal_types::{Error, Result, wire};
 
-use super::batch_boundaries::announcing;
+use super::batch_boundaries::with_batch_rows;
 use super::compact::compact;
 use super::outputs::Output;
 use super::size::row_bytes;
@@ -27,10 +27,10 @@ pub struct FrameEncoder {
 impl FrameEncoder {
     /// Returns an encoder and the frames of the schema.
     pub fn new(schema: &SchemaRef) -> Result<(Self, Vec<Bytes>)> {
-        Self::compressing(schema, Some(CompressionType::LZ4_FRAME))
+        Self::with_compression(schema, Some(CompressionType::LZ4_FRAME))
     }
 
-    fn compressing(schema: &SchemaRef, compression: Option<CompressionType>) -> Result<(Self, Vec<Bytes>)> {
+    fn with_compression(schema: &SchemaRef, compression: Option<CompressionType>) -> Result<(Self, Vec<Bytes>)> {
         let options = IpcWriteOptions::default().try_with_compression(compression).map_err(bug)?;
         let mut writer = StreamWriter::try_new_with_options(Vec::new(), schema, options).map_err(bug)?;
         let schema = frames_of(std::mem::take(writer.get_mut()).into());
@@ -77,7 +77,7 @@ pub(super) fn spilled_frames(
     bucket: u32,
 ) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
     let (_, schema) = match output.buckets.get(bucket as usize) {
-        Some(bucket) if !output.is_answer => FrameEncoder::new(&announcing(&output.schema, &bucket.batch_rows))?,
+        Some(bucket) if !output.is_answer => FrameEncoder::new(&with_batch_rows(&output.schema, &bucket.batch_rows))?,
         _ => FrameEncoder::new(&output.schema)?,
     };
     let output = Arc::clone(output);
@@ -100,7 +100,7 @@ pub fn output_frames(
         return Err(Error::bug(format!("bucket {bucket} of {count} was asked for")));
     };
     let batches = kept.batches.clone();
-    let (mut encoder, _) = FrameEncoder::compressing(&output.schema, compression)?;
+    let (mut encoder, _) = FrameEncoder::with_compression(&output.schema, compression)?;
     let encoded = batches.into_iter().flat_map(move |batch| match encoder.encode(&batch) {
         Ok(frames) => frames.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],

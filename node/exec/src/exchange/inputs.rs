@@ -18,7 +18,7 @@ use shoal_ports::TaskIo;
 use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
 
 use super::batch_boundaries::BatchBoundaries;
-use super::fetch::Fetch;
+use super::fetch::RemoteFetch;
 use super::frames::spilled_frames;
 use super::outputs::{Bucket, Output, Outputs};
 
@@ -33,7 +33,7 @@ const GROUPS_AT_ONCE: usize = 2;
 
 /// Consecutive producers that are fetched together.
 #[derive(Default)]
-struct Group {
+struct FetchGroup {
     pins: Vec<InputPin>,
     /// The outputs that other peers hold.
     remote: BTreeMap<PeerId, Vec<OutputId>>,
@@ -87,11 +87,11 @@ impl TaskInputs {
     }
 
     /// Splits the pins, in order, into groups with few remote holders.
-    fn groups(&self, pins: &[InputPin]) -> Vec<Group> {
-        let mut groups: Vec<Group> = Vec::new();
+    fn groups(&self, pins: &[InputPin]) -> Vec<FetchGroup> {
+        let mut groups: Vec<FetchGroup> = Vec::new();
         for pin in pins {
             let is_local = self.io.is_local(pin);
-            let has_room = |group: &Group| {
+            let has_room = |group: &FetchGroup| {
                 let has_flow =
                     is_local || group.remote.contains_key(&pin.holder) || group.remote.len() < GROUP_HOLDERS_MAX;
                 has_flow && group.pins.len() < GROUP_PINS_MAX
@@ -107,18 +107,21 @@ impl TaskInputs {
     }
 
     /// Opens the flows of a group at once, and returns its batches.
-    fn open(&self, group: Group, bucket: u32, schema: &SchemaRef) -> BatchStream {
+    fn open(&self, group: FetchGroup, bucket: u32, schema: &SchemaRef) -> BatchStream {
         let fetch = |(holder, outputs)| {
-            (holder, Fetch::start(self.io.fetch_several(holder, outputs, bucket), Arc::clone(&self.fetched_bytes)))
+            (
+                holder,
+                RemoteFetch::start(self.io.fetch_several(holder, outputs, bucket), Arc::clone(&self.fetched_bytes)),
+            )
         };
-        let fetches: BTreeMap<PeerId, Fetch> = group.remote.into_iter().map(fetch).collect();
+        let fetches: BTreeMap<PeerId, RemoteFetch> = group.remote.into_iter().map(fetch).collect();
         let (outputs, schema) = (Arc::clone(&self.outputs), Arc::clone(schema));
         let batches = move |pin: InputPin| match fetches.get(&pin.holder) {
-            Some(fetch) => Ok(rejoined(decoded(fetch.next_output()), Arc::clone(&schema))),
+            Some(fetch) => Ok(reassemble_batches(decode_frames(fetch.next_output()), Arc::clone(&schema))),
             None => {
                 let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
                 let (output, bucket) = outputs.get(pin.output, bucket).ok_or_else(lost)?;
-                local(output, bucket, &schema)
+                read_local(output, bucket, &schema)
             }
         };
         stream::iter(group.pins).map(batches).try_flatten().boxed()
@@ -126,7 +129,7 @@ impl TaskInputs {
 }
 
 /// Reads one bucket of a local output. Batches in memory are not copied.
-pub(crate) fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
+pub(crate) fn read_local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
     let Some(Bucket { spans, batches, .. }) = output.buckets.get(bucket as usize) else {
         return Err(external(Error::bug(format!("bucket {bucket} of {} was asked for", output.buckets.len()))));
     };
@@ -137,11 +140,11 @@ pub(crate) fn local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfR
         return Ok(batches.boxed());
     }
     let frames = stream::iter(spilled_frames(&output, bucket).map_err(external)?).boxed();
-    Ok(rejoined(decoded(frames).chain(batches).boxed(), Arc::clone(schema)))
+    Ok(reassemble_batches(decode_frames(frames).chain(batches).boxed(), Arc::clone(schema)))
 }
 
 /// Decodes frames into parts of batches.
-fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
+fn decode_frames(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
     let parts = stream::try_unfold((frames, AnswerReader::new()), |(mut frames, mut reader)| async move {
         while let Some(frame) = frames.try_next().await? {
             if let Some(part) = reader.push(frame)? {
@@ -154,11 +157,11 @@ fn decoded(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
 }
 
 /// Reassembles parts into the batches that the first part announces, with the schema that the plan expects.
-fn rejoined(parts: BatchStream, schema: SchemaRef) -> BatchStream {
-    let mut borders = None;
+fn reassemble_batches(parts: BatchStream, schema: SchemaRef) -> BatchStream {
+    let mut boundaries = None;
     let batches = parts.try_filter_map(move |part| {
-        let borders = borders.get_or_insert_with(|| BatchBoundaries::announced(part.schema_ref()));
-        std::future::ready(borders.push(part, &schema).map_err(external))
+        let boundaries = boundaries.get_or_insert_with(|| BatchBoundaries::from_schema(part.schema_ref()));
+        std::future::ready(boundaries.push(part, &schema).map_err(external))
     });
     batches.boxed()
 }

@@ -20,12 +20,12 @@ pub const KEYS_BUCKET: u32 = u32::MAX;
 /// Holds the outputs of this peer's tasks until their jobs are released.
 #[derive(Debug)]
 pub struct Outputs {
-    kept: Mutex<Kept>,
+    kept: Mutex<OutputsByJob>,
     memory: Arc<MemoryUse>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct OutputsByJob {
     jobs: HashMap<JobId, HashMap<OutputId, Arc<Output>>>,
     released: VecDeque<JobId>,
 }
@@ -151,7 +151,7 @@ impl Outputs {
         drop(dropped);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Kept> {
+    fn lock(&self) -> MutexGuard<'_, OutputsByJob> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

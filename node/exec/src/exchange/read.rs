@@ -85,7 +85,7 @@ impl ExchangeReadExec {
         };
         let mut streams: Vec<_> = producers.iter().map(|pin| inputs.one(*pin, bucket, &schema)).collect();
         if streams.len() == 1 {
-            return Ok(limited(streams.swap_remove(0), self.fetch, partition));
+            return Ok(limit_stream(streams.swap_remove(0), self.fetch, partition));
         }
         let metrics = ExecutionPlanMetricsSet::new();
         let reservation = MemoryConsumer::new(format!("exchange merge {partition}")).register(context.memory_pool());
@@ -104,7 +104,7 @@ impl ExchangeReadExec {
 }
 
 /// Limits a stream to `fetch` rows.
-pub(crate) fn limited(
+pub(crate) fn limit_stream(
     stream: SendableRecordBatchStream,
     fetch: Option<usize>,
     partition: usize,
@@ -178,7 +178,7 @@ impl ExecutionPlan for ExchangeReadExec {
                 let schema = self.schema();
                 let batches = inputs.in_order(inputs.producers(self.input)?, bucket, &schema);
                 let batches: SendableRecordBatchStream = Box::pin(RecordBatchStreamAdapter::new(schema, batches));
-                Ok(limited(batches, self.fetch, partition))
+                Ok(limit_stream(batches, self.fetch, partition))
             }
         }
     }

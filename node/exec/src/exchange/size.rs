@@ -20,16 +20,18 @@ pub(crate) fn value_bytes(column: &dyn Array) -> usize {
         DataType::Null | DataType::Boolean => rows.div_ceil(8),
         DataType::Utf8View => rows * VIEW_BYTES + column.as_string_view().total_buffer_bytes_used(),
         DataType::BinaryView => rows * VIEW_BYTES + column.as_binary_view().total_buffer_bytes_used(),
-        DataType::Utf8 => spanned(column.as_string::<i32>().value_offsets(), None),
-        DataType::LargeUtf8 => spanned(column.as_string::<i64>().value_offsets(), None),
-        DataType::Binary => spanned(column.as_binary::<i32>().value_offsets(), None),
-        DataType::LargeBinary => spanned(column.as_binary::<i64>().value_offsets(), None),
+        DataType::Utf8 => offset_span_bytes(column.as_string::<i32>().value_offsets(), None),
+        DataType::LargeUtf8 => offset_span_bytes(column.as_string::<i64>().value_offsets(), None),
+        DataType::Binary => offset_span_bytes(column.as_binary::<i32>().value_offsets(), None),
+        DataType::LargeBinary => offset_span_bytes(column.as_binary::<i64>().value_offsets(), None),
         DataType::FixedSizeBinary(width) => rows * width.unsigned_abs() as usize,
-        DataType::List(_) => spanned(column.as_list::<i32>().value_offsets(), Some(column.as_list::<i32>().values())),
-        DataType::LargeList(_) => {
-            spanned(column.as_list::<i64>().value_offsets(), Some(column.as_list::<i64>().values()))
+        DataType::List(_) => {
+            offset_span_bytes(column.as_list::<i32>().value_offsets(), Some(column.as_list::<i32>().values()))
         }
-        DataType::Map(..) => spanned(column.as_map().value_offsets(), Some(column.as_map().entries())),
+        DataType::LargeList(_) => {
+            offset_span_bytes(column.as_list::<i64>().value_offsets(), Some(column.as_list::<i64>().values()))
+        }
+        DataType::Map(..) => offset_span_bytes(column.as_map().value_offsets(), Some(column.as_map().entries())),
         DataType::FixedSizeList(..) => value_bytes(column.as_fixed_size_list().values()),
         DataType::Struct(_) => column.as_struct().columns().iter().map(|field| value_bytes(field)).sum(),
         other => rows * other.primitive_width().unwrap_or(VIEW_BYTES),
@@ -37,7 +39,7 @@ pub(crate) fn value_bytes(column: &dyn Array) -> usize {
 }
 
 /// Returns the bytes of offsets plus those of the range that they span, in `items` or else in bytes.
-fn spanned<O: OffsetSizeTrait>(offsets: &[O], items: Option<&dyn Array>) -> usize {
+fn offset_span_bytes<O: OffsetSizeTrait>(offsets: &[O], items: Option<&dyn Array>) -> usize {
     let [first, .., last] = offsets else { return 0 };
     let (start, count) = (first.as_usize(), last.as_usize() - first.as_usize());
     size_of_val(offsets) + items.map_or(count, |items| value_bytes(&items.slice(start, count)))

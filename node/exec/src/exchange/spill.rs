@@ -28,7 +28,7 @@ pub(crate) struct FrameSpan {
 impl SpillFile {
     pub(crate) fn read(&self, span: FrameSpan) -> Result<Bytes> {
         let mut bytes = vec![0; span.bytes as usize];
-        self.file.read_exact_at(&mut bytes, span.offset).map_err(|error| failed(&error, self.peer, 0))?;
+        self.file.read_exact_at(&mut bytes, span.offset).map_err(|error| disk_error(&error, self.peer, 0))?;
         Ok(bytes.into())
     }
 }
@@ -52,9 +52,9 @@ impl SpillDir {
     /// Creates the directory, or empties it.
     pub fn new(dir: PathBuf, peer: PeerId) -> Result<Self> {
         if dir.exists() {
-            std::fs::remove_dir_all(&dir).map_err(|error| failed(&error, peer, 0))?;
+            std::fs::remove_dir_all(&dir).map_err(|error| disk_error(&error, peer, 0))?;
         }
-        std::fs::create_dir_all(&dir).map_err(|error| failed(&error, peer, 0))?;
+        std::fs::create_dir_all(&dir).map_err(|error| disk_error(&error, peer, 0))?;
         Ok(Self { dir, peer, next: AtomicU64::new(0) })
     }
 
@@ -65,7 +65,7 @@ impl SpillDir {
             .write(true)
             .create_new(true)
             .open(&path)
-            .map_err(|error| failed(&error, self.peer, 0))?;
+            .map_err(|error| disk_error(&error, self.peer, 0))?;
         Ok(SpillWriter { file: SpillFile { file, path, peer: self.peer }, offset: 0 })
     }
 }
@@ -78,7 +78,7 @@ pub(crate) struct SpillWriter {
 
 impl SpillWriter {
     pub(crate) fn append(&mut self, frame: &Bytes) -> Result<FrameSpan> {
-        (&self.file.file).write_all(frame).map_err(|error| failed(&error, self.file.peer, frame.len() as u64))?;
+        (&self.file.file).write_all(frame).map_err(|error| disk_error(&error, self.file.peer, frame.len() as u64))?;
         // A frame is at most FRAME_BYTES_MAX long.
         let span = FrameSpan { offset: self.offset, bytes: frame.len() as u32 };
         self.offset += frame.len() as u64;
@@ -90,7 +90,7 @@ impl SpillWriter {
     }
 }
 
-fn failed(error: &io::Error, peer: PeerId, needed_bytes: u64) -> Error {
+fn disk_error(error: &io::Error, peer: PeerId, needed_bytes: u64) -> Error {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
             Error::DiskFull { peer, free_bytes: 0, needed_bytes }

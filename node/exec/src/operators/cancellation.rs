@@ -57,8 +57,10 @@ pub fn with_cancellation(
     plan.transform_up(|node| {
         let join: Arc<dyn ExecutionPlan> = if let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() {
             let filter = join.filter().map(|filter| {
-                let expr =
-                    Arc::new(Watching { expr: Arc::clone(filter.expression()), cancellation: cancellation.clone() });
+                let expr = Arc::new(CancellableExpr {
+                    expr: Arc::clone(filter.expression()),
+                    cancellation: cancellation.clone(),
+                });
                 JoinFilter::new(expr, filter.column_indices().to_vec(), Arc::clone(filter.schema()))
             });
             Arc::new(NestedLoopJoinExecBuilder::from(join).with_filter(filter).build()?)
@@ -77,32 +79,32 @@ pub fn with_cancellation(
 
 /// Wraps an expression, and fails once its task is cancelled.
 #[derive(Debug)]
-struct Watching {
+struct CancellableExpr {
     expr: Arc<dyn PhysicalExpr>,
     cancellation: Cancellation,
 }
 
-impl PartialEq for Watching {
+impl PartialEq for CancellableExpr {
     fn eq(&self, other: &Self) -> bool {
         self.expr.eq(&other.expr)
     }
 }
 
-impl Eq for Watching {}
+impl Eq for CancellableExpr {}
 
-impl Hash for Watching {
+impl Hash for CancellableExpr {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.expr.hash(state);
     }
 }
 
-impl fmt::Display for Watching {
+impl fmt::Display for CancellableExpr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.expr.fmt(f)
     }
 }
 
-impl PhysicalExpr for Watching {
+impl PhysicalExpr for CancellableExpr {
     fn data_type(&self, schema: &Schema) -> DfResult<DataType> {
         self.expr.data_type(schema)
     }

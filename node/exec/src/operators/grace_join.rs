@@ -33,7 +33,7 @@ use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 
 use super::demote_broadcast::may_broadcast;
-use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limited, local, row_bytes};
+use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limit_stream, read_local, row_bytes};
 
 /// A build side takes at most the task's memory divided by this. It is copied once, and a task may have several
 /// joins.
@@ -101,7 +101,13 @@ impl GraceJoinExec {
     }
 
     /// Joins two sides that were already split `depth` times.
-    fn joined(self, mut build: BatchStream, probe: BatchStream, depth: u64, context: Arc<TaskContext>) -> BatchStream {
+    fn join_sides(
+        self,
+        mut build: BatchStream,
+        probe: BatchStream,
+        depth: u64,
+        context: Arc<TaskContext>,
+    ) -> BatchStream {
         let rows = async move {
             let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
             let mut read = Vec::new();
@@ -109,22 +115,30 @@ impl GraceJoinExec {
                 let bytes = table_bytes(&batch);
                 read.push(Ok(batch));
                 if (memory.size() + bytes) as u64 > self.build_bytes_max && depth < DEPTH_MAX {
-                    return self.in_parts(stream::iter(read).chain(build).boxed(), probe, depth + 1, context).await;
+                    return self
+                        .join_in_parts(stream::iter(read).chain(build).boxed(), probe, depth + 1, context)
+                        .await;
                 }
                 memory.try_grow(bytes)?;
             }
-            self.whole(stream::iter(read).boxed(), probe, context)
+            self.join_in_memory(stream::iter(read).boxed(), probe, context)
         };
         stream::once(rows).try_flatten().boxed()
     }
 
-    fn whole(&self, build: BatchStream, probe: BatchStream, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+    fn join_in_memory(
+        &self,
+        build: BatchStream,
+        probe: BatchStream,
+        context: Arc<TaskContext>,
+    ) -> DfResult<BatchStream> {
         let join = self.join()?;
-        let sides = vec![Side::plan(join.left().schema(), build)?, Side::plan(join.right().schema(), probe)?];
+        let sides =
+            vec![StreamedSide::plan(join.left().schema(), build)?, StreamedSide::plan(join.right().schema(), probe)?];
         Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
     }
 
-    async fn in_parts(
+    async fn join_in_parts(
         self,
         build: BatchStream,
         probe: BatchStream,
@@ -136,7 +150,9 @@ impl GraceJoinExec {
         let builds = self.split(build, join.left().schema(), &build_keys, depth).await?;
         let probes = self.split(probe, join.right().schema(), &probe_keys, depth).await?;
         let parts = stream::iter(builds.into_iter().zip(probes));
-        Ok(parts.flat_map(move |(build, probe)| self.clone().joined(build, probe, depth, Arc::clone(&context))).boxed())
+        Ok(parts
+            .flat_map(move |(build, probe)| self.clone().join_sides(build, probe, depth, Arc::clone(&context)))
+            .boxed())
     }
 
     async fn split(
@@ -163,7 +179,7 @@ impl GraceJoinExec {
             tokio::task::consume_budget().await;
         }
         let output = Arc::new(writer.finish().map_err(external)?.0);
-        (0..1 << PART_BITS).map(|part| local(Arc::clone(&output), part, &schema)).collect()
+        (0..1 << PART_BITS).map(|part| read_local(Arc::clone(&output), part, &schema)).collect()
     }
 
     fn over(&self, mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
@@ -217,31 +233,31 @@ impl ExecutionPlan for GraceJoinExec {
         let of_build = if *join.partition_mode() == PartitionMode::Partitioned { partition } else { 0 };
         let build = join.left().execute(of_build, Arc::clone(&context))?.boxed();
         let probe = join.right().execute(partition, Arc::clone(&context))?.boxed();
-        let rows = RecordBatchStreamAdapter::new(self.schema(), self.clone().joined(build, probe, 0, context));
-        Ok(limited(Box::pin(rows), join.fetch(), partition))
+        let rows = RecordBatchStreamAdapter::new(self.schema(), self.clone().join_sides(build, probe, 0, context));
+        Ok(limit_stream(Box::pin(rows), join.fetch(), partition))
     }
 }
 
 /// Serves a stream of rows, once, as one side of a join.
-struct Side {
+struct StreamedSide {
     schema: SchemaRef,
     rows: Mutex<Option<BatchStream>>,
 }
 
-impl Side {
+impl StreamedSide {
     fn plan(schema: SchemaRef, rows: BatchStream) -> DfResult<Arc<dyn ExecutionPlan>> {
         let side = Arc::new(Self { schema: Arc::clone(&schema), rows: Mutex::new(Some(rows)) });
         Ok(Arc::new(StreamingTableExec::try_new(schema, vec![side], None, [], false, None)?))
     }
 }
 
-impl fmt::Debug for Side {
+impl fmt::Debug for StreamedSide {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Side")
     }
 }
 
-impl PartitionStream for Side {
+impl PartitionStream for StreamedSide {
     fn schema(&self) -> &SchemaRef {
         &self.schema
     }

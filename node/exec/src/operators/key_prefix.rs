@@ -7,9 +7,9 @@ pub(super) const PREFIX_BYTES: usize = 24;
 
 /// The start of an encoded sort key. Prefixes that differ compare as their keys do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Prefix(u64, u64, u64);
+pub(super) struct KeyPrefix(u64, u64, u64);
 
-impl Prefix {
+impl KeyPrefix {
     pub(super) fn of(key: Row<'_>) -> Self {
         let key = key.data();
         let bytes = key.first_chunk().copied().unwrap_or_else(|| {

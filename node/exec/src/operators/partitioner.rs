@@ -10,7 +10,7 @@ use datafusion::physical_expr::{Partitioning, PhysicalExpr, RangePartitioning};
 use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::repartition::BatchPartitioner;
 
-use super::key_prefix::Prefix;
+use super::key_prefix::KeyPrefix;
 use super::sort::sort_fields;
 
 /// Assigns each row to a bucket.
@@ -52,7 +52,7 @@ impl Partitioner {
 pub struct Ranges {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     converter: RowConverter,
-    bounds: Vec<(Prefix, OwnedRow)>,
+    bounds: Vec<(KeyPrefix, OwnedRow)>,
     rows: Vec<Vec<u32>>,
 }
 
@@ -60,10 +60,10 @@ impl Ranges {
     fn new(ranges: &RangePartitioning, input: &arrow::datatypes::Schema) -> DfResult<Self> {
         let ordering = ranges.ordering();
         let converter = RowConverter::new(sort_fields(ordering, input)?)?;
-        let bound = |values: &[ScalarValue]| -> DfResult<(Prefix, OwnedRow)> {
+        let bound = |values: &[ScalarValue]| -> DfResult<(KeyPrefix, OwnedRow)> {
             let columns = values.iter().map(|value| value.to_array()).collect::<DfResult<Vec<ArrayRef>>>()?;
             let key = converter.convert_columns(&columns)?.row(0).owned();
-            Ok((Prefix::of(key.row()), key))
+            Ok((KeyPrefix::of(key.row()), key))
         };
         let bounds = ranges.split_points().iter().map(|point| bound(point.values())).collect::<DfResult<Vec<_>>>()?;
         let rows = vec![Vec::new(); bounds.len() + 1];
@@ -74,14 +74,14 @@ impl Ranges {
         let columns = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
         let keys = self.converter.convert_columns(&columns.collect::<DfResult<Vec<_>>>()?)?;
         for (key, row) in keys.iter().zip(0u32..) {
-            let prefix = Prefix::of(key);
+            let prefix = KeyPrefix::of(key);
             let bucket = self
                 .bounds
                 .partition_point(|(its, bound)| its.cmp(&prefix).then_with(|| bound.row().cmp(&key)).is_le());
             self.rows[bucket].push(row);
         }
-        let dealt = self.rows.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty());
-        dealt
+        let filled = self.rows.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty());
+        filled
             .map(|(bucket, rows)| Ok((bucket, take_record_batch(batch, &UInt32Array::from(std::mem::take(rows)))?)))
             .collect()
     }

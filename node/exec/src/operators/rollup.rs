@@ -47,19 +47,19 @@ pub fn with_rollups(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionP
 pub struct RollupExec {
     /// The aggregate that defines the result. It is never executed itself.
     aggregate: Arc<dyn ExecutionPlan>,
-    sets: Vec<Set>,
+    sets: Vec<GroupingSet>,
 }
 
 /// One grouping set.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Set {
+struct GroupingSet {
     /// For each grouping expression, whether it is NULL in this set.
     is_null: Vec<bool>,
     /// The finer set that this one is computed from; `None` for the finest.
     from: Option<usize>,
 }
 
-impl Set {
+impl GroupingSet {
     /// Returns the indices of the grouping expressions that this set keeps.
     fn kept(&self) -> Vec<usize> {
         (0..self.is_null.len()).filter(|at| !self.is_null[*at]).collect()
@@ -72,8 +72,9 @@ impl Set {
 
 /// Orders the sets, finest first, and derives each from the smallest set that has all its columns. Returns `None` if
 /// a later set has no such source, or a set occurs twice.
-fn sets(groups: &[Vec<bool>]) -> Option<Vec<Set>> {
-    let mut sets: Vec<Set> = groups.iter().map(|group| Set { is_null: group.clone(), from: None }).collect();
+fn sets(groups: &[Vec<bool>]) -> Option<Vec<GroupingSet>> {
+    let mut sets: Vec<GroupingSet> =
+        groups.iter().map(|group| GroupingSet { is_null: group.clone(), from: None }).collect();
     sets.sort_by_key(|set| set.is_null.iter().filter(|is_null| **is_null).count());
     for at in 1..sets.len() {
         let (finer, rest) = sets.split_at_mut(at);
@@ -112,10 +113,15 @@ impl RollupExec {
     }
 
     /// Starts an aggregate for each set, and connects it to its source.
-    fn levels(&self, aggregate: &AggregateExec, partition: usize, context: &Arc<TaskContext>) -> DfResult<Vec<Level>> {
+    fn levels(
+        &self,
+        aggregate: &AggregateExec,
+        partition: usize,
+        context: &Arc<TaskContext>,
+    ) -> DfResult<Vec<SetAggregate>> {
         let group_by = aggregate.group_expr();
         let functions = aggregate.aggr_expr();
-        let mut levels: Vec<Level> = Vec::with_capacity(self.sets.len());
+        let mut levels: Vec<SetAggregate> = Vec::with_capacity(self.sets.len());
         for (at, set) in self.sets.iter().enumerate() {
             let kept = set.kept();
             let (plan, feed, partition) = match set.from.and_then(|from| levels.get_mut(from)) {
@@ -129,14 +135,14 @@ impl RollupExec {
                         Arc::clone(aggregate.input()),
                         aggregate.input_schema(),
                     )?;
-                    (plan, Feed::default(), partition)
+                    (plan, GroupFeed::default(), partition)
                 }
                 Some(finer) => {
                     let keys = kept.iter().filter_map(|at| finer.kept.iter().position(|known| known == at));
                     let columns: Vec<usize> = keys.chain(finer.kept.len()..finer.schema.fields().len()).collect();
                     let schema = Arc::new(finer.schema.project(&columns)?);
-                    let feed = Feed::default();
-                    let source = Arc::new(Fed { schema: Arc::clone(&schema), feed: feed.clone() });
+                    let feed = GroupFeed::default();
+                    let source = Arc::new(FeedReader { schema: Arc::clone(&schema), feed: feed.clone() });
                     let source = StreamingTableExec::try_new(Arc::clone(&schema), vec![source], None, [], false, None)?;
                     let by =
                         kept.iter().enumerate().map(|(at, expr)| (column(group_by, *expr, at), name(group_by, *expr)));
@@ -152,7 +158,7 @@ impl RollupExec {
                     (plan, feed, 0)
                 }
             };
-            levels.push(Level {
+            levels.push(SetAggregate {
                 schema: plan.schema(),
                 groups: plan.execute(partition, Arc::clone(context))?,
                 layout: layout(group_by, set, &kept),
@@ -175,7 +181,7 @@ fn column(group_by: &PhysicalGroupBy, expr: usize, at: usize) -> Arc<dyn Physica
 }
 
 /// Returns the expressions that expand a set's kept columns to all grouping columns and the grouping id.
-fn layout(group_by: &PhysicalGroupBy, set: &Set, kept: &[usize]) -> PhysicalGroupBy {
+fn layout(group_by: &PhysicalGroupBy, set: &GroupingSet, kept: &[usize]) -> PhysicalGroupBy {
     let nulls = group_by.null_expr().to_vec();
     let mut all = nulls.clone();
     for (at, expr) in kept.iter().enumerate() {
@@ -227,34 +233,34 @@ impl ExecutionPlan for RollupExec {
             return internal_err!("RollupExec has an aggregate");
         };
         let levels = self.levels(aggregate, partition, &context)?;
-        Ok(Box::pin(Rollup { schema: self.schema(), levels, current: 0, ready: VecDeque::new() }))
+        Ok(Box::pin(RollupStream { schema: self.schema(), levels, current: 0, ready: VecDeque::new() }))
     }
 }
 
 /// A queue that carries groups from a finer set to a coarser one.
 #[derive(Debug, Clone, Default)]
-struct Feed(Arc<Mutex<Fodder>>);
+struct GroupFeed(Arc<Mutex<FeedQueue>>);
 
 #[derive(Debug, Default)]
-struct Fodder {
+struct FeedQueue {
     batches: VecDeque<RecordBatch>,
     is_whole: bool,
 }
 
-impl Feed {
-    fn lock(&self) -> MutexGuard<'_, Fodder> {
+impl GroupFeed {
+    fn lock(&self) -> MutexGuard<'_, FeedQueue> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The reading end of a [`Feed`]. It wakes no task: [`Rollup`] polls it after adding each batch.
+/// The reading end of a [`GroupFeed`]. It wakes no task: [`RollupStream`] polls it after adding each batch.
 #[derive(Debug)]
-struct Fed {
+struct FeedReader {
     schema: SchemaRef,
-    feed: Feed,
+    feed: GroupFeed,
 }
 
-impl PartitionStream for Fed {
+impl PartitionStream for FeedReader {
     fn schema(&self) -> &SchemaRef {
         &self.schema
     }
@@ -262,10 +268,10 @@ impl PartitionStream for Fed {
     fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
         let feed = self.feed.clone();
         let batches = stream::poll_fn(move |_| {
-            let mut fodder = feed.lock();
-            match fodder.batches.pop_front() {
+            let mut queue = feed.lock();
+            match queue.batches.pop_front() {
                 Some(batch) => Poll::Ready(Some(Ok(batch))),
-                None if fodder.is_whole => Poll::Ready(None),
+                None if queue.is_whole => Poll::Ready(None),
                 None => Poll::Pending,
             }
         });
@@ -274,26 +280,26 @@ impl PartitionStream for Fed {
 }
 
 /// The running aggregate of one grouping set.
-struct Level {
+struct SetAggregate {
     /// The grouping expressions that this set keeps. They are the first columns of its groups.
     kept: Vec<usize>,
     schema: SchemaRef,
     groups: SendableRecordBatchStream,
     layout: PhysicalGroupBy,
-    feed: Feed,
+    feed: GroupFeed,
     /// The sets that are computed from this one, and the columns that each needs.
     coarser: Vec<(usize, Vec<usize>)>,
 }
 
-struct Rollup {
+struct RollupStream {
     schema: SchemaRef,
-    levels: Vec<Level>,
+    levels: Vec<SetAggregate>,
     /// The set that is emitting its groups. Earlier sets are finished.
     current: usize,
     ready: VecDeque<RecordBatch>,
 }
 
-impl Rollup {
+impl RollupStream {
     /// Passes groups of a set on to the coarser ones and to the reader.
     fn pass_on(&mut self, from: usize, groups: &RecordBatch, context: &mut Context<'_>) -> DfResult<()> {
         for (at, columns) in self.levels[from].coarser.clone() {
@@ -322,7 +328,7 @@ impl Rollup {
     }
 }
 
-impl Stream for Rollup {
+impl Stream for RollupStream {
     type Item = DfResult<RecordBatch>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -346,7 +352,7 @@ impl Stream for Rollup {
     }
 }
 
-impl RecordBatchStream for Rollup {
+impl RecordBatchStream for RollupStream {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
     }

@@ -35,8 +35,8 @@ use shoal_arrow::error::external;
 pub use self::buffer::SORTED_ROW_BYTES;
 pub(super) use self::buffer::sort_fields;
 
-use self::buffer::Buffer;
-use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, Outputs, SpillDir, local, row_bytes};
+use self::buffer::SortBuffer;
+use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, Outputs, SpillDir, read_local, row_bytes};
 
 /// The memory that a merge holds for each run: two batches and their keys.
 const MERGED_RUN_BYTES: usize = 4 * BATCH_BYTES_TARGET;
@@ -85,17 +85,17 @@ struct StableSortExec {
 }
 
 /// A sorted run, and the number of merges that it has been through.
-struct Run {
+struct SortedRun {
     rows: BatchStream,
     merges: usize,
 }
 
 impl StableSortExec {
-    async fn sorted(self, mut input: SendableRecordBatchStream, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+    async fn sort_rows(self, mut input: SendableRecordBatchStream, context: Arc<TaskContext>) -> DfResult<BatchStream> {
         let memory = MemoryConsumer::new("a sort").with_can_spill(true).register(context.memory_pool());
         let spill_bytes_max = context.runtime_env().disk_manager.max_temp_directory_size();
         let width = (self.merge_bytes_max / MERGED_RUN_BYTES).clamp(2, MERGE_WIDTH_MAX);
-        let empty = || Buffer::new(&self.schema(), &self.ordering);
+        let empty = || SortBuffer::new(&self.schema(), &self.ordering);
         let (mut buffer, mut runs, mut rows, mut bytes) = (empty()?, Vec::new(), 0, 0);
         while let Some(batch) = input.try_next().await? {
             (rows, bytes) = (rows + batch.num_rows(), bytes + row_bytes(&batch));
@@ -113,7 +113,7 @@ impl StableSortExec {
             }
             let batch_rows = batch_rows(rows, bytes);
             let full = std::mem::replace(&mut buffer, empty()?);
-            runs.push(self.kept(full.sorted(batch_rows, &memory)?, 0).await?);
+            runs.push(self.store_run(full.sort_rows(batch_rows, &memory)?, 0).await?);
             while let Some(first) = runs.len().checked_sub(width)
                 && runs[first].merges == runs[runs.len() - 1].merges
             {
@@ -126,10 +126,10 @@ impl StableSortExec {
         while runs.len() > width {
             self.merge_from(runs.len() - width, &mut runs, batch_rows).await?;
         }
-        let mut sorted = buffer.sorted(batch_rows, &memory)?;
+        let mut sorted = buffer.sort_rows(batch_rows, &memory)?;
         if !runs.is_empty() {
             memory.resize((memory.size() + runs.len() * MERGED_RUN_BYTES).min(self.merge_bytes_max));
-            sorted = self.merged(runs.into_iter().map(|run| run.rows).chain([sorted]), batch_rows)?;
+            sorted = self.merge_runs(runs.into_iter().map(|run| run.rows).chain([sorted]), batch_rows)?;
         }
         // The memory is released after the last row.
         let end = stream::once(async move { drop(memory) }).filter_map(async |()| None);
@@ -137,25 +137,25 @@ impl StableSortExec {
     }
 
     /// Merges the runs from `first` on into one.
-    async fn merge_from(&self, first: usize, runs: &mut Vec<Run>, batch_rows: usize) -> DfResult<()> {
+    async fn merge_from(&self, first: usize, runs: &mut Vec<SortedRun>, batch_rows: usize) -> DfResult<()> {
         let merges = runs[first].merges + 1;
-        let merged = self.merged(runs.drain(first..).map(|run| run.rows), batch_rows)?;
-        runs.push(self.kept(merged, merges).await?);
+        let merged = self.merge_runs(runs.drain(first..).map(|run| run.rows), batch_rows)?;
+        runs.push(self.store_run(merged, merges).await?);
         Ok(())
     }
 
-    async fn kept(&self, mut rows: BatchStream, merges: usize) -> DfResult<Run> {
+    async fn store_run(&self, mut rows: BatchStream, merges: usize) -> DfResult<SortedRun> {
         let mut writer = BucketWriter::new(self.schema(), 1, Arc::clone(&self.outputs), Arc::clone(&self.spill_dir));
         while let Some(batch) = rows.try_next().await? {
             writer.push(0, batch).map_err(external)?;
             tokio::task::consume_budget().await;
         }
         let (output, ..) = writer.finish().map_err(external)?;
-        Ok(Run { rows: local(Arc::new(output), 0, &self.schema())?, merges })
+        Ok(SortedRun { rows: read_local(Arc::new(output), 0, &self.schema())?, merges })
     }
 
     /// Merges sorted runs. The earlier run wins a tie.
-    fn merged(&self, runs: impl Iterator<Item = BatchStream>, batch_rows: usize) -> DfResult<BatchStream> {
+    fn merge_runs(&self, runs: impl Iterator<Item = BatchStream>, batch_rows: usize) -> DfResult<BatchStream> {
         let runs = runs.map(|rows| Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)) as _);
         // The sort counts this memory: the merge would count shared buffers once for each batch.
         let uncounted: Arc<dyn MemoryPool> = Arc::new(UnboundedMemoryPool::default());
@@ -223,7 +223,7 @@ impl ExecutionPlan for StableSortExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let input = self.input.execute(partition, Arc::clone(&context))?;
-        let rows = stream::once(self.clone().sorted(input, context)).try_flatten().boxed();
+        let rows = stream::once(self.clone().sort_rows(input, context)).try_flatten().boxed();
         Ok(make_cooperative(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows))))
     }
 }

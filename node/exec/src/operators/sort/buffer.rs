@@ -14,34 +14,34 @@ use futures::stream::{self, StreamExt};
 use shoal_arrow::batches::BatchStream;
 
 use crate::exchange::{compact, row_bytes, value_bytes};
-use crate::operators::key_prefix::{PREFIX_BYTES, Prefix};
+use crate::operators::key_prefix::{KeyPrefix, PREFIX_BYTES};
 
 /// The memory that sorting needs for each row, besides its values.
-pub const SORTED_ROW_BYTES: usize = size_of::<Entry>();
+pub const SORTED_ROW_BYTES: usize = size_of::<SortEntry>();
 
 /// A row's key prefix and position. Entries with equal prefixes compare in input order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Entry {
-    prefix: Prefix,
+struct SortEntry {
+    prefix: KeyPrefix,
     batch: u32,
     row: u32,
 }
 
 /// Collects rows, and returns them in key order.
-pub(super) struct Buffer {
+pub(super) struct SortBuffer {
     schema: SchemaRef,
     ordering: LexOrdering,
     converter: RowConverter,
     batches: Vec<RecordBatch>,
     /// The keys of each batch.
     keys: Vec<Vec<ArrayRef>>,
-    entries: Vec<Entry>,
+    entries: Vec<SortEntry>,
     row_bytes: usize,
     encoded_key_bytes: usize,
     has_long_keys: bool,
 }
 
-impl Buffer {
+impl SortBuffer {
     pub(super) fn new(schema: &SchemaRef, ordering: &LexOrdering) -> DfResult<Self> {
         Ok(Self {
             schema: Arc::clone(schema),
@@ -80,7 +80,7 @@ impl Buffer {
         for (key, row) in self.converter.convert_columns(&keys)?.iter().zip(0..) {
             self.encoded_key_bytes += key.data().len();
             self.has_long_keys |= key.data().len() > PREFIX_BYTES;
-            self.entries.push(Entry { prefix: Prefix::of(key), batch: number, row });
+            self.entries.push(SortEntry { prefix: KeyPrefix::of(key), batch: number, row });
         }
         self.batches.push(batch);
         self.keys.push(keys);
@@ -88,7 +88,7 @@ impl Buffer {
     }
 
     /// Sorts the rows, and returns them in batches of `batch_rows`.
-    pub(super) fn sorted(mut self, batch_rows: usize, memory: &MemoryReservation) -> DfResult<BatchStream> {
+    pub(super) fn sort_rows(mut self, batch_rows: usize, memory: &MemoryReservation) -> DfResult<BatchStream> {
         self.entries.sort_unstable();
         if self.has_long_keys && self.entries.windows(2).any(|pair| pair[0].prefix == pair[1].prefix) {
             memory.grow(self.encoded_key_bytes);
@@ -139,7 +139,7 @@ mod tests {
     type Key = (Option<String>, Option<i64>);
 
     /// Returns the input positions of the keys in sorted order: ascending with NULL first, or the reverse.
-    fn sorted(keys: &[Key], descending: bool, batch_rows: usize) -> Vec<u32> {
+    fn sort_rows(keys: &[Key], descending: bool, batch_rows: usize) -> Vec<u32> {
         let columns: [(&str, ArrayRef, bool); 3] = [
             ("text", Arc::new(keys.iter().map(|key| key.0.clone()).collect::<StringViewArray>()), true),
             ("number", Arc::new(keys.iter().map(|key| key.1).collect::<Int64Array>()), true),
@@ -149,12 +149,12 @@ mod tests {
         let options = SortOptions { descending, nulls_first: !descending };
         let key = |name, at| PhysicalSortExpr::new(Arc::new(Column::new(name, at)), options);
         let ordering = LexOrdering::new([key("text", 0), key("number", 1)]).unwrap();
-        let mut buffer = Buffer::new(&all.schema(), &ordering).unwrap();
+        let mut buffer = SortBuffer::new(&all.schema(), &ordering).unwrap();
         for first in (0..keys.len()).step_by(batch_rows) {
             buffer.push(all.slice(first, batch_rows.min(keys.len() - first))).unwrap();
         }
         let pool: Arc<dyn MemoryPool> = Arc::new(UnboundedMemoryPool::default());
-        let batches = buffer.sorted(batch_rows, &MemoryConsumer::new("sort").register(&pool)).unwrap();
+        let batches = buffer.sort_rows(batch_rows, &MemoryConsumer::new("sort").register(&pool)).unwrap();
         let places = |batch: RecordBatch| batch.column(2).as_primitive::<UInt32Type>().values().to_vec();
         futures::executor::block_on_stream(batches).flat_map(|batch| places(batch.unwrap())).collect()
     }
@@ -176,7 +176,7 @@ mod tests {
                 let order = keys[*one as usize].cmp(&keys[*other as usize]);
                 if descending { order.reverse() } else { order }
             });
-            prop_assert_eq!(sorted(&keys, descending, batch_rows), expected);
+            prop_assert_eq!(sort_rows(&keys, descending, batch_rows), expected);
         }
     }
 }
