@@ -18,7 +18,7 @@
 //!
 //! # Crates
 //!
-//! Only these six crates know DataFusion. The middle four do not use each other.
+//! The engine consists of six crates. The middle four do not use each other.
 //!
 //! ```text
 //!                       shoal-engine
