@@ -1,4 +1,4 @@
-//! Where the bytes of an object are cut into chunks.
+//! Cuts an object's bytes into chunks that end at record boundaries.
 //!
 //! ```text
 //!   bytes ──► cutter(format) ──► chunks whose concatenation is the bytes
@@ -39,14 +39,14 @@ use scan::{Rule, Scan};
 pub(crate) use units::avro_bytes;
 use units::{UnitScan, Units};
 
-/// How large chunks are, in bytes: `min_bytes <= target_bytes <= max_bytes`.
+/// Limits on the size of chunks, in bytes: `min_bytes <= target_bytes <= max_bytes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CutLimits {
-    /// A cut is sought near here: one task's worth of scanning.
+    /// The preferred size: one task's worth of scanning.
     pub target_bytes: usize,
-    /// No chunk is larger, whatever that cuts through.
+    /// No chunk is larger, even if the cut falls inside a record.
     pub max_bytes: usize,
-    /// No chunk is smaller, but an object's only or last one.
+    /// No chunk is smaller, except an object's only or last one.
     pub min_bytes: usize,
 }
 
@@ -56,8 +56,7 @@ impl Default for CutLimits {
     }
 }
 
-/// A cutter for the object `name` of that format. What separates the fields of
-/// a CSV, its beginning tells; where that leaves a doubt, its name.
+/// Makes a cutter for the object `name`. A CSV's delimiter is sniffed from its first bytes; the name breaks ties.
 pub fn cutter(name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> {
     let max_bytes = limits.max_bytes.max(1);
     let target_bytes = limits.target_bytes.clamp(1, max_bytes);
@@ -83,7 +82,7 @@ fn by_units(units: impl Units + 'static, limits: CutLimits) -> Box<dyn Cutter> {
     Box::new(RecordCutter::new(UnitScan::new(units, limits), limits))
 }
 
-/// Whether bytes that begin where a record does end where one does.
+/// Whether `bytes`, which start at a record boundary, also end at one.
 pub fn ends_record(name: &str, format: Format, bytes: &[u8]) -> bool {
     match format {
         Format::Bytes => true,

@@ -1,8 +1,8 @@
-//! CSV as people, spreadsheets and programs write it.
+//! Parses CSV as people, spreadsheets and programs write it.
 //!
 //! ```text
-//! first bytes ─▶ head: separator, header, what stands above ─▶ Dialect
-//! bytes ─▶ Records ─▶ values: texts become what the column's type says
+//! first bytes ─▶ sniffer: delimiter, header, preamble ─▶ Dialect
+//! bytes ─▶ Records ─▶ values: fields parsed as their column's type
 //! ```
 
 mod columns;
@@ -21,25 +21,25 @@ pub(crate) use records::{Records, line_of};
 pub use sniffer::{Complaint, HEAD_BYTES, Head, separator};
 pub(crate) use values::{Spelling, shown, type_name};
 
-/// How the records of one file are written.
+/// The CSV dialect of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dialect {
     pub delimiter: u8,
     pub quote: Option<u8>,
-    /// What makes a quote within quotes a part of the value, besides another one.
+    /// The character that escapes a quote inside quotes. Doubling the quote works too.
     pub escape: Option<u8>,
-    /// Lines that begin with it are no records.
+    /// Lines that start with this character are skipped.
     pub comment: Option<u8>,
-    /// Bytes before the first row: the header, and what stands above it.
+    /// The number of bytes before the first row: the preamble and the header.
     pub skipped_bytes: u64,
     pub(crate) spelling: Spelling,
     /// Values that are NULL, besides the empty one.
     pub nulls: Vec<String>,
-    /// A blank stands behind every separator, and belongs to no value.
+    /// A space follows every delimiter and is not part of the value.
     pub is_spaced: bool,
-    /// Records that lack fields have NULLs for them.
+    /// Short records are padded with NULLs.
     pub pads: bool,
-    /// Records that do not fit are left out.
+    /// Records that do not fit the schema are dropped.
     pub drops: bool,
 }
 
@@ -59,12 +59,12 @@ impl Dialect {
         }
     }
 
-    /// Whether records end where a cutter of that separator says they do.
+    /// Whether a cutter that uses `delimiter` finds this dialect's record boundaries.
     pub(crate) fn ends_as_cut(&self, delimiter: u8) -> bool {
         self.delimiter == delimiter && self.quote == Some(b'"') && self.escape.is_none() && self.comment.is_none()
     }
 
-    /// The value in the field of a column.
+    /// Returns a field's value, without the space after the delimiter.
     pub fn value<'a>(&self, column: usize, field: &'a str) -> &'a str {
         if self.is_spaced && column > 0 { field.strip_prefix(' ').unwrap_or(field) } else { field }
     }

@@ -1,10 +1,8 @@
-//! JSON: which rows a text has, of which types their members are, and their values.
+//! Parses JSON into rows and infers their types.
 //!
-//! A file has objects one after the other, each on a line or on many, or one
-//! array of them. [`Objects`] finds where each begins, [`Kind`] is what is
-//! known of values that were seen, and [`Members`] takes them into columns of
-//! these types, and changes none. [`Text`] is the grammar; by it [`functions`]
-//! of SQL find values within texts.
+//! A file holds a sequence of objects, each on one line or many, or one array of objects. `Objects` finds where each
+//! object starts, `Kind` is the type inferred from the values seen, and `Members` builds columns of those types without
+//! changing any value. `Text` is the parser. The SQL [`functions()`] use it to extract values from strings.
 
 mod column;
 mod functions;
@@ -19,18 +17,17 @@ pub(crate) use kind::{Kind, complete, has_lines, sampled};
 pub(crate) use objects::{Objects, line_end, may_be_cut};
 pub(crate) use text::Text;
 
-/// Why an object cannot be read.
+/// The reason why an object cannot be read.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Trouble {
-    /// It is not JSON, from so many bytes on.
+    /// The text is not valid JSON at offset `at`.
     Syntax { what: String, at: usize },
-    /// A value that its column cannot hold, as it stands in the text, and where
-    /// the column's whole value begins.
+    /// A value does not fit its column. `value` is its raw text, and `at` is where the column's whole value starts.
     Misfit { value: String, column: usize, at: usize },
 }
 
 impl Trouble {
-    /// The same, of a text that begins so many bytes into another.
+    /// Adds `bytes` to the offset, for a text that starts that far into another.
     pub(crate) fn behind(self, bytes: usize) -> Self {
         match self {
             Self::Syntax { what, at } => Self::Syntax { what, at: at + bytes },

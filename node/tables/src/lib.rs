@@ -1,4 +1,24 @@
-//! From files to batches.
+//! Reads files as tables: from a name in a query to Arrow batches.
+//!
+//! A table is a set of files, either objects in the mesh or local files. Nothing is loaded or declared beforehand. The
+//! planner takes a snapshot of each file, reads or infers the schema, and divides the files into splits. A split
+//! starts and ends at a record boundary, so a task scans it without reading its neighbours. If a scan meets a value
+//! that does not fit an inferred type, it reports a schema correction and the query is planned again.
+//!
+//! ```text
+//! put:   bytes ─▶ chunker ─▶ chunks that end at record boundaries
+//! plan:  Reference ─▶ FileSnapshot ─▶ OpenTable (schema, statistics, splits) ─▶ MeshTable
+//! run:   splits ─▶ SnapshotStore ─▶ scan, or parquet_scan ─▶ batches
+//! ```
+//!
+//! - [`chunker`] cuts an object into chunks at the boundaries of its format.
+//! - [`snapshot`] fixes the version of each file and reads its bytes.
+//! - [`table`] opens a table and plans its scans. Start at [`table::open_table`].
+//! - [`scan`] decodes CSV, JSON, text, Avro and Arrow.
+//! - [`parquet_scan`] reads Parquet through a cache of decoded columns.
+//! - [`csv`] and [`json`] parse those formats and infer their types.
+//!
+//! `docs/design/tables.md` describes the design.
 
 pub mod chunker;
 pub mod csv;

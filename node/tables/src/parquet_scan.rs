@@ -1,4 +1,4 @@
-//! Decoded columns of Parquet files, kept for the next query.
+//! Scans Parquet files through a cache of decoded columns.
 //!
 //! ```text
 //! ColumnScanExec ─▶ access (row groups, and pages, that a filter cannot rule out)
@@ -7,8 +7,8 @@
 //!         some of its pages ─▶ all columns by DataFusion's reader
 //! ```
 //!
-//! A scan gives the same batches whatever the cache holds: which rows are read
-//! follows from file and filter, and batches begin anew with each row group.
+//! A scan returns the same batches whatever the cache holds. The file and the filter alone decide which rows are read,
+//! and each row group starts a new batch.
 
 mod access;
 mod cache;
@@ -26,7 +26,7 @@ pub use key_range::{KeyRange, has_range, narrowed};
 
 use scan::ColumnScanExec;
 
-/// The plan, whose Parquet scans look for columns in the cache first.
+/// Rewrites a plan's Parquet scans to look for columns in the cache first.
 pub fn with_cached_columns(plan: Arc<dyn ExecutionPlan>, cache: &Arc<ColumnCache>) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| match ColumnScanExec::of(&node, cache)? {
         Some(scan) => Ok(Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>)),

@@ -1,8 +1,7 @@
-//! Scans of records one after the other: CSV, JSON, lines, words, Avro and Arrow.
+//! Scans record-oriented files: CSV, JSON, lines, words, Avro and Arrow.
 //!
-//! A scan's partitions are byte ranges that begin and end at the ends of
-//! records, as chunks do, so each reads its own range and nothing of its
-//! neighbours. Parquet has DataFusion's reader.
+//! A partition consists of byte ranges that start and end at record boundaries, as chunks do, so it reads nothing of
+//! its neighbours. Parquet uses DataFusion's reader instead.
 
 #[cfg(feature = "avro")]
 mod avro;
@@ -33,33 +32,31 @@ pub(crate) use encoding::encoding_hint;
 pub use exec::RecordScanExec;
 pub(crate) use locate::lines_before;
 
-/// What a scan reads, as its plan carries it.
+/// The serializable description of a scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordScan {
     pub reader: Reader,
     pub files: Vec<ScanFile>,
     pub partitions: Vec<Vec<Slice>>,
-    /// Columns of the table that are wanted, in this order.
+    /// The table columns to return, in this order.
     pub projection: Vec<usize>,
     /// Rows after which a partition may stop.
     pub limit: Option<usize>,
-    /// Columns of the table whose types the query named: a value that is of
-    /// another is an error.
+    /// Columns whose types the query gave. A value of another type is an error.
     pub told: Vec<String>,
-    /// Columns of the table without a value, as far as is known: one that comes
-    /// gives the column its type.
+    /// Columns in which no value has been seen. The first value decides the type.
     pub unseen: Vec<String>,
-    /// Members of JSON objects that the table has no column for, and should.
+    /// The JSON members to report if the table has no column for them.
     pub new_members: NewMembers,
 }
 
-/// How bytes become rows.
+/// The format by which bytes are decoded into rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reader {
-    /// By each file's own separator.
+    /// Uses each file's own dialect.
     Csv,
     Json,
-    /// A row per line; with the file's name before it where `with_file`.
+    /// One row per line, preceded by the file's name if `with_file`.
     Lines {
         with_file: bool,
     },
@@ -68,8 +65,8 @@ pub enum Reader {
     Avro,
     /// Arrow IPC, file or stream.
     Arrow,
-    /// Bytes as they are, decompressed: the file's name, and a piece of it. They
-    /// end where lines do if `is_lines`, or else files are read whole.
+    /// Raw decompressed bytes: each row is the file's name and a piece of the file. Slices end at line ends if
+    /// `is_lines`; otherwise files are read whole.
     Pieces {
         is_lines: bool,
     },
@@ -78,14 +75,14 @@ pub enum Reader {
 /// A file of the scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScanFile {
-    /// The pin's key.
+    /// The snapshot's key.
     pub key: String,
-    /// The columns of a CSV file, in its order, and how it is written.
+    /// The column names of a CSV file, in file order.
     pub columns: Vec<String>,
     pub dialect: Dialect,
     pub compression: Compression,
     pub encoding: Encoding,
-    /// The text of its values for the table's last columns, which its path says.
+    /// The values, as text, that the file's path gives the table's last columns.
     pub path_values: Vec<Option<String>>,
 }
 
@@ -97,19 +94,19 @@ pub struct Slice {
     pub end: u64,
 }
 
-/// Turns bytes, in whatever pieces they come, into batches.
+/// Decodes a byte stream into batches, however the stream is divided.
 pub(crate) trait Decode: Send {
     /// Takes the next bytes; complete batches go to `out`.
     fn push(&mut self, bytes: &[u8], out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError>;
 
-    /// Bytes that have come of a record that has not ended.
+    /// Returns the number of bytes received of the incomplete record.
     fn unfinished_bytes(&self) -> usize;
 
-    /// Whether they end within quotes so far, where a newline ends no record.
+    /// Whether the input so far ends inside quotes, where a newline does not end a record.
     fn is_open(&self) -> bool {
         false
     }
 
-    /// No more bytes come: the rest goes to `out`.
+    /// Ends the input and appends the remaining rows to `out`.
     fn finish(&mut self, out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError>;
 }

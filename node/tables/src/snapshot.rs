@@ -1,4 +1,4 @@
-//! Pinned files: the exact versions that a job reads, and their bytes.
+//! Snapshots: the exact file versions that a job reads, and access to their bytes.
 
 mod source;
 mod store;
@@ -13,16 +13,15 @@ pub use store::{STORE_URL, SnapshotStore};
 /// One file of a table, as it was when the query was planned.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileSnapshot {
-    /// What the plan calls it: a hash of name and content, so that whatever
-    /// is cached under it never goes stale.
+    /// The file's name in the plan. It is a hash of name and content, so cache entries under it never go stale.
     pub key: String,
-    /// What the user calls it.
+    /// The name that the user knows.
     pub name: String,
     pub bytes: u64,
     pub source: SnapshotSource,
 }
 
-/// Where a pinned file's bytes are.
+/// The location of a snapshot's bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotSource {
     Object(Manifest),
@@ -37,7 +36,7 @@ impl FileSnapshot {
             TableSource::Object(_, manifest) => {
                 hasher.update(b"\0object\0");
                 hasher.update(manifest.etag.0.as_bytes());
-                // The same bytes are other values then.
+                // Other stored read options turn the same bytes into other values.
                 if let Some(reading) = &manifest.reading {
                     hasher.update(b"\0read\0").update(reading.as_bytes());
                 }
@@ -56,7 +55,7 @@ impl FileSnapshot {
         Ok(Self { key, name: file.name, bytes, source })
     }
 
-    /// The chunks that hold the bytes from `start` to `end`.
+    /// Returns the chunks that hold the bytes from `start` to `end`.
     pub fn chunks(&self, start: u64, end: u64) -> Vec<ChunkId> {
         match &self.source {
             SnapshotSource::Local { .. } => Vec::new(),
@@ -69,7 +68,7 @@ impl FileSnapshot {
     }
 }
 
-/// When a local file was last changed, in ns since the epoch; its version.
+/// Returns a local file's modification time in ns since the epoch, which serves as its version.
 pub(crate) fn modified_ns(path: &str) -> Result<u128> {
     let complain = |error: std::io::Error| {
         Error::not_found(format!("cannot read {path}: {error}"), "check the path and its permissions")

@@ -1,7 +1,7 @@
-//! Tables: from a name in a query to something that can be scanned.
+//! Turns a name in a query into a table that can be scanned.
 //!
 //! ```text
-//! statement ─▶ references ─▶ pinned files ─▶ columns, statistics, units ─▶ MeshTable
+//! statement ─▶ references ─▶ snapshots ─▶ schema, statistics, splits ─▶ MeshTable
 //! ```
 
 mod align;
@@ -42,15 +42,15 @@ pub use schema_corrections::{SchemaCorrection, SchemaCorrections};
 pub use text_fallback::{TextFallback, explain_text_fallback};
 pub(crate) use types::widen;
 
-/// Files of which a table may be made.
+/// A table has at most this many files.
 pub const TABLE_FILES_MAX: usize = 100_000;
 
-/// A reference of a query, and the files that it stands for.
+/// A table reference in a query, and the snapshots of its files.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TableSnapshot {
     pub reference: Reference,
     pub snapshots: Vec<FileSnapshot>,
-    /// Of its files, from runs of the query before.
+    /// The schema corrections from earlier runs of the query.
     pub corrections: Vec<SchemaCorrection>,
 }
 
@@ -61,15 +61,15 @@ pub struct OpenTable {
     pub statistics: Statistics,
     pub(crate) scan_format: ScanFormat,
     pub snapshots: Vec<FileSnapshot>,
-    /// What can be scanned alone, in the order of files and bytes.
+    /// The splits, ordered by file and offset.
     pub splits: Vec<Split>,
     pub guesses: Guesses,
-    /// The last columns, of which each file has one value.
+    /// The table's last columns, whose values come from each file's path.
     pub(crate) paths: PathColumns,
 }
 
 impl OpenTable {
-    /// Gives columns without any value a type that the query can use.
+    /// Gives `data_type` to the columns in which no value has been seen.
     pub fn take_unseen_as(&mut self, data_type: &DataType) {
         let field = |field: &FieldRef| match self.guesses.unseen.contains(field.name()) {
             true => Arc::new(Field::new(field.name(), data_type.clone(), true)),
@@ -78,9 +78,8 @@ impl OpenTable {
         self.schema = Arc::new(Schema::new(self.schema.fields().iter().map(field).collect::<Vec<_>>()));
     }
 
-    /// The table with the columns that stand in the names of its directories,
-    /// but those that all files have themselves, and with the files' names if
-    /// the query wants them.
+    /// Adds the Hive partition columns, except those that every file has itself. Adds the file name if the query asks
+    /// for it.
     fn with_paths(mut self, told: &ReadOptions, all_files_have: impl Fn(&str) -> bool) -> Self {
         let names = || self.snapshots.iter().map(|snapshot| snapshot.name.as_str());
         let mut paths = PathColumns::of(names()).without(|name| told.no_paths || all_files_have(name));
@@ -106,20 +105,20 @@ impl OpenTable {
     }
 }
 
-/// How sure the types of a table's columns are, which are named here.
+/// Records how certain a table's column types are.
 #[derive(Debug, Default)]
 pub struct Guesses {
-    /// Those whose types the query named.
+    /// The columns whose types the query gave.
     pub told: Vec<String>,
-    /// Those of a CSV of which no value was seen: text, until one comes.
+    /// The CSV columns in which no value was seen. They are text until a value appears.
     pub unseen: Vec<String>,
     /// Whether JSON may have members that no sample had.
     pub may_have_more: bool,
-    /// Why columns are text that others could take for numbers.
+    /// The reasons why columns that look numeric are text.
     pub text_fallbacks: Vec<TextFallback>,
 }
 
-/// How a table's files are read.
+/// The way a table's files are scanned.
 #[derive(Debug)]
 pub(crate) enum ScanFormat {
     Parquet,
@@ -140,7 +139,7 @@ impl Split {
     }
 }
 
-/// Finds out a table's columns, statistics and units.
+/// Determines a table's schema, statistics and splits.
 pub async fn open_table(
     table: &TableSnapshot,
     store: &Arc<SnapshotStore>,
@@ -179,14 +178,14 @@ pub async fn open_table(
         ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow, .. } => {
             vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
         }
-        // Lines and words are the columns of those functions.
+        // The functions for lines and words have fixed columns.
         _ => return Ok(open),
     };
     Ok(open.with_paths(&table.reference.options, |name| in_files.iter().all(|file| file.iter().any(|its| its == name))))
 }
 
-/// The format of a table, and the first file that has it: files of no known
-/// format, as `a.log.1` or parts without an ending, are read like the others.
+/// Returns a table's format and the first file that has it. Files of unknown format, such as `a.log.1` or parts without
+/// an extension, are read like the others.
 fn common_format(table: &TableSnapshot) -> Result<(&FileSnapshot, Format)> {
     let first = table.snapshots.first().ok_or_else(|| Error::bug("a table of no files"))?;
     let mut known = table
@@ -210,12 +209,12 @@ fn common_format(table: &TableSnapshot) -> Result<(&FileSnapshot, Format)> {
     }
 }
 
-/// The format by which a file is read when the query does not say.
+/// Returns the format of a file for a query that does not give one.
 fn format_of(snapshot: &FileSnapshot) -> Format {
     let (compression, inner) = Compression::of_name(&snapshot.name);
     let by_name = Format::of_name(inner);
     match &snapshot.source {
-        // A put may have named the format; a compressed object has that of the name within.
+        // A put may have set the format. A compressed object has the format of its inner name.
         crate::snapshot::SnapshotSource::Object(manifest) if compression == Compression::None => {
             match manifest.format {
                 Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2 => by_name,

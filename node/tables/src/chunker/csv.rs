@@ -1,8 +1,10 @@
+//! Finds cuts in CSV files.
+
 use super::CutLimits;
 use super::scan::{Rule, Scan, Seek};
 use crate::csv::{HEAD_BYTES, separator};
 
-/// Seeks where to cut a CSV, once its beginning has told what separates fields.
+/// Finds cuts in a CSV file, after sniffing the delimiter from its first bytes.
 pub(super) struct CsvScan {
     name: String,
     limits: CutLimits,

@@ -1,3 +1,5 @@
+//! Spools a Parquet file and cuts it by its footer.
+
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,8 +15,7 @@ use super::spool::Spool;
 
 /// Cuts a Parquet file between its row groups.
 ///
-/// Where they are is written at the file's end, so it is spooled, and every
-/// chunk comes at the end.
+/// Only the footer gives their offsets, so the file is spooled and all chunks come out at the end.
 pub(super) struct ParquetCutter {
     name: String,
     limits: CutLimits,
@@ -25,7 +26,7 @@ pub(super) struct ParquetCutter {
 enum State {
     TakingIn,
     GivingOut(VecDeque<Range<u64>>),
-    /// It is none: everything goes through another cutter, as far as `at` so far.
+    /// The file is not Parquet. Its bytes go through another cutter, which has seen them up to `at`.
     Plain {
         cutter: Box<dyn Cutter>,
         at: u64,
@@ -45,7 +46,7 @@ impl ParquetCutter {
     /// The longest footer that is parsed: decoding it takes some times its size.
     const FOOTER_BYTES_MAX: u64 = 256 << 20;
 
-    /// What is none after all is cut in pieces of so many bytes.
+    /// A file that turns out not to be Parquet goes to the plain cutter in pieces of this size.
     const PLAIN_PIECE_BYTES: u64 = 1 << 20;
 
     pub(super) fn new(name: &str, limits: CutLimits) -> Self {
@@ -56,7 +57,7 @@ impl ParquetCutter {
         Self { name: name.to_owned(), limits, spool: Spool::new(memory_bytes_max), state: State::TakingIn }
     }
 
-    /// Decides the cuts once everything is there.
+    /// Returns the remaining cuts. The first call plans them, and needs the whole file.
     fn giving_out(&mut self) -> Result<&mut VecDeque<Range<u64>>> {
         if let State::TakingIn = self.state {
             let cuts = if self.spool.len() == 0 { VecDeque::new() } else { self.plan()? };
@@ -90,7 +91,7 @@ impl ParquetCutter {
         if u64::from(footer_bytes) > Self::FOOTER_BYTES_MAX {
             return Err(self.bad("its footer is longer than 256 MiB"));
         }
-        // Bytes from outside: an assertion in the decoder must not end the process.
+        // The bytes are untrusted: an assertion in the decoder must not end the process.
         let metadata = catch_unwind(AssertUnwindSafe(|| self.spool.parquet_footer()))
             .map_err(|_| self.bad("its footer contradicts itself"))?
             .map_err(|error| self.bad(&format!("its footer cannot be read: {error}")))?;
@@ -98,13 +99,13 @@ impl ParquetCutter {
         Ok(cuts(&groups, len, &self.limits).into())
     }
 
-    /// Where the row groups' columns are; an error for one that is not before the footer.
+    /// Returns the extents of each row group's columns. Fails if one does not lie before the footer.
     fn extents(&self, metadata: &ParquetMetaData, footer: u64) -> Result<Vec<Vec<Extent>>> {
         let mut groups = Vec::with_capacity(metadata.num_row_groups());
         for (number, group) in metadata.row_groups().iter().enumerate() {
             let mut columns = Vec::with_capacity(group.num_columns());
             for column in group.columns() {
-                // Some writers say 0 where there is no dictionary.
+                // Some writers store 0 when there is no dictionary.
                 let data = column.data_page_offset();
                 let start =
                     column.dictionary_page_offset().filter(|page| *page > 0).map_or(data, |page| page.min(data));
@@ -145,7 +146,7 @@ impl Cutter for ParquetCutter {
         let magic = MAGIC.len() as u64;
         let begins = self.spool.len() < magic;
         self.spool.push(&bytes)?;
-        // What is no Parquet file at all need not be taken in to its end.
+        // Reject a file with the wrong magic now, instead of spooling all of it.
         if begins && self.spool.len() >= magic {
             self.check_magic()?;
         }
@@ -182,7 +183,7 @@ impl Cutter for ParquetCutter {
     }
 
     fn turn_plain(&mut self) -> bool {
-        // Nothing was given out before the plan was made.
+        // No chunk is returned before the cuts are planned, so the cutter can start over.
         if let State::TakingIn = self.state {
             self.state = State::Plain { cutter: super::cutter(&self.name, Format::Bytes, self.limits), at: 0 };
         }

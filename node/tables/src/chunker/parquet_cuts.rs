@@ -1,22 +1,23 @@
+//! Plans the chunks of a Parquet file from the extents of its row groups.
+
 use std::ops::Range;
 
 use super::CutLimits;
 
-/// Where a column of a row group lies in the file.
+/// The byte range of a column chunk in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Extent {
     pub(super) start: u64,
     pub(super) end: u64,
 }
 
-/// Where a Parquet file of `len` bytes with these row groups is cut: small
-/// groups share a chunk up to the target, a group larger than the maximum is
-/// cut between its columns where possible, and what follows the last group
-/// (indexes, bloom filters, footer) is a chunk of its own. A file below the
+/// Plans the chunks of a Parquet file of `len` bytes.
+///
+/// Small row groups share a chunk up to the target. A group larger than the maximum is cut between its columns where
+/// possible. Everything after the last group (indexes, Bloom filters, footer) is a chunk of its own. A file below the
 /// minimum is one chunk.
 ///
-/// Everything between two groups belongs to the first of them; what stands
-/// before the first group belongs to it.
+/// Bytes between two groups go with the earlier one; bytes before the first group go with it.
 pub(super) fn cuts(groups: &[Vec<Extent>], len: u64, limits: &CutLimits) -> Vec<Range<u64>> {
     let (target, max, min) = (limits.target_bytes as u64, limits.max_bytes as u64, limits.min_bytes as u64);
     if len <= min {
@@ -26,7 +27,7 @@ pub(super) fn cuts(groups: &[Vec<Extent>], len: u64, limits: &CutLimits) -> Vec<
     let mut cuts = Cuts { done: Vec::new(), start: 0, end: 0, max };
     for group in spans(groups, data_end) {
         let bytes = group.end - group.start;
-        // Too little for a chunk of its own goes with its neighbour if it can.
+        // A part below the minimum joins its neighbour if both fit.
         let too_little = cuts.open_bytes() < min || bytes < min;
         let fits = cuts.open_bytes() + bytes <= if too_little { max } else { target };
         if !fits {
@@ -52,7 +53,7 @@ pub(super) fn cuts(groups: &[Vec<Extent>], len: u64, limits: &CutLimits) -> Vec<
 
 struct Cuts {
     done: Vec<Range<u64>>,
-    /// The chunk that is open.
+    /// The start of the open chunk.
     start: u64,
     end: u64,
     max: u64,
@@ -67,7 +68,7 @@ impl Cuts {
         self.end = end;
     }
 
-    /// Ends the open chunk; what is larger than any chunk may be is cut as it comes.
+    /// Closes the open chunk, cutting it at the maximum size if it is larger.
     fn close(&mut self) {
         while self.start < self.end {
             let end = self.end.min(self.start + self.max);
@@ -77,7 +78,7 @@ impl Cuts {
     }
 }
 
-/// The row groups in the order of the file, without gaps; groups that overlap are one.
+/// Returns the row groups' ranges in file order, without gaps. Overlapping groups are merged.
 fn spans(groups: &[Vec<Extent>], data_end: u64) -> Vec<Range<u64>> {
     let mut extents: Vec<Extent> = groups
         .iter()
@@ -102,7 +103,7 @@ fn spans(groups: &[Vec<Extent>], data_end: u64) -> Vec<Range<u64>> {
     starts.iter().zip(ends).map(|(start, end)| *start..end).collect()
 }
 
-/// The columns inside a span, without gaps.
+/// Returns the ranges of the columns inside `span`, without gaps.
 fn columns(groups: &[Vec<Extent>], span: &Range<u64>) -> Vec<Range<u64>> {
     let mut starts: Vec<u64> =
         groups.iter().flatten().map(|column| column.start).filter(|start| span.contains(start)).collect();

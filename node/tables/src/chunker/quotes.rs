@@ -1,27 +1,27 @@
-//! Where, in bytes that come in pieces, the records of a CSV end.
+//! Tracks quotes in a CSV stream to find where records end.
 
 use memchr::{memchr, memrchr};
 
-/// What may stand before a file's first byte.
+/// The UTF-8 byte order mark, which may start a file.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Whether a quote behind that byte opens a quoted field: only at the
-/// beginning of one. Anywhere else, as in `5" disk`, it is a byte like others.
+/// Whether a quote after the byte `before` opens a quoted field. It does so only at the start of a field; elsewhere, as
+/// in `5" disk`, it is an ordinary byte.
 pub(super) fn opens(before: u8, delimiter: u8) -> bool {
     matches!(before, b'\n' | b'\r') || before == delimiter
 }
 
-/// Whether these bytes are a byte order mark, and nothing else.
+/// Whether `bytes` is exactly a byte order mark.
 pub(super) fn is_mark(bytes: &[u8]) -> bool {
     bytes == BYTE_ORDER_MARK
 }
 
-/// Follows the quotes of a CSV, by the rule of whoever cuts it
-/// ([`Rule::Csv`](super::scan::Rule::Csv)), through pieces that begin with a record.
+/// Tracks the quote state of a CSV stream by the cutter's rule, [`Rule::Csv`](super::scan::Rule::Csv). The stream must
+/// start at a record boundary.
 #[derive(Debug)]
 pub(crate) struct Quotes {
     delimiter: u8,
-    /// The first bytes, as long as they may be a byte order mark.
+    /// The number of bytes seen, while they may still be a byte order mark.
     mark: Option<usize>,
     before: u8,
     state: State,
@@ -31,7 +31,7 @@ pub(crate) struct Quotes {
 enum State {
     Outside,
     Inside,
-    /// Behind a quote that closes, unless another one follows.
+    /// After a quote that closes the field, unless another quote follows.
     Closing,
 }
 
@@ -40,7 +40,7 @@ impl Quotes {
         Self { delimiter, mark: Some(0), before: b'\n', state: State::Outside }
     }
 
-    /// Takes the next bytes. Gives behind which of them the last record ends, if one does.
+    /// Consumes the next bytes. Returns the offset after the last record that ends in them, if any.
     pub(crate) fn advance(&mut self, bytes: &[u8]) -> Option<usize> {
         let (mut at, mut end) = (self.pass_mark(bytes), None);
         while at < bytes.len() {
@@ -68,7 +68,7 @@ impl Quotes {
         end
     }
 
-    /// Whether the bytes up to now end within quotes.
+    /// Whether the bytes so far end inside quotes.
     pub(crate) fn is_open(&self) -> bool {
         self.state == State::Inside
     }

@@ -1,3 +1,5 @@
+//! Buffers a stream and cuts it at the boundaries that a scan finds.
+
 use bytes::{Bytes, BytesMut};
 use shoal_ports::{Cut, Cutter};
 use shoal_types::Result;
@@ -5,19 +7,18 @@ use shoal_types::Result;
 use super::CutLimits;
 use super::scan::Seek;
 
-/// Cuts bytes in which a record's end is seen as it passes.
+/// Cuts a stream whose record boundaries can be found in one pass.
 ///
-/// Keeps at most one chunk, what is needed to see past its end, and one step.
+/// Buffers at most one chunk, the lookahead past its end, and one step.
 pub(super) struct RecordCutter<S> {
     limits: CutLimits,
     scan: S,
-    /// From the last cut on.
+    /// The bytes since the last cut.
     buffer: BytesMut,
 }
 
 impl<S: Seek> RecordCutter<S> {
-    /// A piece is taken in by steps of this size, so that one of many
-    /// gigabytes is not copied as a whole.
+    /// Input is consumed in steps of this size, so that a piece of many gigabytes is not copied whole.
     const STEP_BYTES: usize = 1 << 20;
 
     pub(super) fn new(scan: S, limits: CutLimits) -> Self {
@@ -27,7 +28,7 @@ impl<S: Seek> RecordCutter<S> {
     fn take(&mut self, piece: &[u8]) {
         let wanted = self.buffer.len() + piece.len();
         if wanted > self.buffer.capacity() {
-            // By doubling while it may stay small, then once for the whole chunk.
+            // Double the buffer while it is small, then grow it once for the whole chunk.
             let chunk = self.limits.target_bytes + self.limits.min_bytes + 2 * Self::STEP_BYTES;
             let total = if wanted < chunk / 4 { wanted * 2 } else { wanted.max(chunk) };
             self.buffer.reserve(total - self.buffer.len());
@@ -48,7 +49,7 @@ impl<S: Seek> Cutter for RecordCutter<S> {
             let step = bytes.split_to(bytes.len().min(Self::STEP_BYTES));
             self.take(&step);
             while let Some(at) = self.scan.cut(&self.buffer, false) {
-                // What follows may be too little for a chunk of its own.
+                // The rest may be too small for a chunk of its own.
                 if self.buffer.len() < at + self.limits.min_bytes {
                     break;
                 }

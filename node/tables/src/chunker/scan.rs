@@ -1,22 +1,23 @@
+//! Finds the record boundary nearest the target chunk size.
+
 use memchr::{memchr, memrchr};
 
 use super::CutLimits;
 use super::quotes::{is_mark, opens};
 
-/// Where a record may end.
+/// The rule for where a record may end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
     Anywhere,
     /// After a newline.
     Lines,
-    /// After a newline that is not inside quotes (RFC 4180). As the reader
-    /// has it, a quote opens only at the beginning of a field.
+    /// After a newline outside quotes (RFC 4180). As in the reader, a quote opens only at the start of a field.
     Csv {
         delimiter: u8,
     },
 }
 
-/// Whether bytes that begin where a record does end where one does.
+/// Whether `bytes`, which start at a record boundary, also end at one.
 pub(super) fn ends_record(rule: Rule, bytes: &[u8]) -> bool {
     let all = CutLimits { target_bytes: usize::MAX, max_bytes: usize::MAX, min_bytes: 1 };
     let mut scan = Scan::new(rule, all);
@@ -27,37 +28,36 @@ pub(super) fn ends_record(rule: Rule, bytes: &[u8]) -> bool {
     }
 }
 
-/// Seeks where to cut the bytes since the last cut.
+/// Finds the next cut in the bytes since the last one.
 pub(super) trait Seek: Send {
-    /// Where to cut `bytes`, which are those of the last call and more;
-    /// `None` while that depends on what comes, and at the end when they are one chunk.
+    /// Returns where to cut `bytes`, which extend those of the last call. Returns `None` if that depends on later
+    /// input, or if the input has ended and is one chunk.
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize>;
 
-    /// A cut was made there: the bytes of the next call are those behind it.
+    /// Records a cut at `at`. The next call gets the bytes after it.
     fn restart(&mut self, at: usize);
 }
 
-/// The ends of records about the target that are known so far.
+/// The known record boundaries on either side of the target.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Ends {
-    /// The last one from the minimum to the target.
+    /// The last boundary between the minimum and the target.
     pub(super) before: Option<usize>,
-    /// The first one past the target.
+    /// The first boundary past the target.
     pub(super) after: Option<usize>,
 }
 
-/// What is to be done.
+/// The decision whether and where to cut.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Choice {
     Cut(usize),
     Wait,
-    /// No record ends up to the maximum.
+    /// No record ends within the maximum size.
     Force,
 }
 
 impl Ends {
-    /// Which is nearest the target, of `len` bytes of which all ends up to
-    /// `seen` are known.
+    /// Chooses the boundary nearest the target. There are `len` bytes, and all boundaries up to `seen` are known.
     pub(super) fn choose(self, limits: CutLimits, seen: usize, len: usize, at_end: bool) -> Choice {
         let CutLimits { target_bytes: target, max_bytes: max, .. } = limits;
         let after = self.after.filter(|after| *after <= max);
@@ -65,7 +65,7 @@ impl Ends {
         let wait_until = |is_known: bool, choice| if is_known { choice } else { Choice::Wait };
         match (self.before, after.or(whole)) {
             (Some(before), Some(after)) => Choice::Cut(if target - before <= after - target { before } else { after }),
-            // Whatever ends beyond this is farther from the target.
+            // Any later boundary is farther from the target.
             (Some(before), None) if at_end && len > target => Choice::Cut(before),
             (Some(before), None) => wait_until(seen >= max.min(2 * target - before), Choice::Cut(before)),
             (None, Some(after)) => Choice::Cut(after),
@@ -74,16 +74,16 @@ impl Ends {
     }
 }
 
-/// Seeks the record end nearest the target in the bytes since the last cut.
+/// Finds the record boundary nearest the target in the bytes since the last cut.
 ///
-/// Each byte is looked at once; memchr passes over what is of no interest.
+/// Reads each byte once, and skips ahead with memchr.
 #[derive(Debug)]
 pub(super) struct Scan {
     rule: Rule,
     limits: CutLimits,
-    /// No cut was made yet: a byte order mark may stand here.
+    /// No cut was made yet, so the bytes may start with a byte order mark.
     at_start: bool,
-    /// Up to here everything is known.
+    /// The number of bytes scanned.
     seen: usize,
     in_quotes: bool,
     ends: Ends,
@@ -111,7 +111,7 @@ impl Scan {
         Self { rule, limits, at_start: true, seen: 0, in_quotes: false, ends: Ends::default() }
     }
 
-    /// No record ends up to the maximum.
+    /// Picks a cut when no record ends within the maximum size.
     fn forced(&self, bytes: &[u8]) -> usize {
         let max = self.limits.max_bytes.min(bytes.len());
         match self.rule {
@@ -154,7 +154,7 @@ impl Scan {
                     self.in_quotes = false;
                     self.seen = quote + 1;
                 }
-                // Whether this quote closes is told by the byte after it.
+                // The next byte decides whether this quote closes the field.
                 None => {
                     self.seen = quote;
                     return;
@@ -167,7 +167,7 @@ impl Scan {
         self.seen = bytes.len();
     }
 
-    /// Whether the quote stands at the beginning of a field.
+    /// Whether the quote is at the start of a field.
     fn opens(&self, bytes: &[u8], quote: usize, delimiter: u8) -> bool {
         match quote.checked_sub(1).and_then(|before| bytes.get(before)) {
             None => true,
@@ -175,7 +175,7 @@ impl Scan {
         }
     }
 
-    /// `bytes[from..to]` is outside quotes: every newline ends a record.
+    /// Records the boundaries in `bytes[from..to]`, which is outside quotes, so every newline ends a record.
     fn note(&mut self, bytes: &[u8], from: usize, to: usize) {
         let CutLimits { target_bytes: target, min_bytes: min, .. } = self.limits;
         let (near, far) = (from.max(min - 1)..to.min(target), from.max(target)..to);

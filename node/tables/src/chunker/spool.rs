@@ -1,3 +1,5 @@
+//! Buffers an object in memory or in a temporary file.
+
 use std::fs::File;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
@@ -8,8 +10,8 @@ use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
 use shoal_types::{Error, Result};
 
-/// An object's bytes, kept until its end is there: in memory, past a bound in
-/// a temporary file that has no name and goes with the process.
+/// Buffers an object's bytes until all have arrived. Past a memory limit they move to an unnamed temporary file, which
+/// disappears with the process.
 pub(super) struct Spool {
     memory_bytes_max: usize,
     place: Place,
@@ -46,11 +48,11 @@ impl Spool {
         Ok(())
     }
 
-    /// The bytes from `start` up to `end`, both within what was pushed.
+    /// Reads the bytes from `start` up to `end`. Both must lie within the pushed bytes.
     pub(super) fn read(&mut self, start: u64, end: u64) -> Result<Bytes> {
         match &mut self.place {
             Place::Memory(memory) => {
-                // Within memory, so within usize.
+                // The bytes are in memory, so the offsets fit in usize.
                 let slice = memory.get(start as usize..end as usize);
                 slice.map(Bytes::copy_from_slice).ok_or_else(|| Error::bug("a range outside the spool"))
             }
@@ -62,7 +64,7 @@ impl Spool {
         }
     }
 
-    /// The Parquet footer at its end.
+    /// Parses the Parquet footer at the end of the spool.
     pub(super) fn parquet_footer(&mut self) -> Result<ParquetMetaData, ParquetError> {
         let reader = ParquetMetaDataReader::new();
         match &mut self.place {
@@ -72,8 +74,8 @@ impl Spool {
     }
 }
 
-/// Lends bytes to a reader that wants them shared. They come back even where it
-/// panics: what is no Parquet file after all is still to be stored.
+/// Lends the buffer to `read` as shared bytes. Restores it even after a panic, because a file that turns out not to be
+/// Parquet must still be stored.
 fn lent<T>(memory: &mut BytesMut, read: impl FnOnce(&Bytes) -> T) -> T {
     let bytes = std::mem::take(memory).freeze();
     let answer = catch_unwind(AssertUnwindSafe(|| read(&bytes)));
@@ -92,8 +94,7 @@ fn complain(error: std::io::Error) -> Error {
 mod tests {
     use super::*;
 
-    // The bytes went with the panic: what was to be stored as plain bytes then
-    // ended as a bug, of a range outside of the spool.
+    // A panic must not lose the bytes: storing them as plain bytes would fail with a range outside the spool.
     #[test]
     fn a_decoder_that_panics_leaves_the_bytes() {
         let mut spool = Spool::new(100);

@@ -1,3 +1,5 @@
+//! Tests the cuts of text, CSV and Parquet files.
+
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};

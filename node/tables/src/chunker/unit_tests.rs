@@ -1,4 +1,4 @@
-//! Cuts of files that are a row of units.
+//! Tests the cuts of block-structured files.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ fn long(number: i64) -> Vec<u8> {
 
 const MARKER: &[u8; 16] = b"0123456789abcdef";
 
-/// A file in units of these lengths of data, and where the units end.
+/// Builds a file whose units have these data lengths. Also returns where the units end.
 fn file(format: Format, sizes: &[usize]) -> (Vec<u8>, Vec<usize>) {
     let mut bytes = match format {
         Format::Avro => {
@@ -160,7 +160,7 @@ fn a_head_that_comes_byte_by_byte_costs_no_more_than_a_few_looks() {
     assert_eq!(chunks(Format::Avro, &head, limits, &one_by_one).concat(), head);
 }
 
-/// Foreign bytes: a good file, cut short, with some bytes changed, and something behind it; or anything.
+/// Generates untrusted bytes: a valid file that is truncated, mutated and extended, or random bytes.
 fn foreign(format: Format) -> impl Strategy<Value = Vec<u8>> {
     let damaged = (
         prop::collection::vec(0usize..200, 0..40),

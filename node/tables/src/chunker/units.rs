@@ -1,4 +1,4 @@
-//! Files that are a row of units, each of which says how long it is.
+//! Finds cuts in files that are a sequence of units: blocks, frames, members or messages.
 
 mod arrow;
 mod avro;
@@ -16,47 +16,44 @@ pub(super) use self::bgzf::Bgzf;
 pub(super) use self::bzip2::Bzip2;
 pub(super) use self::zstd::Zstd;
 
-/// The longest head of a unit (a schema, mostly) that is looked into: a file
-/// with a longer one is cut as plain bytes.
+/// The longest unit header (usually a schema) that is parsed. A file with a longer one is cut as plain bytes.
 const HEAD_BYTES_MAX: usize = 1 << 20;
 
-/// Goes through a file, unit by unit. The bytes are foreign: what does not
-/// read as the format is [`Step::Lost`], and never an error.
+/// Walks through a file unit by unit. The bytes are untrusted: malformed input gives [`Step::Lost`], never an error.
 pub(super) trait Units: Send {
-    /// What `bytes` begin with, where the step before led.
+    /// Parses the start of `bytes`, which begin where the previous step ended.
     fn step(&mut self, bytes: &[u8]) -> Step;
 
-    /// The next step is again at the beginning of a unit.
+    /// Resets the walk to the start of a unit.
     fn rewind(&mut self);
 }
 
-/// A step through a file.
+/// The result of one step through a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
-    /// So many bytes, at least one, and what follows at once are within a unit. They need not be there yet.
+    /// This many bytes (at least one) and the byte after them lie inside a unit. They need not have arrived yet.
     Within(u64),
-    /// After so many bytes, at least one, a unit ends.
+    /// A unit ends after this many bytes (at least one).
     End(u64),
-    /// More bytes must be there to tell: so many at least.
+    /// The step needs at least this many bytes.
     Need(usize),
-    /// This is nothing that is known.
+    /// The bytes do not match the format.
     Lost,
 }
 
-/// Seeks the end of a unit nearest the target.
+/// Finds the unit boundary nearest the target.
 ///
-/// Looks at heads only, where the format says lengths; at most a few times
-/// into the same one, in whatever pieces it comes. Where it is lost it cuts
-/// plainly from there on.
+/// Parses only headers where the format gives lengths, and each header at most a few times, however the input is
+/// divided. After malformed input it cuts the rest as plain bytes.
 pub(super) struct UnitScan<U> {
     units: U,
     limits: CutLimits,
-    /// Up to here every end is known.
+    /// All boundaries up to this offset are known.
     seen: usize,
-    /// Bytes from there on that are within a unit, and whether it ends after them.
+    /// The bytes after `seen` that lie inside a unit, and whether the unit ends after them.
     ahead: u64,
     ends_ahead: bool,
-    /// So many bytes must be there before there is more to see.
+    /// The number of bytes that the next step needs.
     needed: usize,
     is_lost: bool,
     ends: Ends,
@@ -71,7 +68,7 @@ impl<U: Units> UnitScan<U> {
         while !self.is_lost && self.ends.after.is_none() {
             let there = (bytes.len() - self.seen) as u64;
             let passed = self.ahead.min(there);
-            // At most what is there, so within usize.
+            // No more than the buffer's length, so it fits in usize.
             self.seen += passed as usize;
             self.ahead -= passed;
             if self.ahead > 0 {
@@ -88,13 +85,13 @@ impl<U: Units> UnitScan<U> {
             match self.units.step(rest) {
                 Step::Within(bytes) => (self.ahead, self.needed) = (bytes.max(1), 0),
                 Step::End(bytes) => (self.ahead, self.ends_ahead, self.needed) = (bytes.max(1), true, 0),
-                // Cut short: no unit ends any more.
+                // The file is truncated: no further unit ends.
                 Step::Need(needed) if at_end && needed <= HEAD_BYTES_MAX => {
                     self.seen = bytes.len();
                     return;
                 }
                 Step::Need(bytes) if bytes <= HEAD_BYTES_MAX => {
-                    // Twice what is there, so that a head in small pieces is looked at a few times.
+                    // Wait for twice the bytes, so that a header in small pieces is parsed only a few times.
                     self.needed = bytes.max(rest.len() + 1).max((rest.len() * 2).min(HEAD_BYTES_MAX));
                     return;
                 }
@@ -111,8 +108,8 @@ impl<U: Units> UnitScan<U> {
         }
     }
 
-    /// Where it was lost any place behind that is as good as another: the one
-    /// nearest the target. Behind, since that it is lost there is told by what follows.
+    /// Returns the cut after malformed input: the later offset nearest the target. It must be later, because the bytes
+    /// that follow are the evidence that the input is malformed.
     fn plain(&self) -> usize {
         self.limits.target_bytes.max(self.seen + 1)
     }
@@ -146,12 +143,12 @@ impl<U: Units> Seek for UnitScan<U> {
         let Ends { before, after } = std::mem::take(&mut self.ends);
         let is_plain = self.is_lost && at == self.plain();
         if !is_plain && (before == Some(at) || after == Some(at)) {
-            // What follows is gone through again: of its ends only one was kept.
+            // Walk the rest again, since only one of its boundaries was kept.
             self.units.rewind();
             (self.seen, self.ahead, self.ends_ahead, self.needed, self.is_lost) = (0, 0, false, 0, false);
             return;
         }
-        // Within a unit that is longer than a chunk may be; its end may be known.
+        // The cut is inside a unit longer than the maximum chunk. The unit's end may be known.
         self.seen = self.seen.saturating_sub(at);
         if let Some(end) = after.filter(|end| *end > at && !self.is_lost) {
             self.note(end - at);
@@ -159,7 +156,7 @@ impl<U: Units> Seek for UnitScan<U> {
     }
 }
 
-/// The little-endian number of `N` bytes (4 at most) at an offset.
+/// Reads a little-endian number of `N` bytes (at most 4) at an offset.
 fn number<const N: usize>(bytes: &[u8], at: usize) -> Option<u32> {
     let bytes = bytes.get(at..at + N)?;
     Some(bytes.iter().rev().fold(0, |number, byte| number << 8 | u32::from(*byte)))

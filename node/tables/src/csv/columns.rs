@@ -1,4 +1,4 @@
-//! Fields of many records as a column of a type.
+//! Converts CSV fields to typed Arrow columns.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ use arrow::error::ArrowError;
 use super::records::Texts;
 use super::{Dialect, values};
 
-/// A column, or the first of the rows whose value its type does not hold.
+/// A parsed column, or the first row whose value does not fit the column's type.
 pub(crate) enum Column {
     Whole(ArrayRef),
     Misfit { row: usize },
 }
 
-/// The fields `at` of the records `rows`, as a column of that type.
+/// Parses field `at` of the records `rows` as a column of `data_type`.
 pub(crate) fn column(
     texts: &Texts<'_>,
     rows: &[usize],
@@ -56,7 +56,7 @@ pub(crate) fn column(
                 fields.primitive::<TimestampNanosecondType>(data_type, |text| timestamp(text, *unit))
             }
         },
-        // Types that are only ever named by the query.
+        // These types are never inferred; only a query can give them.
         other => {
             let texts = fields.texts();
             let safe = CastOptions { safe: true, ..CastOptions::default() };
@@ -77,7 +77,7 @@ struct Fields<'a> {
 }
 
 impl Fields<'_> {
-    /// The field of a record, unless it is NULL.
+    /// Returns a record's field, or `None` if it is NULL.
     fn get(&self, row: usize) -> Option<&str> {
         let text = self.dialect.value(self.at, self.texts.field(row, self.at));
         if self.dialect.is_null(text) { None } else { Some(text) }
@@ -92,7 +92,7 @@ impl Fields<'_> {
         builder.finish()
     }
 
-    /// The values of all, or the first record that has none for its text.
+    /// Parses all fields. Fails with the first record whose field does not parse.
     fn values<T>(&self, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<Option<T>>, usize> {
         let value = |row: &usize| match self.get(*row) {
             None => Ok(None),

@@ -1,9 +1,10 @@
-//! `""` is an empty text, and nothing at all is NULL. The parser gives both as
-//! an empty field, so that the record is looked at once more.
+//! Distinguishes the empty string, `""`, from NULL, an empty field.
+//!
+//! The parser returns both as an empty field, so the raw record is scanned again.
 
 use super::Dialect;
 
-/// The signs by which empty texts are found.
+/// The special characters needed to find quoted empty strings.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Empties {
     pub quote: u8,
@@ -13,7 +14,7 @@ pub(super) struct Empties {
 }
 
 impl Empties {
-    /// `None` where quotes mean nothing, or the empty text was said to be NULL.
+    /// Returns `None` if quoting is off, or if `nullstr` includes the empty string.
     pub(super) fn of(dialect: &Dialect) -> Option<Self> {
         let Dialect { quote, escape, delimiter, comment, nulls, .. } = dialect;
         let quote = quote.filter(|_| !nulls.iter().any(String::is_empty))?;
@@ -21,9 +22,9 @@ impl Empties {
     }
 }
 
-/// Tells of the fields of a record, as it is written, that are nothing within quotes.
+/// Calls `found` with the index of each field of the raw record that is a quoted empty string.
 pub(super) fn empty_in_quotes(mut record: &[u8], signs: Empties, found: &mut impl FnMut(usize)) {
-    // Blank lines and comments before it.
+    // Skip blank lines and comments before the record.
     while let Some(first) = record.first() {
         record = if matches!(first, b'\n' | b'\r') {
             &record[1..]
@@ -49,7 +50,7 @@ pub(super) fn empty_in_quotes(mut record: &[u8], signs: Empties, found: &mut imp
     }
 }
 
-/// The bytes up to the quote that closes.
+/// Returns the number of bytes before the closing quote.
 fn quoted_bytes(text: &[u8], signs: Empties) -> usize {
     let mut at = 0;
     while let Some(byte) = text.get(at) {

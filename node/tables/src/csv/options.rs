@@ -1,15 +1,17 @@
+//! The CSV options that a query gives.
+
 use serde::{Deserialize, Serialize};
 
 use super::values::Decimal;
 use super::{Dialect, Spelling};
 
-/// What a query says of how its files are written: `read_csv('…', delim => ';')`.
+/// The CSV options that a query gives, as in `read_csv('…', delim => ';')`.
 ///
-/// What it leaves out is found by looking at each file.
+/// The others are sniffed from each file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
     pub delimiter: Option<u8>,
-    /// `Some(None)` where quotes mean nothing.
+    /// `Some(None)` turns quoting off.
     pub quote: Option<Option<u8>>,
     pub escape: Option<u8>,
     pub comment: Option<u8>,
@@ -22,26 +24,26 @@ pub struct Options {
     pub timestamp: Option<String>,
     /// Values that are NULL, besides the empty one.
     pub nulls: Vec<String>,
-    /// Names of the columns, instead of those in the files.
+    /// Column names that replace those in the files.
     pub names: Vec<String>,
-    /// Types that columns have, in the words of SQL.
+    /// Column types, by their SQL names.
     pub types: Vec<(ColumnRef, String)>,
-    /// No types are guessed.
+    /// Turns type inference off.
     pub is_all_text: bool,
     pub pads: bool,
     pub drops: bool,
 }
 
-/// A column as a query says which.
+/// A reference to a column, by name or by position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ColumnRef {
     Named(String),
-    /// From 0.
+    /// The position, counted from 0.
     At(usize),
 }
 
 impl Options {
-    /// The dialect of a file, as far as it was told.
+    /// Builds a dialect from the given options, with defaults for the rest.
     pub fn dialect(&self, delimiter: u8) -> Dialect {
         Dialect {
             delimiter: self.delimiter.unwrap_or(delimiter),

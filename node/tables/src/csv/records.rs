@@ -1,3 +1,5 @@
+//! Parses CSV bytes into records and fields.
+
 use std::ops::Range;
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
@@ -7,26 +9,26 @@ use shoal_arrow::batches::BATCH_ROWS;
 use super::Dialect;
 use super::empties::{Empties, empty_in_quotes};
 
-/// Room that is made for fields at a time.
+/// The buffer of field ends grows by at least this many entries.
 const FIELDS_STEP: usize = 1 << 10;
 
-/// The fields of records, gathered from bytes that come in any pieces.
+/// Parses a byte stream into the fields of records, however the stream is divided.
 ///
-/// Blank lines and comments are no records.
+/// Skips blank lines and comments.
 pub(crate) struct Records {
     reader: Reader,
-    /// The fields' bytes, one behind the other, without quotes.
+    /// The fields' bytes, concatenated and unquoted.
     data: Vec<u8>,
     data_len: usize,
-    /// Where in `data` each field ends.
+    /// The end of each field in `data`.
     ends: Vec<usize>,
     ends_len: usize,
-    /// Where in `ends` and `data` each complete record begins, and the next.
+    /// The start in `ends` and `data` of each complete record, and of the next one.
     starts: Vec<(usize, usize)>,
-    /// Those of the fields that are empty texts in quotes, where it matters.
+    /// Set if quoted empty strings differ from NULL. `quoted` then lists those fields.
     empties: Option<Empties>,
     quoted: Vec<usize>,
-    /// What has come of the record that has not ended, as it is written.
+    /// The raw bytes of the incomplete record.
     unended: Vec<u8>,
 }
 
@@ -35,7 +37,7 @@ impl Records {
         let mut builder = ReaderBuilder::new();
         builder.delimiter(dialect.delimiter).comment(dialect.comment);
         match dialect.quote {
-            // An escape character is read beside doubled quotes.
+            // The parser accepts both the escape character and doubled quotes.
             Some(quote) => builder.quote(quote).escape(dialect.escape.filter(|escape| *escape != quote)),
             None => builder.quoting(false),
         };
@@ -52,7 +54,7 @@ impl Records {
         }
     }
 
-    /// Takes bytes up to the end of the record that makes `max` of them. Gives how many.
+    /// Consumes bytes until it holds `max` records. Returns the number of bytes consumed.
     pub(crate) fn push(&mut self, bytes: &[u8], max: usize) -> usize {
         let (mut taken, mut begin) = (0, 0);
         let may_be_empty = self.empties.is_some_and(|empties| {
@@ -75,8 +77,7 @@ impl Records {
         taken
     }
 
-    /// Takes in which fields of the last record are empty texts in quotes. These
-    /// are its bytes, or the last of them.
+    /// Notes which fields of the last record are quoted empty strings. `written` is the raw record, or its tail.
     fn note_empties(&mut self, written: &[u8]) {
         let width = self.width(self.len() - 1);
         let Some(empties) = self.empties.filter(|_| width > 1) else { return };
@@ -89,7 +90,7 @@ impl Records {
         }
     }
 
-    /// No more bytes come: what there is of a record is one.
+    /// Ends the input. An incomplete record becomes the last record.
     pub(crate) fn finish(&mut self) {
         let before = self.len();
         // The parser may first ask for more room.
@@ -107,12 +108,12 @@ impl Records {
         self.starts.len() - 1
     }
 
-    /// How many fields the record has.
+    /// Returns the number of fields in a record.
     pub(crate) fn width(&self, record: usize) -> usize {
         self.starts[record + 1].0 - self.starts[record].0
     }
 
-    /// The bytes of a field; none where the record has fewer.
+    /// Returns a field's bytes, which are empty if the record is too short.
     pub(crate) fn field(&self, record: usize, at: usize) -> &[u8] {
         &self.data[self.range(record, at)]
     }
@@ -130,7 +131,7 @@ impl Records {
         (0..self.width(record)).map(move |at| self.field(record, at))
     }
 
-    /// The complete records as text; the first that is none where it is not UTF-8.
+    /// Returns the complete records as text. Fails with the first record that is not UTF-8.
     pub(crate) fn texts(&self) -> Result<Texts<'_>, usize> {
         let bytes = &self.data[..self.bytes()];
         let all = std::str::from_utf8(bytes);
@@ -146,12 +147,12 @@ impl Records {
         }
     }
 
-    /// Bytes of the records that are complete.
+    /// Returns the size of the complete records in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.starts.last().map_or(0, |(_, end)| *end)
     }
 
-    /// Drops the complete records, and keeps what there is of the next.
+    /// Drops the complete records and keeps the incomplete one.
     pub(crate) fn clear(&mut self) {
         let (fields, bytes) = self.starts.last().copied().unwrap_or_default();
         self.data.copy_within(bytes..self.data_len, 0);
@@ -162,7 +163,7 @@ impl Records {
         self.quoted.clear();
     }
 
-    /// One call of the parser; gives the bytes that it took.
+    /// Calls the parser once. Returns the number of bytes consumed.
     fn step(&mut self, bytes: &[u8]) -> usize {
         if self.data.len() < self.data_len + bytes.len().max(1) {
             self.data.resize((self.data_len + bytes.len().max(1)).max(self.data.len() * 2), 0);
@@ -184,27 +185,27 @@ impl Records {
     }
 }
 
-/// Records that are text.
+/// Records that are valid UTF-8.
 pub(crate) struct Texts<'a> {
     records: &'a Records,
     text: &'a str,
 }
 
 impl Texts<'_> {
-    /// A field; an empty one where the record has fewer.
+    /// Returns a field, which is empty if the record is too short.
     pub(crate) fn field(&self, record: usize, at: usize) -> &str {
         &self.text[self.records.range(record, at)]
     }
 
-    /// Whether a field that is empty was written as a text, in quotes.
+    /// Whether an empty field was written as a quoted empty string.
     pub(crate) fn is_empty_text(&self, record: usize, at: usize) -> bool {
         let Records { quoted, starts, .. } = self.records;
         !quoted.is_empty() && quoted.binary_search(&(starts[record].0 + at)).is_ok()
     }
 }
 
-/// The line on which the n-th record begins, counted from 0. A record may have
-/// several lines, where a quoted value holds newlines.
+/// Returns the line on which a record starts. `record` counts from 0. A record spans several lines if a quoted value
+/// contains newlines.
 pub(crate) fn line_of(dialect: &Dialect, text: &[u8], begins_file: bool, record: u64) -> Option<usize> {
     let mut at = if begins_file { usize::try_from(dialect.skipped_bytes).ok()? } else { 0 };
     let (mut records, mut left) = (Records::new(dialect), record);
@@ -216,7 +217,7 @@ pub(crate) fn line_of(dialect: &Dialect, text: &[u8], begins_file: bool, record:
         left -= records.len() as u64;
         records.clear();
     }
-    // Blank lines before it, and what is left of the end before.
+    // Skip blank lines, and the rest of the previous line ending.
     let is_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
     at += text.get(at..)?.iter().take_while(|byte| is_end(byte)).count();
     let above = &text[..at];

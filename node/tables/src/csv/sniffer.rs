@@ -1,4 +1,4 @@
-//! What the beginning of a CSV file tells of all of it.
+//! Sniffs a CSV file's dialect and header from its first bytes.
 
 use arrow::datatypes::DataType;
 use shoal_types::Format;
@@ -6,36 +6,35 @@ use shoal_types::Format;
 use super::values::{Decimal, float, holds, may_be_thousands, widened};
 use super::{Dialect, Options, Records, Spelling};
 
-/// The separator is found by this many bytes. The cutter of chunks and the
-/// reader look at the same ones, and so find the same separator.
+/// The delimiter is sniffed from this many bytes. The cutter and the reader sniff the same bytes, so they agree.
 pub const HEAD_BYTES: usize = 64 << 10;
 
-/// Records that are looked at.
+/// The sniffer reads at most this many records.
 const RECORDS_MAX: usize = 100;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// How a file is written, and the names of its columns.
+/// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
 pub struct Head {
     pub dialect: Dialect,
-    /// As written; empty ones for a file without a header.
+    /// The names as written. They are empty strings if the file has no header.
     pub names: Vec<String>,
     pub has_header: bool,
 }
 
-/// Why the beginning of a file cannot be made sense of, and the remedy.
+/// The reason why sniffing failed, and the remedy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Complaint {
     pub what: String,
     pub hint: String,
 }
 
-/// What separates the fields of a file of that name that begins with `head`,
-/// of which [`HEAD_BYTES`] are looked at, or is that.
+/// Sniffs the delimiter from the file's name and the first [`HEAD_BYTES`] of `head`. `is_whole` says that `head` is the
+/// entire file.
 pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
     let mark = if head.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
-    // Less by a mark: a reader may not see it.
+    // Leave room for a byte order mark, which a reader may have stripped.
     let end = head.len().min(HEAD_BYTES - BYTE_ORDER_MARK.len() + mark);
     let is_whole = is_whole && end == head.len();
     let head = &head[mark..end];
@@ -44,11 +43,10 @@ pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
 }
 
 impl Head {
-    /// Of a file that begins with the records in `text`, or is that, and has
-    /// this separator unless the query says otherwise.
+    /// Sniffs the file whose first (or only) records are `text`. Uses `separator` unless the query gives another.
     pub fn of(text: &[u8], separator: u8, told: &Options) -> Result<Self, Complaint> {
         if told.comment.is_some() && text.contains(&b'\r') && !text.contains(&b'\n') {
-            // The parser ends a comment at a newline alone, and would leave out the rows behind it.
+            // The parser ends a comment only at a newline, so it would drop all rows after one.
             return Err(Complaint {
                 what: "its lines end in carriage returns alone, which does not go with 'comment'".into(),
                 hint: "leave the option out, or give the file newlines: tr '\\r' '\\n' < FILE".into(),
@@ -58,11 +56,11 @@ impl Head {
         let above = Above::of(text, told.skipped_lines, dialect.comment.or(Some(b'#')));
         let mut begin = above.bytes;
         if told.delimiter.is_none() && told.skipped_lines > 0 {
-            // The separator was looked for in what is skipped.
+            // The delimiter was sniffed from lines that are skipped, so sniff it again.
             dialect.delimiter = above.separator.unwrap_or_else(|| guessed(separator, &text[begin..], true));
         }
         let mut records = read(&dialect, &text[begin..]);
-        // A last comment above that has as many fields as the rows below is their header.
+        // The preamble's last comment is the header if it has as many fields as the rows.
         if let Some(comment) = above.last_comment
             && told.comment.is_none()
             && is_data(&records, &dialect.spelling)
@@ -86,7 +84,7 @@ impl Head {
         let names = if has_header {
             let name = |name: &[u8]| String::from_utf8_lossy(name).trim().to_owned();
             let mut names: Vec<String> = records.fields(0).map(name).collect();
-            // Separators at the end of lines make no column without a name or a value.
+            // Trailing delimiters do not make columns that have neither a name nor values.
             let is_nothing =
                 |at: usize| (1..records.len()).all(|record| records.field(record, at).trim_ascii().is_empty());
             while names.len() > 1 && names.last().is_some_and(String::is_empty) && is_nothing(names.len() - 1) {
@@ -102,13 +100,12 @@ impl Head {
     }
 }
 
-/// What stands above the header: a byte order mark, lines that were to be
-/// skipped, blank ones, `sep=;`, comments.
+/// The bytes before the header: a byte order mark, skipped lines, blank lines, `sep=;` and comments.
 #[derive(Debug, Default)]
 struct Above {
     bytes: usize,
     separator: Option<u8>,
-    /// Where the last comment begins, if it stands right above the rest.
+    /// The offset of the last comment, if it directly precedes the records.
     last_comment: Option<usize>,
 }
 
@@ -128,7 +125,7 @@ impl Above {
             } else if !first.is_empty() && first.first().copied() == comment {
                 above.last_comment = Some(above.bytes);
             } else if first.iter().all(|byte| matches!(byte, b' ' | b'\t' | b',' | b';' | b'|')) {
-                // Blank, or a row of a sheet without a value.
+                // A blank line, or an empty spreadsheet row.
                 above.last_comment = None;
             } else {
                 return above;
@@ -138,14 +135,14 @@ impl Above {
     }
 }
 
-/// The first line without its end, and the bytes that it takes with it.
+/// Returns the first line without its line ending, and its length with the ending.
 fn line(text: &[u8]) -> (&[u8], usize) {
     let Some(end) = memchr::memchr2(b'\n', b'\r', text) else { return (text, text.len()) };
     let is_pair = text[end] == b'\r' && text.get(end + 1) == Some(&b'\n');
     (&text[..end], end + 1 + usize::from(is_pair))
 }
 
-/// The first records; one that was cut off is none of them.
+/// Parses the first records, leaving out a truncated one.
 fn first_records(dialect: &Dialect, head: &[u8], is_whole: bool) -> Records {
     let mut records = Records::new(dialect);
     records.push(head, RECORDS_MAX);
@@ -155,18 +152,18 @@ fn first_records(dialect: &Dialect, head: &[u8], is_whole: bool) -> Records {
     records
 }
 
-/// The first of these records, which are there to their end.
+/// Parses the first records of a text that ends at a record boundary.
 fn read(dialect: &Dialect, text: &[u8]) -> Records {
     first_records(dialect, text, true)
 }
 
 fn first_record_bytes(dialect: &Dialect, text: &[u8]) -> usize {
     let taken = Records::new(dialect).push(text, 1);
-    // Of a pair that ends a line the first has ended the record.
+    // The `\r` of a `\r\n` has ended the record, so count the `\n` too.
     taken + usize::from(text[..taken].ends_with(b"\r") && text.get(taken) == Some(&b'\n'))
 }
 
-/// The separator by which most records have the same number of fields.
+/// Picks the delimiter that gives the most records the same number of fields.
 fn guessed(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
     let mut best = (0, by_name);
     for delimiter in [by_name, b';', b'\t', b'|', b','] {
@@ -178,7 +175,7 @@ fn guessed(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
         let alike = (0..records.len()).filter(|record| records.width(*record) == width).count();
         let share = alike * 1000 / records.len();
         let beats = match delimiter {
-            // Numbers with decimal commas fall into pieces of their own.
+            // Decimal commas make the comma look like a delimiter.
             b';' if share == best.0 => best.1 == b',' && has_only_decimal_commas(text),
             _ => share > best.0,
         };
@@ -196,7 +193,7 @@ fn has_only_decimal_commas(text: &[u8]) -> bool {
     })
 }
 
-/// How many fields most records have.
+/// Returns the most common number of fields.
 fn common_width(records: &Records) -> usize {
     let mut widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
     widths.sort_unstable();
@@ -214,7 +211,7 @@ fn str_of(field: &[u8]) -> &str {
     std::str::from_utf8(field).unwrap_or("\u{fffd}")
 }
 
-/// The type of each column in the records from `from` on.
+/// Infers each column's type from the records starting at `from`.
 fn types(records: &Records, from: usize, width: usize, spelling: &Spelling) -> Vec<DataType> {
     let mut types = vec![DataType::Null; width];
     for record in from..records.len() {
@@ -228,8 +225,8 @@ fn types(records: &Records, from: usize, width: usize, spelling: &Spelling) -> V
     types
 }
 
-/// Whether the first record is a row like the others, and not their header:
-/// it has a value that is no name, and fits into every column.
+/// Whether the first record is data rather than a header: all its values fit their columns, and at least one is not a
+/// plausible name.
 fn is_data(records: &Records, spelling: &Spelling) -> bool {
     if records.len() < 2 {
         return false;
@@ -243,7 +240,7 @@ fn is_data(records: &Records, spelling: &Spelling) -> bool {
         return false;
     }
     let numbers: Vec<i64> = first.iter().filter_map(|field| field.parse().ok()).collect();
-    // `region,1,2,3` names months, and `1,2,3` nothing.
+    // `region,1,2,3` is a header of months, but `1,2,3` is data.
     let counts =
         numbers.len() > 2 && numbers.len() < first.len() && numbers.windows(2).all(|pair| pair[1] == pair[0] + 1);
     let is_year = |field: &str| field.parse().is_ok_and(|number: i64| (1900..2100).contains(&number));
@@ -258,8 +255,8 @@ fn is_data(records: &Records, spelling: &Spelling) -> bool {
     })
 }
 
-/// Whether a blank stands behind every separator, outside quotes. Values that
-/// have a separator themselves must be in quotes, and often have none before them.
+/// Whether a space follows every delimiter outside quotes. Values that contain the delimiter are exempt: they are
+/// quoted, often with no space before the quote.
 fn is_spaced(records: &Records, delimiter: u8) -> bool {
     let from = usize::from(records.len() > 1);
     let fields = || (from..records.len()).flat_map(|record| records.fields(record).skip(1));
@@ -267,7 +264,7 @@ fn is_spaced(records: &Records, delimiter: u8) -> bool {
     fields().any(is_spaced) && fields().all(|field| is_spaced(field) || field.contains(&delimiter))
 }
 
-/// Which mark the numbers of the file have before their fractions.
+/// Sniffs the decimal separator.
 fn decimal(records: &Records, delimiter: u8) -> Decimal {
     if delimiter == b',' {
         return Decimal::Point;
@@ -288,7 +285,7 @@ fn decimal(records: &Records, delimiter: u8) -> Decimal {
     }
 }
 
-/// Complains of a title above the header, which would be taken for it.
+/// Fails if a title line precedes the header and would be mistaken for it.
 fn title(records: &Records, width: usize, text: &[u8], begin: usize, dialect: &Dialect) -> Result<(), Complaint> {
     let named = |record: usize| records.fields(record).filter(|name| !name.trim_ascii().is_empty()).count();
     let is_narrow = records.width(0) < width && records.width(0) == 1;
@@ -301,7 +298,7 @@ fn title(records: &Records, width: usize, text: &[u8], begin: usize, dialect: &D
         return Ok(());
     };
     if is_alone {
-        // The next must be a header: what it says is of no type that the rows below have.
+        // The candidate must look like a header: one of its fields does not fit the type of the rows below.
         let below = types(records, header + 1, width, &dialect.spelling);
         let names = records.fields(header).map(str_of);
         let is_header = names.zip(&below).any(|(name, known)| {

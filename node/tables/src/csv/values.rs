@@ -1,8 +1,7 @@
-//! Which value a field of a CSV file is, and of which type.
+//! Parses CSV fields and infers their types.
 //!
-//! A type takes a text only if nothing of it is lost: what was read says the
-//! same as what was written. `01220`, `+4712345678`, `1_000`, `12E5` and a
-//! number of 20 digits are text, as is a column that has one of them.
+//! A type accepts a field only if parsing loses nothing. `01220`, `+4712345678`, `1_000`, `12E5` and a number of 20
+//! digits are text, as is any column that contains one of them.
 
 use std::borrow::Cow;
 
@@ -12,27 +11,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::table::widen;
 
-/// Whole numbers up to this are floats without loss.
+/// Integers up to this convert to floats exactly.
 const EXACT_FLOAT_MAX: u64 = 1 << 53;
 
-/// How numbers and days are written in a file.
+/// The formats of numbers, dates and timestamps in a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Spelling {
     pub decimal: Decimal,
-    /// What stands between thousands, as in `1.234,56`.
+    /// The thousands separator, such as the point in `1.234,56`.
     pub thousands: Option<char>,
-    /// As in `%d.%m.%Y`; `None` for those of ISO 8601.
+    /// A format such as `%d.%m.%Y`; `None` for ISO 8601.
     pub date: Option<String>,
     pub timestamp: Option<String>,
 }
 
-/// What stands before the fraction of a number.
+/// The decimal separator.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decimal {
     #[default]
     Point,
     Comma,
-    /// A comma, unless it could be one between thousands: `1,234` is text.
+    /// A comma, unless it could be a thousands separator: `1,234` is text.
     CommaUnlessThousands,
 }
 
@@ -45,7 +44,7 @@ impl Decimal {
     }
 }
 
-/// Whether the number could have `mark` between its thousands, as in `12,345`.
+/// Whether `mark` could be a thousands separator in the number, as in `12,345`.
 pub(crate) fn may_be_thousands(text: &str, mark: char) -> bool {
     let text = text.trim_ascii();
     let digits = text.strip_prefix('-').unwrap_or(text);
@@ -54,10 +53,10 @@ pub(crate) fn may_be_thousands(text: &str, mark: char) -> bool {
     })
 }
 
-/// Characters of a value that an error shows.
+/// An error shows at most this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 60;
 
-/// A value as an error shows it.
+/// Shortens a value for an error message.
 pub(crate) fn shown(text: &str) -> String {
     match text.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -65,7 +64,7 @@ pub(crate) fn shown(text: &str) -> String {
     }
 }
 
-/// A type in the words of SQL.
+/// Returns the SQL name of a type.
 pub(crate) fn type_name(data_type: &DataType) -> String {
     match data_type {
         DataType::Boolean => "BOOLEAN".into(),
@@ -77,7 +76,7 @@ pub(crate) fn type_name(data_type: &DataType) -> String {
     }
 }
 
-/// Whether a column of that type holds what was written.
+/// Whether `text` parses as `data_type` without loss.
 pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &Spelling) -> bool {
     match data_type {
         DataType::Null => false,
@@ -90,7 +89,7 @@ pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &Spelling) -> bo
     }
 }
 
-/// The least type that holds what was written as well as what `known` does.
+/// Returns the narrowest type that holds both `text` and the values of `known`.
 pub(crate) fn widened(known: &DataType, text: &str, spelling: &Spelling) -> DataType {
     const GUESSES: [DataType; 6] = [
         DataType::Int64,
@@ -105,7 +104,7 @@ pub(crate) fn widened(known: &DataType, text: &str, spelling: &Spelling) -> Data
     if holds(&both, text, spelling) { both } else { DataType::Utf8View }
 }
 
-/// A number without what stands between its thousands; any other text as it is.
+/// Removes the thousands separators from a number. Other text is unchanged.
 pub(crate) fn ungrouped<'a>(text: &'a str, spelling: &Spelling) -> Cow<'a, str> {
     let Some(mark) = spelling.thousands.filter(|mark| text.contains(*mark)) else { return Cow::Borrowed(text) };
     let whole = text.trim_ascii().split(spelling.decimal.byte()).next().unwrap_or_default();
@@ -126,7 +125,7 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// A whole number, in blanks perhaps, without a plus or leading zeros.
+/// Parses an integer without a plus sign or leading zeros. Ignores surrounding whitespace.
 pub(crate) fn integer(text: &str) -> Option<i64> {
     let text = text.trim_ascii();
     let digits = text.strip_prefix('-').unwrap_or(text);
@@ -138,10 +137,9 @@ pub(crate) fn integer(text: &str) -> Option<i64> {
     if is_plain { text.parse().ok() } else { None }
 }
 
-/// A number with or without a fraction or an exponent.
+/// Parses a number with an optional fraction and exponent.
 ///
-/// An exponent needs a sign or a fraction before it, as programs write it:
-/// `12E5` is rather a code.
+/// An exponent needs a sign or a preceding fraction, as programs write it: `12E5` is more likely a code.
 pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
     let text = text.trim_ascii();
     let unsigned = text.strip_prefix('-').unwrap_or(text);
@@ -159,14 +157,14 @@ pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
     };
     let all_digits = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
     let is_whole = all_digits(whole) && (whole.len() == 1 || !whole.starts_with('0'));
-    // A fraction alone is one, as in `.5`.
+    // The integer part may be empty, as in `.5`.
     if !is_whole || fraction.is_some_and(|digits| digits.is_empty() || !all_digits(digits)) {
         return None;
     }
     if whole.is_empty() && fraction.is_none() || whole.parse::<u64>().is_ok_and(|whole| whole > EXACT_FLOAT_MAX) {
         return None;
     }
-    // No more digits than an u64 has: the number is an id, or text.
+    // A longer number is an id, or text.
     if whole.len() > 16 {
         return None;
     }
@@ -184,7 +182,7 @@ pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
     value.is_finite().then_some(value)
 }
 
-/// Days since 1970.
+/// Parses a date as days since 1970.
 pub(crate) fn date(text: &str, spelling: &Spelling) -> Option<i32> {
     let text = text.trim_ascii();
     let day = match &spelling.date {
@@ -195,7 +193,7 @@ pub(crate) fn date(text: &str, spelling: &Spelling) -> Option<i32> {
     i32::try_from(day.signed_duration_since(NaiveDate::default()).num_days()).ok()
 }
 
-/// Units since 1970: of a day with or without a time, and without an offset.
+/// Parses a date with an optional time and no offset, as `unit`s since 1970.
 pub(crate) fn timestamp(text: &str, unit: TimeUnit, spelling: &Spelling) -> Option<i64> {
     let text = text.trim_ascii();
     let time = match &spelling.timestamp {
@@ -217,15 +215,14 @@ pub(crate) fn timestamp(text: &str, unit: TimeUnit, spelling: &Spelling) -> Opti
     }
 }
 
-/// `YYYY-MM-DD`.
+/// Parses `YYYY-MM-DD`.
 fn iso_date(text: &[u8]) -> Option<NaiveDate> {
     let [y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2] = text else { return None };
     let year = number(&[*y1, *y2, *y3, *y4])?;
     NaiveDate::from_ymd_opt(year as i32, number(&[*m1, *m2])?, number(&[*d1, *d2])?)
 }
 
-/// `YYYY-MM-DD HH:MM`, with seconds and up to nine digits of their fraction
-/// or without, and `T` or a blank between day and time.
+/// Parses `YYYY-MM-DD HH:MM` with optional seconds and up to nine fractional digits. `T` may replace the space.
 fn iso_timestamp(text: &[u8]) -> Option<NaiveDateTime> {
     let (day, time) = text.split_at_checked(10)?;
     let [b'T' | b' ', h1, h2, b':', m1, m2, rest @ ..] = time else { return None };

@@ -1,3 +1,5 @@
+//! Builds Arrow columns from JSON values.
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -17,15 +19,14 @@ use super::kind::float;
 use super::text::Peek;
 use super::{Kind, Text, Trouble};
 
-/// Members that may get a column after the sample. With more, the file is refused.
+/// At most this many members may become columns after sampling. A file with more is refused.
 const NEW_MEMBERS_MAX: usize = 10_000;
 
-/// Values of one type, as they come.
+/// Builds a column of one type from JSON values.
 ///
-/// A text column takes any value, as it is written; every other one only such
-/// as it can give back unchanged.
+/// A text column accepts any value as written. Other columns accept only values that they can return unchanged.
 struct Column {
-    /// For each value, whether it is one or null.
+    /// The validity bitmap: false for null.
     valid: BooleanBufferBuilder,
     values: Values,
     data_type: DataType,
@@ -38,37 +39,37 @@ enum Values {
     Ints(Vec<i64>),
     Decimals(Vec<i128>, i128),
     Floats(Vec<f64>),
-    /// The bytes of all, and where each ends.
+    /// The concatenated bytes of the values, and the end of each.
     Text(Vec<u8>, Vec<i32>),
     List(FieldRef, Box<Column>, Vec<i32>),
     Struct(Fields, Members),
 }
 
-/// The columns of an object's members.
+/// Builds one column for each member of an object.
 pub(crate) struct Members {
     names: Vec<String>,
     places: HashMap<String, usize>,
     columns: Vec<Column>,
-    /// Where the next name is if it comes in the order of the columns.
+    /// The column of the next member, if members come in column order.
     next: usize,
     others: Others,
 }
 
-/// What becomes of members that have no column.
+/// The policy for members that have no column.
 enum Others {
-    /// They are passed over, but for those that are wanted.
+    /// They are skipped, except that wanted ones are recorded in `found`.
     Rows { wanted: NewMembers, found: IndexMap<String, Kind> },
-    /// The object does not fit, and its column gets the member.
+    /// The object is a misfit, so its column will be widened with the member.
     Misfit,
 }
 
-/// Which members a scan tells of that no column was made for.
+/// Selects the members without a column that a scan reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NewMembers {
     #[default]
     None,
     All,
-    /// Those of one of these names, whatever their capitals.
+    /// Members with one of these names, ignoring case.
     Named(Vec<String>),
 }
 
@@ -82,7 +83,7 @@ impl NewMembers {
     }
 }
 
-/// Where the value of a member goes.
+/// The destination of a member's value.
 #[derive(Clone, Copy)]
 enum Place {
     Column(usize),
@@ -96,7 +97,7 @@ impl Column {
         Self::taking(data_type, data_type)
     }
 
-    /// One that takes values of one type, or none, and gives them as another.
+    /// Makes a column that accepts values of type `taken` (none if that is `Null`) and returns them as `data_type`.
     fn taking(taken: &DataType, data_type: &DataType) -> Self {
         let values = match taken {
             DataType::Null => Values::Nulls,
@@ -106,7 +107,7 @@ impl Column {
             DataType::Float64 => Values::Floats(Vec::new()),
             DataType::List(items) => Values::List(Arc::clone(items), Box::new(Self::new(items.data_type())), vec![0]),
             DataType::Struct(fields) => Values::Struct(fields.clone(), Members::within(fields)),
-            // What a user asked for is made of the text.
+            // Other types come from the query, and are cast from text.
             _ => Values::Text(Vec::new(), vec![0]),
         };
         Self { valid: BooleanBufferBuilder::new(0), values, data_type: data_type.clone() }
@@ -129,7 +130,7 @@ impl Column {
         self.valid.append(false);
     }
 
-    /// Forgets all values behind the first `len`.
+    /// Drops all values after the first `len`.
     fn truncate(&mut self, len: usize) {
         self.valid.truncate(len);
         match &mut self.values {
@@ -150,8 +151,7 @@ impl Column {
         }
     }
 
-    /// Takes the next value of a text. After an error the column may hold a
-    /// part of it: truncate it.
+    /// Appends the next value of `text`. After an error the column may hold part of it, so truncate the column.
     fn push(&mut self, text: &mut Text<'_>) -> Result<(), Trouble> {
         let peek = text.peek()?;
         self.push_at(text, peek)
@@ -201,7 +201,7 @@ impl Column {
         Ok(())
     }
 
-    /// All values, in the column's type; it is empty then.
+    /// Returns all values as an array and empties the column.
     fn finish(&mut self) -> Result<ArrayRef, ArrowError> {
         let len = self.len();
         let valid = NullBuffer::new(self.valid.finish());
@@ -232,12 +232,12 @@ impl Column {
 }
 
 impl Members {
-    /// The columns of rows, of which some, whose names are given, expect no value.
+    /// Makes the top-level columns. Those for which `is_unseen` is true accept only nulls.
     pub(crate) fn of_rows(fields: &Fields, wanted: &NewMembers, is_unseen: impl Fn(&str) -> bool) -> Self {
         Self::with(fields, Others::Rows { wanted: wanted.clone(), found: IndexMap::new() }, is_unseen)
     }
 
-    /// The fields of an object within a row.
+    /// Makes the fields of a nested object.
     fn within(fields: &Fields) -> Self {
         Self::with(fields, Others::Misfit, |_| false)
     }
@@ -252,7 +252,7 @@ impl Members {
         Self { names, places, columns: fields.iter().map(column).collect(), next: 0, others }
     }
 
-    /// Members that were met and are wanted, though they have no column.
+    /// Returns the wanted members that were seen and have no column.
     pub(crate) fn found(&self) -> impl Iterator<Item = (&str, &Kind)> {
         let found = match &self.others {
             Others::Rows { found, .. } => Some(found),
@@ -280,9 +280,8 @@ impl Members {
         Place::Column(at)
     }
 
-    /// Takes the members of the next object, where each column has `row`
-    /// values so far. Of two members of one name the last one counts. After an
-    /// error, truncate them.
+    /// Appends the next object as row `row`. Of two members with the same name, the last wins. After an error, truncate
+    /// the columns.
     pub(crate) fn push(&mut self, text: &mut Text<'_>, row: usize) -> Result<(), Trouble> {
         self.next = 0;
         let mut next = text.object()?.map(|name| self.place(name));
@@ -321,12 +320,12 @@ impl Members {
         found[at].see(text)
     }
 
-    /// Forgets what is behind the first `rows` values of each.
+    /// Truncates each column to `rows` values.
     pub(crate) fn truncate(&mut self, rows: usize) {
         self.columns.iter_mut().for_each(|column| column.truncate(rows));
     }
 
-    /// The values of all columns, which are empty then.
+    /// Returns all columns as arrays and empties them.
     pub(crate) fn finish(&mut self) -> Result<Vec<ArrayRef>, ArrowError> {
         self.columns.iter_mut().map(Column::finish).collect()
     }

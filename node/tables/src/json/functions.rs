@@ -1,4 +1,4 @@
-//! Functions of SQL for JSON within texts: `payload ->> '$.user.name'`.
+//! SQL functions on JSON strings, such as `payload ->> '$.user.name'`.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 use super::text::Peek;
 use super::{Text, Trouble};
 
-/// Characters of a value that an error shows.
+/// An error shows at most this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 60;
 
 pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
@@ -123,7 +123,7 @@ impl ScalarUDFImpl for JsonFunction {
             What::IsValid => {
                 let is_valid = |text: &str| {
                     let mut read = Text::new(text.as_bytes());
-                    // A number alone may go on.
+                    // The parser takes a number at the end of the input for a truncated one.
                     let whole = format!("{text} ");
                     read.skip().is_ok() || Text::new(whole.as_bytes()).skip().is_ok()
                 };
@@ -137,7 +137,7 @@ impl ScalarUDFImpl for JsonFunction {
     }
 }
 
-/// Values of any type as JSON.
+/// Encodes values of any type as JSON.
 fn written(values: &ArrayRef) -> DfResult<ArrayRef> {
     let field = Arc::new(Field::new("value", values.data_type().clone(), true));
     let options = EncoderOptions::default().with_explicit_nulls(true);
@@ -193,11 +193,11 @@ fn no_json(text: &str, trouble: &Trouble) -> datafusion::error::DataFusionError 
 #[derive(Debug, PartialEq)]
 enum Step {
     Member(String),
-    /// From 0, or from the end where it is negative.
+    /// An array index: from 0, or from the end if negative.
     Item(i64),
 }
 
-/// The steps of `$.a[0]."b c"`; of `/a/0`; or of a name or number alone.
+/// Parses a path: `$.a[0]."b c"`, `/a/0`, or a single name or number.
 fn steps(path: &str) -> DfResult<Vec<Step>> {
     if let Some(rest) = path.strip_prefix('/') {
         let step = |part: &str| part.parse().map_or_else(|_| Step::Member(part.to_owned()), Step::Item);
@@ -235,7 +235,7 @@ fn steps(path: &str) -> DfResult<Vec<Step>> {
     Ok(steps)
 }
 
-/// The value at the end of the steps, as it is written.
+/// Returns the raw text of the value at a path.
 fn found<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, Trouble> {
     let mut value = json.trim();
     for step in steps {
@@ -257,7 +257,7 @@ fn found<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, Trouble> 
     Ok(Some(value))
 }
 
-/// The value of a member; of several of the name the last.
+/// Returns a member's value. Of several members with that name, the last wins.
 fn member<'t>(text: &mut Text<'t>, wanted: &str) -> Result<Option<&'t str>, Trouble> {
     let mut value = None;
     let mut next = text.object()?.map(|name| name == wanted);
@@ -292,7 +292,7 @@ fn length(json: &str) -> DfResult<i64> {
     of().map_err(|trouble| no_json(json, &trouble))
 }
 
-/// The names of an object's members; `None` of other values.
+/// Returns the names of an object's members, or `None` for other values.
 fn names(json: &str) -> DfResult<Option<Vec<String>>> {
     let of = || {
         let mut text = Text::new(json.as_bytes());

@@ -1,3 +1,5 @@
+//! Infers types from JSON values.
+
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema};
@@ -7,39 +9,37 @@ use super::objects::{line_end, may_be_cut};
 use super::text::Peek;
 use super::{Objects, Text, Trouble};
 
-/// Digits of the longest whole numbers that are read as numbers.
+/// Integers with more digits than this are read as text.
 const DIGITS_MAX: u8 = 38;
 
-/// Values deeper than this in others are not looked into, and are text.
+/// Values nested deeper than this are read as text.
 const DEPTH_MAX: usize = 32;
 
-/// An object within a row that has more different members than this is a map
-/// rather than a record, and is text.
+/// A nested object with more distinct members than this is a map rather than a record, and is read as text.
 const MEMBERS_MAX: usize = 1_000;
 
-/// What all values that were seen in one place are.
+/// The inferred type of all values seen at one position.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) enum Kind {
     #[default]
     Null,
     Bool,
-    /// Whole numbers of 64 bits. Some may not be one of those that a float of
-    /// 64 bits can be.
+    /// 64-bit integers. `are_floats` says whether each is exact as a 64-bit float.
     Whole {
         are_floats: bool,
     },
-    /// Whole numbers of which some are longer.
+    /// Integers, some of which exceed 64 bits.
     Long,
     Float,
-    /// Text, or values of several kinds, each of which is the text that it was written as.
+    /// Strings, or values of mixed types, each kept as written.
     Text,
     List(Box<Kind>),
-    /// By name, in the order in which they were first met.
+    /// The members by name, in order of first appearance.
     Object(IndexMap<String, Kind>),
 }
 
 impl Kind {
-    /// Looks at the next value too.
+    /// Widens the type to hold the next value of `text`.
     pub(crate) fn see(&mut self, text: &mut Text<'_>) -> Result<(), Trouble> {
         let peek = text.peek()?;
         self.see_at(text, peek, 0)
@@ -104,7 +104,7 @@ impl Kind {
         }
     }
 
-    /// What values of these two are together.
+    /// Returns the type that holds the values of both.
     pub(crate) fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::Null, known) | (known, Self::Null) => known,
@@ -127,7 +127,7 @@ impl Kind {
         }
     }
 
-    /// The type of a column that holds all of them as they are; `Null` where none was seen.
+    /// Returns the Arrow type that holds all the values unchanged, or `Null` if none was seen.
     pub(crate) fn data_type(&self) -> DataType {
         match self {
             Self::Null => DataType::Null,
@@ -137,7 +137,7 @@ impl Kind {
             Self::Float => DataType::Float64,
             Self::Text => DataType::Utf8View,
             Self::List(items) => DataType::List(Arc::new(Field::new("item", items.within(), true))),
-            // One without members has no type of its own.
+            // An object without members has no struct type.
             Self::Object(members) if members.is_empty() => DataType::Utf8View,
             Self::Object(members) => {
                 let field = |(name, kind): (&String, &Self)| Field::new(name, kind.within(), true);
@@ -146,7 +146,7 @@ impl Kind {
         }
     }
 
-    /// The type within another.
+    /// Returns the Arrow type for a nested position.
     fn within(&self) -> DataType {
         match self.data_type() {
             DataType::Null | DataType::Utf8View => DataType::Utf8,
@@ -154,12 +154,12 @@ impl Kind {
         }
     }
 
-    /// What a column of a type may have held.
+    /// Converts an Arrow type back to an inferred type.
     pub(crate) fn of_type(data_type: &DataType) -> Self {
         match data_type {
             DataType::Null => Self::Null,
             DataType::Boolean => Self::Bool,
-            // Should one of them be none, that is found out by reading it.
+            // If one of the integers is not exact as a float, the scan finds that out.
             DataType::Int64 => Self::Whole { are_floats: true },
             DataType::Decimal128(..) => Self::Long,
             DataType::Float64 => Self::Float,
@@ -171,13 +171,13 @@ impl Kind {
         }
     }
 
-    /// Rows that have these columns.
+    /// Returns the type of rows that have these columns.
     pub(crate) fn of_columns(schema: &Schema) -> Self {
         let member = |field: &Arc<Field>| (field.name().clone(), Self::of_type(field.data_type()));
         Self::Object(schema.fields().iter().map(member).collect())
     }
 
-    /// The columns of rows that are such objects.
+    /// Returns the schema of rows of this type.
     pub(crate) fn schema(&self) -> Schema {
         match self {
             Self::Object(members) => {
@@ -189,15 +189,14 @@ impl Kind {
     }
 }
 
-/// The number, if a float of 64 bits says what was written: a fraction may be
-/// rounded, a whole number not.
+/// Parses a number if a 64-bit float preserves it. A fraction may be rounded; an integer may not.
 pub(super) fn float(text: &str) -> Option<f64> {
     let value: f64 = text.parse().ok()?;
     if text.ends_with(['N', 'y']) {
         return Some(value);
     }
     let is_whole = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-');
-    // Of up to 15 digits every number is a float.
+    // Every integer of up to 15 digits is exact as a float.
     let is_kept = !is_whole || text.len() <= 15 || text.parse::<i128>().is_ok_and(|whole| value as i128 == whole);
     (value.is_finite() && is_kept).then_some(value)
 }
@@ -206,7 +205,7 @@ fn place_of(members: &mut IndexMap<String, Kind>, name: &str) -> usize {
     members.get_index_of(name).unwrap_or_else(|| members.insert_full(name.to_owned(), Kind::Null).0)
 }
 
-/// Where the last object that is complete ends in the beginning of a text.
+/// Returns the end of the last complete object in a prefix of a file.
 pub(crate) fn complete(text: &[u8]) -> usize {
     let (mut objects, mut at) = (Objects::default(), 0);
     while let Ok(Some(start)) = objects.next(text, at) {
@@ -219,16 +218,14 @@ pub(crate) fn complete(text: &[u8]) -> usize {
     at
 }
 
-/// Whether rows are a line each, going by the first, so that the text can be
-/// read from any line on.
+/// Whether each row is one line, judging by the first. Reading can then start at any line.
 pub(crate) fn has_lines(text: &[u8]) -> bool {
     let end = complete(&text[..text.len().min(memchr::memchr(b'\n', text).map_or(text.len(), |end| end + 1))]);
     text.trim_ascii_start().starts_with(b"{") && end > 0
 }
 
-/// What the rows of a sample are, and how many it has. The last one may be cut
-/// off where there `is_more` of the text. A line that is no object is an error,
-/// or left out (`drops`).
+/// Infers the type of a sample's rows and counts them. If `is_more`, the last row may be truncated. A line that is not
+/// an object is an error, or is skipped if `drops`.
 pub(crate) fn sampled(text: &[u8], is_more: bool, drops: bool) -> Result<(Kind, usize), Trouble> {
     let (mut objects, mut rows, mut kind, mut at) = (Objects::default(), 0, Kind::Null, 0);
     loop {

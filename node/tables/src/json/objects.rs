@@ -1,10 +1,12 @@
+//! Finds the top-level objects in a JSON stream.
+
 use super::Trouble;
 
-/// An error this near to the end of what has come may be of the cut alone:
-/// nothing that has to be seen whole is longer, as `-Infinity` or `\ud83d\ude00`.
+/// An error this close to the end of the input may be due to truncation. No indivisible token, such as `-Infinity` or
+/// `\ud83d\ude00`, is longer.
 const CUT_BYTES: usize = 16;
 
-/// Finds where the objects begin in a text that comes piece by piece.
+/// Finds the start of each top-level object in a stream.
 #[derive(Debug, Default)]
 pub(crate) struct Objects {
     place: Place,
@@ -16,19 +18,19 @@ enum Place {
     Outside,
     /// In an array, before its first item.
     Opened,
-    /// In an array, behind an item.
+    /// In an array, after an item.
     BehindItem,
-    /// In an array, behind a comma.
+    /// In an array, after a comma.
     BehindComma,
 }
 
 impl Objects {
-    /// Where the next object begins, at or behind `at`; `None` when the text
-    /// ends before. Call it again with the end of that object, or in the next
-    /// piece with 0.
+    /// Returns the start of the next object at or after `at`, or `None` if the text ends first. Call it again with the
+    /// end of that object, or with 0 for the next piece.
     ///
     /// # Errors
-    /// Where something else stands there: rows are objects.
+    ///
+    /// Fails on any other value, since rows are objects.
     pub(crate) fn next(&mut self, text: &[u8], mut at: usize) -> Result<Option<usize>, Trouble> {
         while let Some(byte) = text.get(at) {
             self.place = match (self.place, byte) {
@@ -49,18 +51,17 @@ impl Objects {
         Ok(None)
     }
 
-    /// Takes back that an object began: it is not complete, and comes again.
+    /// Undoes the start of an object that is incomplete and will be read again.
     pub(crate) fn again(&mut self) {
         if self.place == Place::BehindItem {
             self.place = Place::BehindComma;
         }
     }
 
-    /// Whether the line that holds no object can be passed over. In an array
-    /// nothing tells where the next object begins.
+    /// Whether a line without an object can be skipped. Inside an array it cannot, since nothing marks the next object.
     pub(crate) fn pass_line(&mut self) -> bool {
         if self.place == Place::Opened {
-            // `[` begins lines of logs too.
+            // Log lines also start with `[`.
             self.place = Place::Outside;
         }
         self.may_end()
@@ -72,12 +73,12 @@ impl Objects {
     }
 }
 
-/// Whether more text could mend an error met in this.
+/// Whether the error may be due to truncation, so that more input could fix it.
 pub(crate) fn may_be_cut(trouble: &Trouble, text_bytes: usize) -> bool {
     matches!(trouble, Trouble::Syntax { at, .. } if at + CUT_BYTES >= text_bytes)
 }
 
-/// Behind the line that has this byte; `None` where its end has not come.
+/// Returns the offset after the line that contains `at`, or `None` if the line is incomplete.
 pub(crate) fn line_end(text: &[u8], at: usize) -> Option<usize> {
     memchr::memchr(b'\n', text.get(at..)?).map(|end| at + end + 1)
 }

@@ -1,20 +1,22 @@
+//! Parses JSON value by value.
+
 use super::Trouble;
 
-/// Values within values are read up to this depth.
+/// Values may be nested up to this depth.
 const DEPTH_MAX: usize = 200;
 
-/// A JSON text, read value by value.
+/// A pull parser for JSON.
 ///
-/// Numbers are given as they are written, so that nothing of them is lost.
-/// `NaN`, `Infinity` and `-Infinity` are numbers too: Python writes them.
+/// Returns numbers as written, so that no precision is lost. Accepts `NaN`, `Infinity` and `-Infinity`, which Python
+/// writes.
 pub(crate) struct Text<'t> {
     bytes: &'t [u8],
     at: usize,
-    /// The latest string that had escapes in it.
+    /// The latest string that contained escapes, unescaped.
     unescaped: String,
 }
 
-/// What a value is, going by its first byte.
+/// The type of a value, judging by its first byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Peek {
     Null,
@@ -32,12 +34,12 @@ impl<'t> Text<'t> {
         Self { bytes, at: 0, unescaped: String::new() }
     }
 
-    /// Where the next byte is that was not read.
+    /// Returns the offset of the next unread byte.
     pub(crate) fn at(&self) -> usize {
         self.at
     }
 
-    /// What the next value is.
+    /// Returns the type of the next value.
     pub(crate) fn peek(&mut self) -> Result<Peek> {
         Ok(match self.byte()? {
             b'n' => Peek::Null,
@@ -60,7 +62,7 @@ impl<'t> Text<'t> {
         Ok(is_true)
     }
 
-    /// A number as it is written.
+    /// Reads a number as written.
     pub(crate) fn number(&mut self) -> Result<&'t str> {
         let start = self.at;
         self.at += usize::from(self.is_at(b"-"));
@@ -80,7 +82,7 @@ impl<'t> Text<'t> {
             self.digits()?;
         }
         match self.bytes.get(self.at) {
-            // More of it may come; in an object something else always does.
+            // The number may be truncated: inside an object, another byte always follows it.
             None => self.expected("more"),
             Some(byte) if byte.is_ascii_alphanumeric() => self.expected("a number"),
             Some(_) => self.written(start),
@@ -113,7 +115,7 @@ impl<'t> Text<'t> {
         Ok(&self.unescaped)
     }
 
-    /// Enters an array; gives what its first item is, if it has one.
+    /// Enters an array. Returns the type of its first item, if any.
     pub(crate) fn array(&mut self) -> Result<Option<Peek>> {
         self.at += 1;
         if self.byte()? == b']' {
@@ -123,12 +125,12 @@ impl<'t> Text<'t> {
         self.peek().map(Some)
     }
 
-    /// What the next item of an array is, if there is another.
+    /// Returns the type of the array's next item, if any.
     pub(crate) fn next_item(&mut self) -> Result<Option<Peek>> {
         if self.is_over(b']')? { Ok(None) } else { self.peek().map(Some) }
     }
 
-    /// Enters an object; gives the name of its first member, if it has one.
+    /// Enters an object. Returns the name of its first member, if any.
     pub(crate) fn object(&mut self) -> Result<Option<&str>> {
         self.at += 1;
         if self.byte()? == b'}' {
@@ -138,18 +140,18 @@ impl<'t> Text<'t> {
         self.name().map(Some)
     }
 
-    /// The name of an object's next member, if there is another.
+    /// Returns the name of the object's next member, if any.
     pub(crate) fn next_name(&mut self) -> Result<Option<&str>> {
         if self.is_over(b'}')? { Ok(None) } else { self.name().map(Some) }
     }
 
-    /// Passes over the next value.
+    /// Skips the next value.
     pub(crate) fn skip(&mut self) -> Result<()> {
         let peek = self.peek()?;
         self.skip_at(peek, 0)
     }
 
-    /// The next value as it is written.
+    /// Reads the next value as written.
     pub(crate) fn raw(&mut self) -> Result<&'t str> {
         self.byte()?;
         let start = self.at;
@@ -199,7 +201,7 @@ impl<'t> Text<'t> {
         if is_plain { Ok(&self.written_at(start, end)?[1..end - start - 1]) } else { Ok(&self.unescaped) }
     }
 
-    /// Whether an array or object ends here; else a comma is passed.
+    /// Consumes a comma or the closing bracket. Returns whether it was the bracket.
     fn is_over(&mut self, end: u8) -> Result<bool> {
         match self.byte()? {
             b',' => {
@@ -214,7 +216,7 @@ impl<'t> Text<'t> {
         }
     }
 
-    /// The next byte that is no blank.
+    /// Skips whitespace and returns the next byte.
     fn byte(&mut self) -> Result<u8> {
         while let Some(byte) = self.bytes.get(self.at) {
             if !matches!(byte, b' ' | b'\t' | b'\r' | b'\n') {
@@ -271,7 +273,7 @@ mod tests {
 
     use super::*;
 
-    /// The value that the text has, put together from its parts.
+    /// Builds the next value from the parser's tokens.
     fn value(text: &mut Text<'_>) -> Result<Value> {
         Ok(match text.peek()? {
             Peek::Null => text.null().map(|()| Value::Null)?,

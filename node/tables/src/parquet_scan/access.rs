@@ -1,3 +1,5 @@
+//! Prunes row groups and pages by their statistics.
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -19,9 +21,9 @@ use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use parquet::arrow::parquet_to_arrow_schema;
 use parquet::file::metadata::ParquetMetaData;
 
-/// The row groups of a file's range, or parts of them, in which there may be
-/// rows that the scan's filter lets through. It follows from file and filter alone.
-/// What does not meet the other `filters` is left out by whole row groups.
+/// Selects the row groups and pages in a file's range that may match the scan's filter.
+///
+/// The result depends only on the file and the filters. The extra `filters` prune only whole row groups.
 pub(super) fn wanted(
     source: &ParquetSource,
     file: &PartitionedFile,
@@ -55,7 +57,7 @@ pub(super) fn wanted(
     Ok(pages.prune_plan_with_page_index(wanted.build(), &columns, parquet_columns, metadata, &metrics))
 }
 
-/// The columns of a file, as the reader gives them.
+/// Returns a file's schema as the reader produces it.
 fn file_columns(source: &ParquetSource, metadata: &ParquetMetaData) -> DfResult<SchemaRef> {
     let file = metadata.file_metadata();
     let mut columns = parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())?;
@@ -66,7 +68,7 @@ fn file_columns(source: &ParquetSource, metadata: &ParquetMetaData) -> DfResult<
     Ok(Arc::new(far.unwrap_or(columns)))
 }
 
-/// A filter on the columns of the table, as one on those of the file.
+/// Rewrites a filter on the table's columns as one on the file's columns.
 fn on_file(
     filter: Arc<dyn PhysicalExpr>,
     source: &ParquetSource,

@@ -1,3 +1,5 @@
+//! Caches decoded Parquet columns across queries.
+
 use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +15,7 @@ const COLUMN_SHARE: u64 = 8;
 /// The cache shrinks and grows in steps of this size.
 const ROOM_STEP_BYTES: u64 = 1 << 20;
 
-/// Which column: of a file by its content, as the table has it.
+/// Identifies a cached column: the file's snapshot key, the row group, and the column's name and type in the table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct ColumnKey {
     pub file: Arc<str>,
@@ -29,8 +31,8 @@ pub(super) struct DecodedColumn {
     bytes: u64,
 }
 
-/// Decoded columns, up to a number of bytes. What is read often stays when
-/// much is read once.
+/// Caches decoded columns, up to a number of bytes. It is scan-resistant: columns read once do not evict those read
+/// often.
 pub struct ColumnCache {
     columns: Option<Cache<ColumnKey, DecodedColumn, Bytes>>,
     bytes_max: u64,
@@ -48,7 +50,7 @@ impl Weighter<ColumnKey, DecodedColumn> for Bytes {
 impl ColumnCache {
     /// Keeps nothing if `bytes_max` is 0.
     pub fn new(bytes_max: u64) -> Self {
-        // One part: look-ups are few, and a column may be large.
+        // One shard: lookups are few, and a column may be large.
         let options = OptionsBuilder::new().shards(1).weight_capacity(bytes_max).build().ok();
         let options = options.filter(|_| bytes_max > 0);
         let columns = options
@@ -66,7 +68,7 @@ impl ColumnCache {
         }
     }
 
-    /// Keeps no more than `room` bytes, until it is told of more.
+    /// Limits the cache to `room` bytes until the next call.
     pub fn fit_into(&self, room: u64) {
         let bytes = (room - room % ROOM_STEP_BYTES).max(ROOM_STEP_BYTES).min(self.bytes_max);
         if let Some(columns) = self.columns.as_ref().filter(|columns| columns.capacity() != bytes) {
@@ -74,7 +76,7 @@ impl ColumnCache {
         }
     }
 
-    /// The bytes up to which a column is worth collecting.
+    /// Returns the size of the largest column that the cache accepts.
     pub(super) fn column_bytes_max(&self) -> u64 {
         self.bytes_max / COLUMN_SHARE
     }
@@ -86,7 +88,7 @@ impl fmt::Debug for ColumnCache {
     }
 }
 
-/// The memory that arrays hold on to. Batches of text share their buffers.
+/// Counts the memory that arrays retain. A shared buffer, as in batches of text, counts once.
 #[derive(Debug, Default)]
 pub(super) struct Held {
     seen: HashSet<usize>,

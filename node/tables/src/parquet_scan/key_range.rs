@@ -1,9 +1,8 @@
-//! Row groups in which a join finds no partner are not read.
+//! Skips the row groups that cannot match a join's build side.
 //!
-//! A join reads its build side first. A scan of its probe side, as of a table
-//! that was written day by day, then leaves out the row groups whose keys are
-//! all below the least or above the greatest key of the build side. Of the
-//! others, it drops the rows that a Bloom filter of the keys rules out.
+//! A join reads its build side first. The scan of its probe side then skips row groups whose keys all lie outside the
+//! build side's range, as is common in a table written day by day. In the other row groups, it drops the rows that a
+//! Bloom filter of the keys rules out.
 
 use std::sync::{Arc, OnceLock};
 
@@ -22,31 +21,30 @@ use shoal_arrow::bloom::BloomFilter;
 
 use super::scan::ColumnScanExec;
 
-/// Nodes through which rows go as they are.
+/// Operators that pass rows through unchanged.
 const PASSING: [&str; 2] = ["CoalesceBatchesExec", "CooperativeExec"];
 
-/// The least and the greatest key of a build side, once all of it was read.
+/// The minimum and maximum key of a build side, set once all of it has been read.
 #[derive(Debug, Default)]
 pub struct KeyRange {
     bounds: OnceLock<Option<(ScalarValue, ScalarValue)>>,
-    /// The keys between them, if they are few.
+    /// A Bloom filter of the keys, if they are few.
     pub bloom: OnceLock<Arc<BloomFilter>>,
 }
 
 impl KeyRange {
-    /// Keys of which only a filter is known.
+    /// Makes a range that has a Bloom filter and no bounds.
     pub fn of(bloom: &Arc<BloomFilter>) -> Self {
         Self { bounds: OnceLock::new(), bloom: Arc::clone(bloom).into() }
     }
 
-    /// Tells them; with no key, they are NULL.
+    /// Sets the bounds. They are NULL if the build side has no keys.
     pub fn tell(&self, least: ScalarValue, greatest: ScalarValue) {
-        // A second reader of the same rows would tell the same.
+        // A second reader of the same rows would set the same bounds.
         let _ = self.bounds.set((!least.is_null()).then_some((least, greatest)));
     }
 
-    /// What a column that must have one of the keys fulfils. `None` while that
-    /// is not known.
+    /// Returns a predicate that `column` lies within the bounds, or `None` while they are unknown.
     pub fn filter(&self, column: &Column, table: &Schema) -> Option<Arc<dyn PhysicalExpr>> {
         let column: Arc<dyn PhysicalExpr> = Arc::new(column.clone());
         let Some((least, greatest)) = self.bounds.get()? else { return Some(lit(false)) };
@@ -56,13 +54,13 @@ impl KeyRange {
     }
 }
 
-/// Whether all values of the type lie between the least and the greatest; with NaN, floats do not.
+/// Whether a minimum and a maximum bound all values of the type. For floats they do not, because of NaN.
 pub fn has_range(data_type: &DataType) -> bool {
     data_type.is_integer() || data_type.is_temporal() || data_type.is_decimal() || data_type.is_string()
 }
 
-/// The plan with that range for the scan that a column comes from; `None` if
-/// it comes from no scan, or on its way rows are counted.
+/// Pushes a key range down to the scan that produces `column`. Returns `None` if no scan produces it, or if an operator
+/// in between counts rows.
 pub fn narrowed(
     plan: &Arc<dyn ExecutionPlan>,
     column: usize,

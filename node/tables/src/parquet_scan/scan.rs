@@ -1,3 +1,5 @@
+//! The Parquet scan operator, which combines cached and newly decoded columns.
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -27,40 +29,37 @@ use super::access::wanted;
 use super::cache::{ColumnCache, ColumnKey, DecodedColumn, Held};
 use super::key_range::KeyRange;
 
-/// Where pages with at most this share of a row group's rows are wanted, only
-/// they are read.
+/// If the selected pages hold at most this share of a row group's rows, only they are read.
 const PAGES_SHARE: usize = 4;
 
-/// A leaf that reads Parquet files column by column, in the place of
-/// DataFusion's scan.
+/// Replaces DataFusion's Parquet scan, and reads column by column through the cache.
 #[derive(Debug, Clone)]
 pub(super) struct ColumnScanExec {
     reading: Arc<Reading>,
     properties: Arc<PlanProperties>,
 }
 
-/// What its streams share.
+/// The state that a scan's streams share.
 #[derive(Debug, Clone)]
 struct Reading {
     config: FileScanConfig,
     source: ParquetSource,
     readers: Arc<dyn ParquetFileReaderFactory>,
     cache: Arc<ColumnCache>,
-    /// The columns of the table that are read, by their place in it.
+    /// The indexes of the table columns that are read.
     columns: Vec<usize>,
-    /// Those columns, and what the scan makes of them.
+    /// The schema of those columns. `exprs` computes the scan's output from them.
     read: SchemaRef,
     exprs: Vec<Arc<dyn PhysicalExpr>>,
     schema: SchemaRef,
-    /// Columns of the table, and what joins look for in them.
+    /// The key ranges of joins, by table column.
     ranges: Vec<(Column, Arc<KeyRange>)>,
-    /// The same by the columns of the scan.
+    /// The same ranges, by output column.
     keys: Vec<(Column, Arc<KeyRange>)>,
 }
 
 impl ColumnScanExec {
-    /// The scan, which leaves out row groups without a key in that range;
-    /// `None` if it makes the column.
+    /// Returns a scan that skips row groups without a key in `range`, or `None` if the column is computed.
     pub(super) fn with_range(&self, column: usize, range: &Arc<KeyRange>) -> Option<Self> {
         let mut reading = Reading::clone(&self.reading);
         let read = reading.exprs.get(column)?.downcast_ref::<Column>()?;
@@ -70,8 +69,7 @@ impl ColumnScanExec {
         Some(Self { reading: Arc::new(reading), properties: Arc::clone(&self.properties) })
     }
 
-    /// The scan in the place of `node`, if that is one of Parquet files of
-    /// which columns can be kept apart.
+    /// Returns the replacement for `node`, if that is a Parquet scan whose columns can be cached separately.
     pub(super) fn of(node: &Arc<dyn ExecutionPlan>, cache: &Arc<ColumnCache>) -> DfResult<Option<Self>> {
         let config =
             node.downcast_ref::<DataSourceExec>().and_then(|scan| scan.data_source().downcast_ref::<FileScanConfig>());
@@ -88,7 +86,7 @@ impl ColumnScanExec {
         columns.sort_unstable();
         columns.dedup();
         let read: SchemaRef = Arc::new(table.project(&columns)?);
-        // DataFusion reads no more of a nested column than a query wants of it.
+        // DataFusion reads only the parts of a nested column that a query needs.
         if columns.is_empty() || read.fields().iter().any(|field| field.data_type().is_nested()) {
             return Ok(None);
         }
@@ -176,7 +174,7 @@ impl Reading {
         Ok(self.sifted(stream::iter(streams).try_flatten().boxed()))
     }
 
-    /// The batches without most of the rows for which joins have no partner.
+    /// Drops most of the rows that have no join partner.
     fn sifted(&self, batches: BatchStream) -> BatchStream {
         let runtime_filter = |(key, range): &(Column, Arc<KeyRange>)| {
             Some(RuntimeFilter::new(Arc::clone(range.bloom.get()?), vec![Arc::new(key.clone())]))
@@ -187,7 +185,7 @@ impl Reading {
         sifted.try_filter(|batch| std::future::ready(batch.num_rows() > 0)).boxed()
     }
 
-    /// `None` if nothing of it is wanted.
+    /// Plans the read of a row group. Returns `None` if no row is selected.
     fn row_group(
         &self,
         file: &Arc<str>,
@@ -211,7 +209,7 @@ impl Reading {
         (rows > 0).then(|| RowGroup { file: Arc::clone(file), at, rows, access, known, missing })
     }
 
-    /// The cache's names for the columns of a row group.
+    /// Returns the cache keys of a row group's columns.
     fn keys(&self, file: &Arc<str>, row_group: usize) -> impl Iterator<Item = ColumnKey> {
         self.read.fields().iter().map(move |field| ColumnKey {
             file: Arc::clone(file),
@@ -221,7 +219,7 @@ impl Reading {
         })
     }
 
-    /// Adjacent row groups of which the same columns are missing.
+    /// Reads adjacent row groups for which the cache lacks the same columns.
     fn run(
         self: Arc<Self>,
         file: &PartitionedFile,
@@ -242,7 +240,7 @@ impl Reading {
         Ok(decoded.map(move |batch| self.made_of(joining.columns(&batch?, &self)?)).boxed())
     }
 
-    /// The missing columns of some row groups, by DataFusion's reader.
+    /// Decodes the missing columns of some row groups with DataFusion's reader.
     fn decode(
         &self,
         file: &PartitionedFile,
@@ -264,7 +262,7 @@ impl Reading {
         DataSourceExec::from_data_source(config).execute(0, Arc::clone(context))
     }
 
-    /// What the scan gives for columns that were read.
+    /// Computes an output batch from the columns that were read.
     fn made_of(&self, columns: Vec<ArrayRef>) -> DfResult<RecordBatch> {
         let read = RecordBatch::try_new(Arc::clone(&self.read), columns)?;
         let rows = read.num_rows();
@@ -274,17 +272,17 @@ impl Reading {
     }
 }
 
-/// A row group of which some or all rows are wanted.
+/// A row group of which some or all rows are selected.
 #[derive(Debug, Clone)]
 struct RowGroup {
     file: Arc<str>,
     at: usize,
-    /// How many are wanted.
+    /// The number of selected rows.
     rows: usize,
     access: RowGroupAccess,
-    /// For each column that is read, whether the cache has it.
+    /// The cache entry of each column that is read, if there is one.
     known: Vec<Option<DecodedColumn>>,
-    /// The others, by their places in the table.
+    /// The table indexes of the other columns.
     missing: Vec<usize>,
 }
 
@@ -293,8 +291,7 @@ impl RowGroup {
         matches!(self.access, RowGroupAccess::Scan)
     }
 
-    /// The columns of one batch: those that were known, and between them
-    /// those that were decoded.
+    /// Merges the cached and the newly decoded columns of one batch.
     fn columns(&self, batch: usize, decoded: &[ArrayRef]) -> DfResult<Vec<ArrayRef>> {
         let mut decoded = decoded.iter();
         let column = |known: &Option<DecodedColumn>| match known {
@@ -306,7 +303,7 @@ impl RowGroup {
     }
 }
 
-/// Decoded batches on their way to the columns that were known, and into the cache.
+/// Combines decoded batches with cached columns, and adds the decoded columns to the cache.
 struct Joining {
     groups: std::vec::IntoIter<RowGroup>,
     group: Option<RowGroup>,
@@ -320,7 +317,7 @@ impl Joining {
         Self { groups, group: None, batches: 0, rows: 0, collected: Vec::new() }
     }
 
-    /// All columns of the next batch. Batches never span row groups.
+    /// Returns all columns of the next batch. Batches never span row groups.
     fn columns(&mut self, batch: &RecordBatch, reading: &Reading) -> DfResult<Vec<ArrayRef>> {
         let group = match self.group.take() {
             Some(group) => group,
@@ -351,7 +348,7 @@ impl Joining {
     }
 }
 
-/// A column on its way into the cache, unless it turns out too large.
+/// Collects a column for the cache, and discards it if it grows too large.
 struct Collected {
     key: ColumnKey,
     batches: Vec<ArrayRef>,

@@ -1,3 +1,5 @@
+//! Decodes Avro files into batches.
+
 use std::io::{BufRead, Read};
 use std::sync::Arc;
 
@@ -11,7 +13,7 @@ use super::Decode;
 use super::ipc::as_table;
 use crate::chunker::avro_bytes;
 
-/// The columns of an Avro file, by its head.
+/// Reads an Avro file's schema from its header.
 pub(crate) fn avro_schema(head: &[u8]) -> Result<SchemaRef, ArrowError> {
     Ok(avro(head)?.schema())
 }
@@ -24,7 +26,7 @@ fn avro<R: BufRead>(bytes: R) -> Result<arrow_avro::reader::Reader<R>, ArrowErro
 struct AvroDecode {
     schema: SchemaRef,
     head: Vec<u8>,
-    /// What has come of a head or block that is not complete.
+    /// The bytes of an incomplete header or block.
     rest: Vec<u8>,
 }
 

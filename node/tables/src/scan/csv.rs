@@ -1,3 +1,5 @@
+//! Decodes CSV files into batches.
+
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_null_array};
@@ -14,39 +16,38 @@ use crate::csv::{Column, Dialect, Records, column, shown, type_name};
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// Decodes CSV records of one file into columns of the table.
+/// Decodes the CSV records of one file into the table's columns.
 ///
-/// Columns go by name: a file may have them in another order than the table,
-/// and lack some, which are then null. Where a column's type was guessed and
-/// does not hold a value, the rest is looked through for what types it needs,
-/// and the end is a [`Fault`] that tells.
+/// Columns are matched by name: a file may order them differently, and those that it lacks are null. If a value does
+/// not fit an inferred type, the decoder reads on to find the types that the slice needs, and ends with a [`Fault`]
+/// that lists them.
 pub(crate) struct CsvDecode {
     dialect: Dialect,
     records: Records,
-    /// Fields of a record; none for a file without columns, which has blank lines alone.
+    /// The number of fields in a record. It is 0 for a file of blank lines only.
     width: usize,
     columns: Vec<Wanted>,
     schema: SchemaRef,
     begins_file: bool,
-    /// Bytes above the first row that are still to come.
+    /// The bytes still to skip before the first row.
     skip: u64,
     /// Records decoded before those in `records`.
     before: u64,
-    /// `None` where the dialect has other ones than a cutter knows.
+    /// `None` if the dialect quotes differently from what the cutter assumes.
     quotes: Option<Quotes>,
     unfinished_bytes: usize,
     misfit: Option<Fault>,
 }
 
-/// A column that the scan gives.
+/// An output column of the scan.
 struct Wanted {
     name: String,
-    /// Where the file has it.
+    /// The column's position in the file, if the file has it.
     at: Option<usize>,
     data_type: DataType,
-    /// The query has named its type.
+    /// The query gave its type.
     is_told: bool,
-    /// It has no value, as far as is known.
+    /// No value has been seen in it.
     is_unseen: bool,
 }
 
@@ -114,7 +115,7 @@ impl CsvDecode {
                     Column::Whole(values) => columns.push(values),
                     Column::Misfit { row } if one.is_told && self.dialect.drops => {
                         rows.retain(|kept| *kept != row);
-                        // What there is of columns has that row.
+                        // The columns built so far contain that row, so start over.
                         columns.clear();
                         wanted = self.columns.iter();
                         continue;
@@ -166,7 +167,7 @@ impl CsvDecode {
         Ok(())
     }
 
-    /// The records that are rows.
+    /// Returns the indexes of the records that become rows.
     fn rows(&self) -> Result<Vec<usize>, ArrowError> {
         let mut rows = Vec::with_capacity(self.records.len());
         for record in 0..self.records.len() {
@@ -176,10 +177,10 @@ impl CsvDecode {
                 let fits = if width < self.width {
                     self.dialect.pads
                 } else {
-                    // Separators at the end of a line alone give no values.
+                    // Trailing delimiters add no values.
                     self.records.fields(record).skip(self.width).all(is_blank)
                 };
-                // A line of blanks is as good as an empty one.
+                // A line of whitespace counts as an empty line.
                 let is_nothing = width == 1 && is_blank(self.records.field(record, 0));
                 if !fits && !is_nothing && !self.dialect.drops {
                     return Err(self.ragged(record).into());
@@ -243,7 +244,7 @@ impl Decode for CsvDecode {
         self.unfinished_bytes = match end {
             None => 0,
             Some(Some(end)) => bytes.len() - end,
-            // By a carriage return alone.
+            // A lone carriage return ended a record.
             Some(None) if has_ended => 0,
             Some(None) => self.unfinished_bytes.saturating_add(bytes.len()),
         };
@@ -261,14 +262,14 @@ impl Decode for CsvDecode {
     fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.records.finish();
         if self.is_open() && self.records.len() > 0 {
-            // All that follows would be one value.
+            // The rest of the input would become one value.
             let hint = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
                         read_csv('…', quote => '')";
             let last = self.before + self.records.len() as u64 - 1;
             let what = if self.begins_file {
                 "a value begins with a quote that is never closed"
             } else {
-                // What comes before may have been cut within quotes.
+                // The previous chunk may have been cut inside quotes.
                 "a quote is never closed, or a record is longer than a chunk"
             };
             return Err(Fault::new(last, what, hint).into());
@@ -281,7 +282,7 @@ impl Decode for CsvDecode {
     }
 }
 
-/// Rows of a file that has no columns would be missing without a word.
+/// Fails if a file without columns has rows, which would otherwise be lost silently.
 fn blank(bytes: &[u8]) -> Result<(), ArrowError> {
     if bytes.iter().all(|byte| matches!(byte, b'\r' | b'\n')) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Texts that are not UTF-8: told by name, or recognised by their first bytes.
+//! Detects text encodings and transcodes them to UTF-8.
 
 use bytes::{Bytes, BytesMut};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
@@ -8,12 +8,12 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-/// Bytes by which UTF-16 without a byte order mark is recognised.
+/// UTF-16 without a byte order mark is detected from this many bytes.
 const LOOKED_AT_BYTES: usize = 1 << 10;
 
 const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// How the characters of a file are written.
+/// The character encoding of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encoding {
     #[default]
@@ -23,7 +23,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// The encoding that people call so.
+    /// Looks an encoding up by any of its common names.
     pub(crate) fn named(name: &str) -> Result<Self> {
         let label = match name.trim().to_ascii_lowercase().replace('_', "-").as_str() {
             "latin-1" | "latin 1" => "latin1".to_owned(),
@@ -52,9 +52,10 @@ impl Encoding {
         }
     }
 
-    /// The encoding of a text that begins with these bytes, as far as they tell:
-    /// UTF-16 by its mark, or by the zeros that it has for every other byte;
-    /// windows-1252, and with it Latin-1, by the letters that it would have.
+    /// Detects the encoding from a file's first bytes.
+    ///
+    /// UTF-16 is detected by its byte order mark, or by a zero in every other byte. Windows-1252, which includes
+    /// Latin-1, is detected by the letters that it would produce.
     pub(crate) fn of_bytes(head: &[u8]) -> Self {
         let other = |encoding: &'static encoding_rs::Encoding| Self::Other(encoding.name().to_owned());
         if head.starts_with(b"\xff\xfe") {
@@ -71,12 +72,12 @@ impl Encoding {
         } else if first_bytes.len() >= 4 && even * 4 > first_bytes.len() && odd == 0 {
             other(UTF_16BE)
         } else {
-            // Others are mistaken for each other too often.
+            // Detection confuses the other encodings too often.
             seeming(head).filter(|seeming| *seeming == WINDOWS_1252).map_or(Self::Utf8, other)
         }
     }
 
-    /// Whether a part of the file that begins behind a newline can be read alone.
+    /// Whether a part of the file that starts after a newline can be decoded alone.
     pub(crate) fn can_be_split(&self) -> bool {
         match self {
             Self::Utf8 => true,
@@ -95,8 +96,7 @@ impl Encoding {
         }
     }
 
-    /// The text as UTF-8, and without a byte order mark where it begins a file.
-    /// What claims to be UTF-8 is passed on as it is.
+    /// Transcodes a stream to UTF-8, and strips the byte order mark if `begins_file`. UTF-8 input is not validated.
     pub(crate) fn decoded(
         &self,
         bytes: BoxStream<'static, DfResult<Bytes>>,
@@ -124,13 +124,13 @@ impl Encoding {
         .boxed()
     }
 
-    /// The beginning of a text as UTF-8; a character that is cut off is left out.
+    /// Transcodes a prefix of a text to UTF-8, dropping a truncated last character.
     pub(crate) fn decoded_head(&self, mut head: Vec<u8>) -> Vec<u8> {
         match self.known() {
             Some(encoding) => {
                 let mut decoder = encoding.new_decoder_with_bom_removal();
                 let mut text = String::with_capacity(decoder.max_utf8_buffer_length(head.len()).unwrap_or(0));
-                // What cannot be decoded, the scan complains of.
+                // The scan reports bytes that cannot be decoded.
                 let _ = decoder.decode_to_string(&head, &mut text, false);
                 text.into_bytes()
             }
@@ -144,8 +144,8 @@ impl Encoding {
     }
 }
 
-/// The encoding that a text seems to have that is not UTF-8; `None` where it is,
-/// but for a few broken characters perhaps.
+/// Guesses the encoding of a text that is not UTF-8. Returns `None` if it is UTF-8, perhaps with a few broken
+/// characters.
 fn seeming(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     let (mut is_other, mut at) = (false, 0);
     for chunk in text.utf8_chunks() {
@@ -166,7 +166,7 @@ fn seeming(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     is_other.then(guess)
 }
 
-/// How to have a text read that is not UTF-8, by that function.
+/// Builds a hint that shows how to give `function` the text's likely encoding.
 pub(crate) fn encoding_hint(function: &str, text: &[u8]) -> String {
     let name = seeming(text).unwrap_or(WINDOWS_1252).name().to_ascii_lowercase();
     format!("say how its characters are written; it looks like {function}('…', encoding => '{name}')")
@@ -184,12 +184,12 @@ fn broken(what: String) -> DataFusionError {
     DataFusionError::ArrowError(Box::new(arrow::error::ArrowError::CsvError(what)), None)
 }
 
-/// The bytes behind a UTF-8 byte order mark, if there is one.
+/// Strips a leading UTF-8 byte order mark from a stream.
 fn without_mark(bytes: BoxStream<'static, DfResult<Bytes>>) -> BoxStream<'static, DfResult<Bytes>> {
     stream::try_unfold((bytes.fuse(), true), |(mut bytes, at_begin)| async move {
         let Some(mut piece) = bytes.try_next().await? else { return Ok(None) };
         if at_begin {
-            // Pieces are long: this puts together what a decompressor began with.
+            // Pieces are long, except perhaps the first ones from a decompressor.
             while piece.len() < UTF_8_MARK.len() {
                 let Some(next) = bytes.try_next().await? else { break };
                 piece = [piece, next].concat().into();

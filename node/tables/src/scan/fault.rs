@@ -1,4 +1,4 @@
-//! What is wrong with a record, on its way through arrow's errors.
+//! The error for a bad record, which travels inside an Arrow error.
 
 use std::fmt;
 
@@ -7,18 +7,16 @@ use arrow::error::ArrowError;
 
 use crate::table::widen;
 
-/// A record that cannot be read as the plan has it.
+/// A record that cannot be read with the plan's schema.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Fault {
-    /// Counted from the beginning of the slice, from 0.
+    /// The record's index in the slice, from 0.
     pub record: u64,
     pub what: String,
     pub hint: String,
-    /// Types that columns must at least have for the slice to be read, where
-    /// those that the plan guessed are too narrow.
+    /// The types that the slice needs for columns whose inferred types are too narrow.
     pub wider: Vec<(String, DataType)>,
-    /// Of columns that have to be text: the first such record, the column, its
-    /// value there, and what the column was until then.
+    /// For each column that falls back to text: the first such record, the column, the value, and the previous type.
     pub text_fallbacks: Vec<(u64, String, String, String)>,
 }
 
@@ -34,7 +32,7 @@ impl Fault {
         }
     }
 
-    /// The columns that have to be wider.
+    /// Returns the schema of the columns that must be widened.
     pub(crate) fn schema(&self) -> Schema {
         Schema::new(self.wider.iter().map(|(name, wider)| Field::new(name, wider.clone(), true)).collect::<Vec<_>>())
     }

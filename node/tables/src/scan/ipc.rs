@@ -1,3 +1,5 @@
+//! Decodes Arrow IPC files and streams into batches.
+
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_null_array};
@@ -42,7 +44,7 @@ impl Decode for ArrowDecode {
     }
 }
 
-/// A file's rows with the columns of the table, by name.
+/// Casts a file's batch to the table's schema, matching columns by name.
 pub(super) fn as_table(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
     let options = CastOptions { safe: false, ..Default::default() };
     let column = |field: &FieldRef| -> Result<ArrayRef, ArrowError> {

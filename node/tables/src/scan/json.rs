@@ -1,3 +1,5 @@
+//! Decodes JSON files into batches.
+
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
@@ -13,30 +15,27 @@ use crate::json::{Kind, Members, NewMembers, Objects, Text, Trouble, line_end, m
 /// A batch ends early once its objects have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// Characters of a value that an error shows.
+/// An error shows at most this many characters of a value.
 const VALUE_CHARS_MAX: usize = 60;
 
-/// Decodes objects, whose members are the columns. What is absent is null;
-/// members that are not wanted are passed over.
+/// Decodes JSON objects into rows. Absent members are null, and unwanted members are skipped.
 ///
-/// Where a column's type was guessed and does not hold a value, or a wanted
-/// member has no column, the rest is looked through for what columns and types
-/// it needs, and the end is a [`Fault`] that tells.
+/// If a value does not fit an inferred type, or a wanted member has no column, the decoder reads on to find the columns
+/// and types that the slice needs. It ends with a [`Fault`] that lists them.
 pub(crate) struct JsonDecode {
     objects: Objects,
     members: Members,
     schema: SchemaRef,
-    /// Columns whose types the query named, and those of which no value is known.
+    /// The columns whose types the query gave. `unseen` lists those in which no value has been seen.
     told: Vec<String>,
     unseen: Vec<String>,
     new_members: NewMembers,
-    /// Lines that are no JSON are left out, and objects that do not fit.
+    /// Drops lines that are not JSON, and objects that do not fit.
     drops: bool,
     /// Rows that are not in a batch yet, and their bytes.
     rows: usize,
     bytes: usize,
-    /// What has come of an object that has not ended, and how much of it there
-    /// must be before it is looked at again: so it is, a few times at most.
+    /// The bytes of the incomplete object. It is parsed again only when it has `wanted` bytes, so at most a few times.
     rest: Vec<u8>,
     wanted: usize,
     /// Lines that have been read.
@@ -67,8 +66,7 @@ impl JsonDecode {
         })
     }
 
-    /// Reads the objects that the text has, and gives how many of its bytes
-    /// are done with.
+    /// Decodes the complete objects in `text`. Returns the number of bytes consumed.
     fn read(&mut self, text: &[u8], is_last: bool, out: &mut Vec<RecordBatch>) -> Result<usize, ArrowError> {
         let mut at = 0;
         loop {
@@ -120,14 +118,14 @@ impl JsonDecode {
         Ok(text.len())
     }
 
-    /// Leaves the rest for when more of it has come.
+    /// Leaves the text from `from` on until more input arrives.
     fn keep(&mut self, text: &[u8], from: usize) -> usize {
         self.lines += newlines(&text[..from]);
         from
     }
 
-    /// Where to go on behind a line that is no JSON, if such lines are left
-    /// out; `None` where its end has not come.
+    /// Skips a line that is not JSON, or fails unless `drops` is set. Returns where to continue, or `None` if the line
+    /// is incomplete.
     fn left_out(
         &mut self,
         text: &[u8],
@@ -142,9 +140,8 @@ impl JsonDecode {
         Ok(line_end(text, begin).or(is_last.then_some(text.len())))
     }
 
-    /// Goes on with a column that holds the value at `at` too: no batch comes
-    /// of this any more, and the end tells what was found. The inner error is
-    /// of the text.
+    /// Widens a column to hold the value at `at`. The decoder then returns no more batches, and reports the types at
+    /// the end. The inner error is a syntax error in the text.
     fn widen(&mut self, text: &[u8], value: &str, column: usize, at: usize) -> Result<Result<(), Trouble>, ArrowError> {
         let field = self.schema.field(column);
         let (name, is) = (field.name().clone(), field.data_type().clone());
@@ -191,7 +188,7 @@ impl JsonDecode {
         Ok(())
     }
 
-    /// Adds members that have no column to what the table needs.
+    /// Adds the members that have no column to the schema correction.
     fn note_new_members(&mut self) {
         for (name, kind) in self.members.found() {
             let misfit = self.misfit.get_or_insert_with(|| {

@@ -1,4 +1,4 @@
-//! Where in a file a record is that cannot be read.
+//! Adds the file and line to the error for a bad record.
 
 use std::sync::Arc;
 
@@ -11,14 +11,13 @@ use crate::csv::line_of;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::table::{SchemaCorrection, TextFallback};
 
-/// Lines before the faulty part are counted in up to this many bytes; past
-/// it the error says at which byte the part begins instead.
+/// Lines before the failing slice are counted in up to this many bytes. Beyond that, the error gives the slice's byte
+/// offset instead.
 const COUNT_BYTES_MAX: u64 = 256 << 20;
 
-/// The error for a record that cannot be read, with its line in the file.
+/// Builds the error for a bad record, with its line number.
 ///
-/// Reads the file again up to the faulty record: errors are rare, and a line
-/// number is what their reader needs.
+/// Reads the file again up to the record: errors are rare, and the user needs the line number.
 pub(crate) async fn located(
     store: &Arc<SnapshotStore>,
     snapshot: &Arc<FileSnapshot>,
@@ -33,7 +32,7 @@ pub(crate) async fn located(
     let text = text_of(store, snapshot, scan, slice).await;
     let line = |record: u64| {
         if scan.reader == Reader::Json {
-            // Lines are counted there, as an object may have many.
+            // The JSON decoder counts lines itself, since an object may span many.
             return usize::try_from(record + 1).ok();
         }
         let file = scan.files.get(slice.file as usize)?;
@@ -53,7 +52,7 @@ pub(crate) async fn located(
         let what = format!("{}: {}", place(store, snapshot, slice, here).await, fault.what);
         return Error::BadData { object, what, hint };
     }
-    // The query is planned again. Lines before this part are counted only for an error that names one.
+    // The query is planned again. Lines before this slice are counted only when an error needs them.
     let text_fallback = |(record, column, value, was): &(u64, String, String, String)| {
         let (file, column, value, was) = (snapshot.key.clone(), column.clone(), value.clone(), was.clone());
         Some(TextFallback { file, column, value, was, from: slice.start, line: line(*record)? })
@@ -72,7 +71,7 @@ pub(crate) async fn located(
     }
 }
 
-/// The text of a slice, as far as lines are counted in it.
+/// Reads the text of a slice, up to [`COUNT_BYTES_MAX`].
 async fn text_of(
     store: &Arc<SnapshotStore>,
     snapshot: &Arc<FileSnapshot>,
@@ -85,7 +84,7 @@ async fn text_of(
     Some(file.encoding.decoded_head(bytes))
 }
 
-/// Where in the file a line of the slice is, in words.
+/// Describes where a line of the slice is in the file.
 async fn place(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, slice: Slice, here: Option<usize>) -> String {
     let Some(here) = here else { return format!("after byte {}", slice.start) };
     match lines_before(store, snapshot, slice.start).await {
@@ -94,7 +93,7 @@ async fn place(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, slice: 
     }
 }
 
-/// Lines that end before a byte; `None` where that takes too much reading.
+/// Counts the lines that end before `byte`. Returns `None` if that takes too much reading.
 pub(crate) async fn lines_before(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, byte: u64) -> Option<usize> {
     match byte {
         0 => Some(0),
@@ -118,7 +117,7 @@ fn hint(reader: Reader) -> &'static str {
     }
 }
 
-/// Arrow's words without its own idea of the line.
+/// Removes Arrow's own line number from its message.
 fn without_line(what: &str) -> String {
     let Some(at) = what.find(" for line ").or_else(|| what.find(" at line ")) else { return what.to_owned() };
     let rest = &what[at + 1..];

@@ -1,3 +1,5 @@
+//! Refuses Avro files in a build without Avro support.
+
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 

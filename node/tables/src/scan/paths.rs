@@ -1,3 +1,5 @@
+//! Adds Hive partition values and file names to a scan's batches.
+
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions, StringArray};
@@ -7,17 +9,17 @@ use datafusion::common::{Result as DfResult, ScalarValue};
 
 use super::{RecordScan, ScanFile};
 
-/// The columns of a scan of which a file has one value, which its path says.
+/// Adds the columns whose values come from a file's path.
 pub(super) struct PathValues {
     /// The scan of the other columns.
     pub in_files: RecordScan,
     schema: SchemaRef,
-    /// For each wanted column, its value if the path says it.
+    /// The value of each output column that comes from the path.
     values: Vec<Option<ScalarValue>>,
 }
 
 impl PathValues {
-    /// `None` where the scan wants no such column.
+    /// Returns `None` if the scan needs no such column.
     pub(super) fn new(scan: &RecordScan, table: &SchemaRef, file: &ScanFile) -> DfResult<Option<Self>> {
         let in_files = table.fields().len() - file.path_values.len();
         if scan.projection.iter().all(|at| *at < in_files) {
@@ -43,7 +45,7 @@ impl PathValues {
         Ok(Some(Self { in_files: inner, schema, values }))
     }
 
-    /// Rows of the file with the values beside what it has itself.
+    /// Adds the path's columns to a batch of the file's own columns.
     pub(super) fn added_to(&self, batch: &RecordBatch) -> DfResult<RecordBatch> {
         let mut in_files = batch.columns().iter();
         let mut columns = Vec::with_capacity(self.values.len());

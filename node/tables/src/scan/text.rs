@@ -1,3 +1,5 @@
+//! Decodes text into lines or words.
+
 use std::sync::Arc;
 
 use arrow::array::{
@@ -13,15 +15,15 @@ use super::Decode;
 /// A batch ends early once its text has this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// Text up to this many bytes stands within its view.
+/// A string of up to this many bytes is stored inline in its view.
 const INLINE_BYTES_MAX: usize = 12;
 
-/// What stands in [`LOWER`] for a byte that ends a word.
+/// The entry in [`LOWER`] for a byte that ends a word.
 const ENDS_WORD: u8 = 0;
-/// And for one of a character that takes several.
+/// The entry in [`LOWER`] for a byte of a multi-byte character.
 const OF_MANY: u8 = 0x80;
 
-/// ASCII letters and digits, the letters in lower case.
+/// Maps ASCII letters to lower case, and digits to themselves.
 const LOWER: [u8; 256] = {
     let mut lower = [ENDS_WORD; 256];
     let mut byte = 0;
@@ -48,12 +50,12 @@ pub(crate) struct TextDecode {
     /// The name of the file, where the table has it as a column.
     file: Option<String>,
     words: bool,
-    /// What has come of a line that has not ended.
+    /// The bytes of the incomplete line.
     tail: Vec<u8>,
     /// The rows of the next batch, and the text of the longer ones.
     views: Vec<u128>,
     values: Vec<u8>,
-    /// Of all rows, the short ones too.
+    /// The size of all rows, including the inline ones.
     bytes: usize,
     projection: Vec<usize>,
 }
@@ -77,7 +79,7 @@ impl TextDecode {
         })
     }
 
-    /// Takes lines that are complete.
+    /// Decodes complete lines.
     fn lines(&mut self, text: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         if self.words {
             return match std::str::from_utf8(text) {
@@ -141,7 +143,7 @@ impl TextDecode {
 
     fn value(&mut self, value: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.make_room(value.len(), out)?;
-        // Arrow counts text in 32 bits with a sign.
+        // Arrow's string offsets are signed 32-bit integers.
         let end = i32::try_from(self.values.len() + value.len());
         end.map_err(|_| ArrowError::CsvError("a line is longer than 2 GiB".into()))?;
         self.views.push(make_view(value, 0, self.values.len() as u32));
@@ -151,7 +153,7 @@ impl TextDecode {
         Ok(())
     }
 
-    /// Ends the batch if it has no room for a row of so many bytes.
+    /// Flushes the batch if it has no room for a row of `bytes` bytes.
     fn make_room(&mut self, bytes: usize, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         if self.views.len() >= BATCH_ROWS || self.bytes + bytes > BATCH_BYTES_MAX {
             self.flush(out)?;
@@ -186,7 +188,7 @@ impl TextDecode {
     }
 }
 
-/// The rows of a batch. Bytes that are not UTF-8 are replaced.
+/// Builds a string array, replacing bytes that are not UTF-8.
 fn strings(views: Vec<u128>, values: Vec<u8>) -> Result<StringViewArray, ArrowError> {
     let views = ScalarBuffer::from(views);
     let values = if values.is_empty() { Vec::new() } else { vec![Buffer::from_vec(values)] };

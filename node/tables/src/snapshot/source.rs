@@ -1,3 +1,5 @@
+//! Reads a snapshot's bytes from chunks or from a local file.
+
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,7 +10,7 @@ use shoal_types::{ChunkId, Error, Result};
 
 use super::{FileSnapshot, SnapshotSource, modified_ns};
 
-/// Where chunks come from: what a planner may ask, or what a task may.
+/// The port through which chunks are read: the planner's or a task's.
 #[derive(Clone)]
 pub enum ByteSource {
     Planning(Arc<dyn Planning>),
@@ -30,7 +32,7 @@ impl ScanCounters {
 }
 
 impl ByteSource {
-    /// Bytes of a chunk, all that were asked for.
+    /// Reads a chunk or a range of it. Fails if a range comes back with the wrong length.
     pub(crate) async fn chunk(
         &self,
         chunk: ChunkId,
@@ -50,8 +52,7 @@ impl ByteSource {
         }
     }
 
-    /// A range of a pinned file's bytes, chunk by chunk, through `read`
-    /// (which may remember chunks).
+    /// Reads a range of a snapshot, chunk by chunk.
     pub(crate) async fn range(
         &self,
         snapshot: &FileSnapshot,
@@ -87,7 +88,7 @@ impl ByteSource {
                         continue;
                     }
                     let whole = range.start <= at && end <= range.end;
-                    // Within a chunk, whose length is a u32.
+                    // The offsets lie within a chunk, whose length is a u32.
                     let inside = ((range.start.max(at) - at) as u32, (range.end.min(end) - at) as u32);
                     parts.push(self.chunk(chunk.id, (!whole).then_some(inside), counters).await?);
                 }
@@ -116,7 +117,7 @@ fn joined(mut parts: Vec<Bytes>) -> Bytes {
     all.freeze()
 }
 
-/// Reads a range of a local file, provided it is still the file that was planned with.
+/// Reads a range of a local file. Fails if the file has changed since planning.
 fn read_local(path: &str, name: &str, version: u128, range: Range<u64>) -> Result<Bytes> {
     use std::io::{Read, Seek, SeekFrom};
 

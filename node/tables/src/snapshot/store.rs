@@ -1,3 +1,5 @@
+//! A read-only object store over the snapshots of a plan.
+
 use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
@@ -15,21 +17,19 @@ use shoal_types::{ChunkId, Error, Result};
 
 use super::{ByteSource, FileSnapshot, ScanCounters, SnapshotSource};
 
-/// Where plans find pinned files; the path is the pin's key.
+/// The URL under which plans find snapshots. The path is the snapshot's key.
 pub const STORE_URL: &str = "shoal://pins";
 
-/// Chunks up to this size are read whole whatever part is wanted: checking
-/// them against their name needs all of them anyway.
+/// Chunks up to this size are always read whole, since verifying their hash needs all their bytes anyway.
 const WHOLE_CHUNK_BYTES_MAX: u32 = 1 << 20;
 
-/// Ranges closer than this are read in one go.
+/// Ranges closer than this are merged into one read.
 const COALESCE_BYTES: u64 = 256 << 10;
 
-/// Chunks read whole are remembered up to this many bytes, for a reader that
-/// comes back for other columns of the same row group.
+/// Whole chunks are cached up to this many bytes, for a reader that returns for other columns of the same row group.
 const CHUNK_CACHE_BYTES: usize = 32 << 20;
 
-/// The pinned files of a plan as an object store, for DataFusion's readers.
+/// Presents a plan's snapshots to DataFusion's readers as an object store.
 ///
 /// Byte ranges become reads of chunks. It lives as long as one task, or the
 /// planning of one query.
@@ -54,7 +54,7 @@ impl SnapshotStore {
         self.snapshots.get(key).ok_or_else(|| Error::bug(format!("the plan reads {key}, which it did not pin")))
     }
 
-    /// What DataFusion wants to know of a file.
+    /// Returns the metadata that DataFusion needs for a file.
     pub(crate) fn meta(snapshot: &FileSnapshot) -> ObjectMeta {
         ObjectMeta {
             location: Path::from(snapshot.key.as_str()),
@@ -66,13 +66,12 @@ impl SnapshotStore {
         }
     }
 
-    /// A range of a pinned file, whose chunk is remembered.
+    /// Reads a range of a snapshot. A chunk that is read whole is cached.
     pub async fn read(&self, snapshot: &FileSnapshot, range: Range<u64>) -> Result<Bytes> {
         self.range(snapshot, range, true).await
     }
 
-    /// A range of a file that is read from one end to the other: nobody comes
-    /// back for its chunk.
+    /// Reads a range without caching its chunk, for a sequential scan.
     pub(crate) async fn read_once(&self, snapshot: &FileSnapshot, range: Range<u64>) -> Result<Bytes> {
         self.range(snapshot, range, false).await
     }
@@ -91,8 +90,8 @@ impl SnapshotStore {
         self.source.range(snapshot, range, &self.counters).await
     }
 
-    /// The chunk that holds all of `range`, and where it begins, when reading
-    /// it whole is no dearer than reading the `wanted` bytes of it.
+    /// Returns the chunk that holds all of `range`, and its offset, if reading it whole costs no more than reading
+    /// `wanted` bytes of it.
     fn worth_reading_whole(&self, snapshot: &FileSnapshot, range: &Range<u64>, wanted: u64) -> Option<(ChunkId, u64)> {
         let SnapshotSource::Object(manifest) = &snapshot.source else { return None };
         let (at, chunk) = manifest.offsets().find(|(at, chunk)| {
@@ -123,7 +122,7 @@ impl SnapshotStore {
         chunks.iter().find(|(id, _)| *id == chunk).map(|(_, bytes)| bytes.clone())
     }
 
-    /// Reads, once, the chunks of which most is wanted.
+    /// Prefetches each chunk of which the ranges cover at least half.
     async fn warm(&self, snapshot: &FileSnapshot, ranges: &[Range<u64>]) -> Result<()> {
         let SnapshotSource::Object(manifest) = &snapshot.source else { return Ok(()) };
         for (at, chunk) in manifest.offsets() {

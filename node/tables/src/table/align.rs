@@ -1,4 +1,4 @@
-//! Where a local file of records can be cut.
+//! Divides a local file into splits at record boundaries.
 
 use std::fs::File;
 use std::io;
@@ -12,11 +12,10 @@ use crate::chunker::{CutLimits, cutter};
 /// Bytes read at a time.
 const BLOCK_BYTES: usize = 1 << 20;
 
-/// Ranges of about `target` bytes that begin and end at the ends of records.
+/// Returns ranges of about `target` bytes that start and end at record boundaries.
 ///
-/// A record ends at a newline; in a CSV, separated as one of the name `csv`,
-/// at one outside quotes, for which the whole file is read once (a GB/s or
-/// more when it is in memory).
+/// A record ends at a newline. For a CSV file, `csv` is the name used to sniff the delimiter, and the newline must be
+/// outside quotes. Finding those reads the whole file once (a GB/s or more when it is in memory).
 pub fn align_to_records(path: &str, bytes: u64, target: u64, csv: Option<&str>) -> io::Result<Vec<(u64, u64)>> {
     if bytes <= target {
         return Ok(vec![(0, bytes)]);
@@ -55,8 +54,7 @@ fn plain_ends(file: &File, bytes: u64, target: u64) -> io::Result<Vec<u64>> {
     Ok(ends)
 }
 
-/// Where the cutter of objects would cut: a local file is scanned in the
-/// same parts as the object that it would become.
+/// Finds boundaries with the chunker, so that a local file has the same splits as the object that it would become.
 fn csv_ends(file: &File, name: &str, bytes: u64, target: u64) -> io::Result<Vec<u64>> {
     let defaults = CutLimits::default();
     let target_bytes = usize::try_from(target).unwrap_or(usize::MAX);

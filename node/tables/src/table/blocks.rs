@@ -1,4 +1,4 @@
-//! Avro and Arrow tables: columns from the heads of files.
+//! Opens Avro and Arrow tables, whose schemas are in the file headers.
 
 use std::sync::Arc;
 
@@ -20,14 +20,13 @@ use crate::csv::Dialect;
 use crate::scan::{Compression, Encoding, Reader, ScanFile, avro_schema, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
-/// Heads read at the same time.
+/// Headers read at the same time.
 const HEADS_AT_ONCE: usize = 16;
 
-/// Most heads are shorter; for one that is not, four times as much is read.
+/// Most headers are shorter. For a longer one, the read is repeated with four times the size.
 const HEAD_BYTES: usize = 64 << 10;
 
-/// What an Arrow file begins with, before some zeros, and ends with behind a
-/// footer. A stream has neither.
+/// The magic of an Arrow file: at its start, before some zeros, and at its end, after the footer. A stream has neither.
 const ARROW: &[u8] = b"ARROW1";
 
 pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
@@ -52,7 +51,7 @@ pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<Snap
     Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
 }
 
-/// The columns of a file, and where its blocks begin and end.
+/// Returns a file's schema, and the start and end of its blocks.
 async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<SnapshotStore>) -> Result<(Schema, u64, u64)> {
     let compression = Compression::of_name(&snapshot.name).0;
     let mut wanted = HEAD_BYTES;
@@ -89,7 +88,7 @@ fn arrow(head: &[u8]) -> Result<Option<Schema>, ArrowError> {
     let mut rest = Buffer::from(&head[arrow_start(head)..]);
     let mut decoder = StreamDecoder::new();
     while !rest.is_empty() && decoder.schema().is_none() {
-        // It reads on until there are rows: of a file without any, into the footer.
+        // The decoder reads until it finds rows, so in a file without any it runs into the footer.
         let decoded = decoder.decode(&mut rest);
         if decoder.schema().is_none() {
             decoded?;
@@ -98,13 +97,13 @@ fn arrow(head: &[u8]) -> Result<Option<Schema>, ArrowError> {
     Ok(decoder.schema().map(|schema| schema.as_ref().clone()))
 }
 
-/// Where the first message is.
+/// Returns the offset of the first message.
 fn arrow_start(head: &[u8]) -> usize {
     let Some(rest) = head.strip_prefix(ARROW) else { return 0 };
     ARROW.len() + rest.iter().take_while(|byte| **byte == 0).count()
 }
 
-/// Where an Arrow file's footer begins.
+/// Returns the offset of an Arrow file's footer.
 async fn footer(snapshot: &Arc<FileSnapshot>, store: &Arc<SnapshotStore>) -> Result<u64> {
     let tail_bytes = 4 + ARROW.len() as u64;
     let tail = store.read(snapshot, snapshot.bytes.saturating_sub(tail_bytes)..snapshot.bytes).await?;

@@ -1,4 +1,4 @@
-//! The columns of CSV files: named by their headers, typed by samples.
+//! Infers the schema of CSV files: names from headers, types from samples.
 
 use std::collections::HashSet;
 
@@ -15,7 +15,7 @@ use crate::csv::{ColumnRef, Head, Options, Records, Spelling, line_of, shown, ty
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
 
-/// Finds out by the first records how a file is written and what its columns are called.
+/// Sniffs a file's dialect and column names from its first records.
 pub(super) fn begin(
     opened: &mut Opened,
     snapshot: &FileSnapshot,
@@ -46,8 +46,7 @@ pub(super) fn begin(
     Ok(())
 }
 
-/// Adds to the types of a file's columns what a sample says: records without a
-/// header, from a byte of the file on, behind so many lines.
+/// Widens a file's column types to hold a sample. The sample has no header, and starts `lines` lines after byte `from`.
 pub(super) fn sample(
     opened: &mut Opened,
     snapshot: &FileSnapshot,
@@ -71,7 +70,7 @@ pub(super) fn sample(
             for (at, ((column, field), name)) in
                 columns.iter_mut().zip(records.fields(record)).zip(&opened.columns).enumerate()
             {
-                // What is no text, the scan complains of, with its line.
+                // The scan reports invalid UTF-8, with its line.
                 let Ok(field) = std::str::from_utf8(field) else { continue };
                 let field = dialect.value(at, field);
                 if dialect.is_null(field) {
@@ -90,7 +89,7 @@ pub(super) fn sample(
         before += records.len() as u64;
         records.clear();
     }
-    // A column of text alone: its first value tells why nothing can be added up.
+    // In a column of text only, the first value explains why it cannot be summed.
     for (name, column) in opened.columns.iter().zip(&mut columns) {
         if let Some((first, value)) = column.text_at.take()
             && opened.text_fallbacks.len() < DOUBTS_MAX
@@ -106,16 +105,16 @@ pub(super) fn sample(
     Ok(())
 }
 
-/// What a column is taken for.
+/// The type inferred for a column so far.
 struct Guess {
     data_type: DataType,
-    /// The first value, and its record, where that was text: numbers may follow.
+    /// The first value and its record, if that value was text. Numbers may follow it.
     text_at: Option<(u64, String)>,
 }
 
 impl Guess {
-    /// Takes a value in. Gives the first text among numbers or times, with its
-    /// record, and what the others are, once that is known.
+    /// Widens the type to hold a value. Once the column is known to mix text with numbers or times, returns the first
+    /// text's record, that text, and the type of the other values.
     fn take(&mut self, record: u64, text: &str, spelling: &Spelling) -> Option<(u64, String, String)> {
         if self.data_type == DataType::Utf8View {
             let is_number = integer(text).is_some() || float(text, spelling.decimal).is_some();
@@ -138,8 +137,7 @@ impl Guess {
     }
 }
 
-/// Gives files without a header the columns of one that has one, as the parts
-/// of a file have that was split.
+/// Gives files without a header the column names of a file that has one. This suits the parts of a split file.
 pub(super) fn share_header(opened: &mut [Opened]) {
     let Some(named) = opened.iter().find(|file| file.has_header && !file.columns.is_empty()) else { return };
     let names = named.columns.clone();
@@ -152,7 +150,7 @@ pub(super) fn share_header(opened: &mut [Opened]) {
     }
 }
 
-/// The table's columns with the types that the query names, and which these are.
+/// Applies the types that the query gives. Returns the schema and the names of those columns.
 pub(super) fn told_types(schema: Schema, told: &Options) -> Result<(Schema, Vec<String>)> {
     let mut fields: Vec<_> = schema.fields().iter().cloned().collect();
     let mut columns = Vec::with_capacity(told.types.len());
@@ -178,8 +176,8 @@ pub(super) fn told_types(schema: Schema, told: &Options) -> Result<(Schema, Vec<
     Ok((Schema::new(fields), columns))
 }
 
-/// Names of columns, made unique: an empty one by its place, one that was
-/// there before by a number that makes no other.
+/// Makes column names unique. An empty name is replaced by its position; a duplicate gets a number that collides with
+/// no other name.
 pub(super) fn unique_names(names: &[String]) -> Vec<String> {
     let written: HashSet<&str> = names.iter().map(String::as_str).collect();
     let mut seen: HashSet<String> = HashSet::new();

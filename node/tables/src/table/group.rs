@@ -1,23 +1,23 @@
+//! Groups splits into scan partitions.
+
 use super::Split;
 
-/// A table has at most this many partitions; larger ones scan more at once.
+/// A table has at most this many partitions. A larger table gets larger partitions.
 const SCAN_PARTITIONS_MAX: u64 = 4096;
 
-/// A table that is large enough is cut into about this many partitions,
-/// before they grow to the size of their target.
+/// A large enough table gets about this many partitions, until they reach the target size.
 const SCAN_PARTITIONS_WANTED: u64 = 8;
 
-/// No partition is made smaller than this to have more of them.
+/// Partitions are not made smaller than this just to have more of them.
 const SCAN_BYTES_MIN: u64 = 2 << 20;
 
-/// The bytes that a partition of a table of `total` bytes should scan.
+/// Returns the partition size for a table of `total` bytes.
 pub(crate) fn scan_bytes(total: u64, target: u64) -> u64 {
     let wanted = (total / SCAN_PARTITIONS_WANTED).clamp(SCAN_BYTES_MIN.min(target), target);
     wanted.max(total / SCAN_PARTITIONS_MAX).max(1)
 }
 
-/// Adjacent units together, up to `target` bytes a partition; parts of a
-/// file that touch become one.
+/// Groups adjacent splits into partitions of up to `target` bytes. Contiguous splits of a file are merged.
 pub(crate) fn partitions(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
     let mut partitions: Vec<Vec<Split>> = Vec::new();
     let mut filled = 0;

@@ -1,4 +1,4 @@
-//! Columns that stand in the names of directories: `year=2026/month=01/`.
+//! Hive partitioning: columns in directory names, as in `year=2026/month=01/`.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use datafusion::catalog::Session;
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::Expr;
 
-/// What Hive and Spark name a directory for rows without a value.
+/// The value that Hive and Spark put in a directory name for NULL.
 const NO_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
 
-/// Columns of which each file has one value, which its path says.
+/// The columns whose values come from each file's path.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PathColumns {
     pub fields: Vec<FieldRef>,
@@ -21,11 +21,10 @@ pub(crate) struct PathColumns {
 }
 
 impl PathColumns {
-    /// The columns that the paths of a table's files have, in the order in
-    /// which they are first met.
+    /// Finds the columns in the paths of a table's files, in order of first appearance.
     ///
-    /// One holds whole numbers or days if all its values are written as such
-    /// a number or day is; `01` is text, and stays `01`.
+    /// A column is an integer or a date if all its values are in that type's canonical form. `01` is text, and stays
+    /// `01`.
     pub(super) fn of<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> Self {
         let mut names: Vec<String> = Vec::new();
         for (name, _) in paths.clone().flat_map(pairs) {
@@ -36,7 +35,7 @@ impl PathColumns {
         let values: Vec<Vec<_>> = paths
             .map(|path| {
                 let its: Vec<_> = pairs(path).collect();
-                // Of two directories of one name the inner one counts.
+                // Of two directories with the same key, the inner one wins.
                 let value = |name: &String| its.iter().rev().find(|(key, _)| key == name)?.1.clone();
                 names.iter().map(value).collect()
             })
@@ -48,7 +47,7 @@ impl PathColumns {
         Self { fields: names.iter().enumerate().map(field).collect(), values }
     }
 
-    /// With the files' own names as the last column.
+    /// Adds the file name as the last column.
     pub(super) fn with_names<'a>(mut self, paths: impl Iterator<Item = &'a str>) -> Self {
         self.fields.push(Arc::new(Field::new("filename", DataType::Utf8View, true)));
         self.values.iter_mut().zip(paths).for_each(|(file, path)| file.push(Some(path.to_owned())));
@@ -67,7 +66,7 @@ impl PathColumns {
         self
     }
 
-    /// The columns of the files, and these behind them.
+    /// Appends these columns to the files' schema.
     pub(super) fn behind(&self, files: &Schema) -> SchemaRef {
         if self.fields.is_empty() {
             return Arc::new(files.clone());
@@ -76,19 +75,19 @@ impl PathColumns {
         Arc::new(Schema::new(its.chain(&self.fields).cloned().collect::<Vec<_>>()))
     }
 
-    /// The text of a file's values.
+    /// Returns a file's values as text.
     pub(super) fn text(&self, file: usize) -> &[Option<String>] {
         self.values.get(file).map_or(&[], Vec::as_slice)
     }
 
-    /// A file's values.
+    /// Returns a file's typed values.
     pub(super) fn values(&self, file: usize) -> DfResult<Vec<ScalarValue>> {
         let value =
             |(text, field): (&Option<String>, &FieldRef)| ScalarValue::try_from_array(&column([text], field)?, 0);
         self.text(file).iter().zip(&self.fields).map(value).collect()
     }
 
-    /// Whether each file can have rows that the filters let through, going by its path alone.
+    /// Returns for each file whether it may match the filters, judging by its path alone.
     pub(super) fn wanted(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
         let mut wanted = vec![true; self.values.len()];
         let is_ours = |filter: &&Expr| {
@@ -108,7 +107,7 @@ impl PathColumns {
             RecordBatch::try_new_with_options(Arc::clone(&schema), columns.collect::<DfResult<Vec<_>>>()?, &options)?;
         let schema = DFSchema::try_from(schema)?;
         for filter in ours {
-            // What cannot be told here the scan's rows tell.
+            // A filter that cannot be evaluated here is still applied to the scan's rows.
             let Ok(filter) = session.create_physical_expr(filter.clone(), &schema) else { continue };
             let Ok(passes) = filter.evaluate(&files).and_then(|value| value.into_array(self.values.len())) else {
                 continue;
@@ -127,7 +126,7 @@ fn column<'a>(values: impl IntoIterator<Item = &'a Option<String>>, field: &Fiel
     Ok(cast(&text, field.data_type())?)
 }
 
-/// The names and values in a path's directories.
+/// Parses the `name=value` directories of a path.
 fn pairs(path: &str) -> impl Iterator<Item = (String, Option<String>)> {
     let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
     directories.split('/').filter_map(|part| {
@@ -137,7 +136,7 @@ fn pairs(path: &str) -> impl Iterator<Item = (String, Option<String>)> {
     })
 }
 
-/// Text in which `%3A` stands for a colon, and so on; what is no such text stays.
+/// Decodes percent escapes, such as `%3A` for a colon. Invalid escapes stay as they are.
 fn decoded(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();

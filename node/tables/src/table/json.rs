@@ -1,4 +1,4 @@
-//! The columns of JSON files, guessed from samples.
+//! Infers the schema of JSON files from samples.
 
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_types::Result;
@@ -9,12 +9,11 @@ use crate::json::{Kind, Trouble, has_lines, sampled};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
 
-/// Adds what a sample, the file's `first` or a later one, says of its columns.
-/// It may end within an object.
+/// Widens a file's schema to hold a sample, the `first` or a later one. The sample may end inside an object.
 pub(super) fn sample(opened: &mut Opened, snapshot: &FileSnapshot, sample: &[u8], first: bool) -> Result<()> {
     let drops = opened.dialect.drops;
     let found = match sampled(sample, true, drops) {
-        // Nothing but what may have been cut off: it is looked at as the whole that it is.
+        // The sample has only what looked like a truncated row, so parse it as a whole file.
         Ok((_, 0)) if first => sampled(sample, false, drops),
         found => found,
     };
@@ -35,7 +34,7 @@ pub(super) fn sample(opened: &mut Opened, snapshot: &FileSnapshot, sample: &[u8]
                 "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
             return Err(bad(snapshot, format!("line {line}: {what}"), hint));
         }
-        // The scan will say it with the right line.
+        // The scan will report the error with the right line.
         Err(_) => return Ok(()),
     };
     if first {
@@ -46,8 +45,8 @@ pub(super) fn sample(opened: &mut Opened, snapshot: &FileSnapshot, sample: &[u8]
     Ok(())
 }
 
-/// The columns that the query names with `columns`, else those that were found;
-/// with those to which it gives a type, where there may be more than were found.
+/// Returns the columns that the query lists in `columns`, or else those found. If `may_have_more`, adds the columns to
+/// which the query gives a type.
 pub(super) fn told_columns(found: Schema, told: &Options, may_have_more: bool) -> Schema {
     let called = |name: &str| {
         let exact = found.fields().iter().find(|field| field.name() == name);

@@ -1,4 +1,4 @@
-//! What a query says of how files are to be read, in the words of DuckDB's functions.
+//! Parses the options of `read_csv` and its siblings, which follow DuckDB's.
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, FunctionArg, FunctionArgExpr, UnaryOperator, Value};
 use serde::{Deserialize, Serialize};
@@ -10,15 +10,15 @@ use crate::csv::values::Decimal;
 use crate::csv::{ColumnRef, Options};
 use crate::scan::{Compression, Encoding};
 
-/// How the files of a table are written, as far as the query says it.
+/// The options that a query gives for reading a table's files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadOptions {
     pub encoding: Option<Encoding>,
     pub compression: Option<Compression>,
     pub(crate) csv: Options,
-    /// Without columns of the names of directories.
+    /// Turns Hive partition columns off.
     pub no_paths: bool,
-    /// With a column of the files' names.
+    /// Adds a column with the file name.
     pub with_names: bool,
 }
 
@@ -63,19 +63,19 @@ const PARQUET: &[&str] = &["filename", "hive_partitioning", "union_by_name"];
 const TEXT: &[&str] = &["encoding", "compression"];
 
 impl ReadOptions {
-    /// Reads the arguments that follow the files in a call of `function`.
+    /// Parses the arguments that follow the files in a call of `function`.
     pub fn from_arguments(kind: TableKind, function: &str, arguments: &[FunctionArg]) -> Result<Self> {
         let mut options = Self::default();
         arguments.iter().try_for_each(|argument| options.take(kind, function, argument))?;
         Ok(options)
     }
 
-    /// Whether a CSV has a header, if the options say so, and how many lines are above it.
+    /// Returns the `header` option, if given, and the number of lines to skip before the header.
     pub fn header_and_skipped_lines(&self) -> (Option<bool>, usize) {
         (self.csv.header, self.csv.skipped_lines)
     }
 
-    /// Takes one argument in, as `delim => ';'`.
+    /// Applies one argument, such as `delim => ';'`.
     fn take(&mut self, kind: TableKind, function: &str, argument: &FunctionArg) -> Result<()> {
         let (name, value) = match argument {
             FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (name.value.clone(), value),
@@ -100,7 +100,7 @@ impl ReadOptions {
         match name.to_ascii_lowercase().as_str() {
             "hive_partitioning" if has_columns => self.no_paths = !option.truth()?,
             "filename" if has_columns => self.with_names = option.truth()?,
-            // As it is anyway.
+            // Columns are always matched by name.
             "union_by_name" if matches!(kind, TableKind::Parquet | TableKind::Avro) && option.truth()? => {}
             _ if matches!(kind, TableKind::Parquet | TableKind::Avro) => return Err(option.unknown(PARQUET)),
             "encoding" => self.encoding = Some(Encoding::named(&option.text()?)?),
@@ -117,12 +117,12 @@ impl ReadOptions {
             "types" | "dtypes" | "column_types" => self.csv.types = option.types()?,
             "columns" => self.csv.columns(option)?,
             "ignore_errors" => self.csv.drops = option.truth()?,
-            // Which of them it is, the text shows.
+            // The parser detects the layout itself.
             "format" => match option.text()?.as_str() {
                 "auto" | "newline_delimited" | "nd" | "array" | "unstructured" => {}
                 _ => return Err(option.wrong("'auto', 'newline_delimited', 'array' or 'unstructured'")),
             },
-            // Nothing depends on them here.
+            // These options have no effect here.
             "sample_size" | "maximum_object_size" | "maximum_sample_files" => {}
             "auto_detect" | "union_by_name" if option.truth()? => {}
             _ => return Err(option.unknown(JSON)),
@@ -158,9 +158,9 @@ impl ReadOptions {
             "all_varchar" => csv.is_all_text = option.truth()?,
             "null_padding" => csv.pads = option.truth()?,
             "ignore_errors" => csv.drops = option.truth()?,
-            // Nothing depends on them here: whatever the sample, columns widen.
+            // These options have no effect here: columns widen whatever the sample was.
             "sample_size" | "parallel" | "buffer_size" | "max_line_size" | "maximum_line_size" => {}
-            // As it is anyway.
+            // Both are always on.
             "auto_detect" | "union_by_name" if option.truth()? => {}
             _ => return Err(option.unknown(CSV)),
         }
@@ -169,7 +169,7 @@ impl ReadOptions {
 }
 
 impl Options {
-    /// Takes names and types of all columns.
+    /// Sets the names and types of all columns.
     fn columns(&mut self, option: &Told<'_>) -> Result<()> {
         self.types = option.types()?;
         let name = |(column, _): &(ColumnRef, String)| match column {
@@ -211,7 +211,7 @@ impl Told<'_> {
         all.ok_or_else(|| self.wrong("a text in quotes, or several: ['…', '…']"))
     }
 
-    /// One character, or none.
+    /// Parses one ASCII character, or the empty string as `None`.
     fn byte(&self) -> Result<Option<u8>> {
         match self.text()?.as_str() {
             "" => Ok(None),
@@ -246,7 +246,7 @@ impl Told<'_> {
         number.ok_or_else(|| self.wrong("a number"))
     }
 
-    /// A format as `%d.%m.%Y`.
+    /// Parses a format such as `%d.%m.%Y`.
     fn format(&self) -> Result<String> {
         let format = self.text()?;
         let is_known = !chrono::format::StrftimeItems::new(&format).any(|item| item == chrono::format::Item::Error);

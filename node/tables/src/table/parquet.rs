@@ -1,4 +1,4 @@
-//! Parquet tables: columns, statistics and row groups, from the footers.
+//! Opens Parquet tables: reads the schema, statistics and row groups from the footers.
 
 mod sanitize_statistics;
 mod statistics;
@@ -26,18 +26,18 @@ pub use sanitize_statistics::with_sanitized_statistics;
 /// Footers read at the same time.
 const FOOTERS_AT_ONCE: usize = 16;
 
-/// The end of a local file that is read at first: most footers fit.
+/// The first read of a local file takes this many bytes from its end. Most footers fit.
 const FOOTER_BYTES_GUESS: usize = 256 << 10;
 
-/// In what times are read that Spark writes as 96 bits: in nanoseconds they
-/// would end in the year 2262. The second is the same for scans.
+/// The unit for Spark's INT96 timestamps, which in nanoseconds would end in the year 2262. `INT96_READ_AS` is the same
+/// unit for scans.
 const INT96_UNIT: TimeUnit = TimeUnit::Microsecond;
 pub(super) const INT96_READ_AS: DFTimeUnit = DFTimeUnit::Microsecond;
 
-/// A file of a table, by its footer.
+/// The footer and schema of one file.
 struct ParquetFile {
     metadata: Arc<ParquetMetaData>,
-    /// Its columns, in the types that tables have.
+    /// The file's columns, converted to table types.
     schema: SchemaRef,
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn open(
         stream::iter(table.snapshots.clone()).map(open).buffered(FOOTERS_AT_ONCE).try_collect().await?;
     let names = || table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
     let schema = match &files[..] {
-        // Where there is one file, its own promise of no nulls holds.
+        // A single file keeps its own NOT NULL constraints.
         [one] => Arc::clone(&one.schema),
         several => Arc::new(united(names().zip(several.iter().map(|file| file.schema.as_ref())))?),
     };
@@ -76,7 +76,7 @@ pub(super) async fn open(
     }))
 }
 
-/// The columns of a file, as a table has them.
+/// Returns a file's schema, converted to table types.
 fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData) -> Result<Schema> {
     let file = metadata.file_metadata();
     let schema = parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
@@ -105,8 +105,8 @@ async fn footer(
     sanitize_statistics::believed(metadata).map_err(|error| bad(snapshot, error.to_string()))
 }
 
-/// The byte ranges of a file's row groups. DataFusion scans a row group when
-/// the first page of its first column begins in the range that it is given.
+/// Returns one split for each row group. DataFusion scans a row group if the first page of its first column starts in
+/// the given range.
 fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Split> {
     let mut splits: Vec<Split> = Vec::with_capacity(metadata.num_row_groups());
     for group in metadata.row_groups().iter().filter(|group| group.num_columns() > 0) {
@@ -118,7 +118,7 @@ fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Split> {
     splits.sort_by_key(|split| split.start);
     let interleaved = splits.windows(2).any(|pair| pair[0].end > pair[1].start);
     match (splits.first(), splits.iter().map(|split| split.end).max()) {
-        // Row groups that lie across each other can only be read together.
+        // Interleaved row groups can only be read together.
         (Some(first), Some(end)) if interleaved => vec![Split { file, start: first.start, end }],
         _ => splits,
     }

@@ -1,3 +1,5 @@
+//! Plans the scans of an open table for DataFusion.
+
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
@@ -21,33 +23,31 @@ use crate::json::NewMembers;
 use crate::scan::{RecordScan, RecordScanExec, Slice};
 use crate::snapshot::{STORE_URL, SnapshotStore};
 
-/// A table of pinned files. Its partitions follow from the bytes alone.
+/// Presents a table's snapshots to DataFusion. Its partitions depend only on the files' bytes.
 #[derive(Debug)]
 pub struct MeshTable {
     table: OpenTable,
-    /// The bytes that a partition has, about.
+    /// The approximate size of a partition in bytes.
     target: u64,
     store: Arc<SnapshotStore>,
-    /// Names of columns that it does not have, and may be found to have.
+    /// Columns that the table lacks, but that a scan may find.
     missing: Vec<String>,
 }
 
 impl MeshTable {
-    /// The table in partitions of about `target` bytes, or in one (`whole`).
+    /// Makes a table with partitions of about `target` bytes, or with one partition if `whole`.
     pub fn new(table: OpenTable, store: Arc<SnapshotStore>, target: u64, whole: bool) -> Self {
         let total = table.splits.iter().map(Split::bytes).sum();
         let target = if whole { u64::MAX } else { scan_bytes(total, target) };
         Self { table, target, store, missing: Vec::new() }
     }
 
-    /// The table to be read for whether it has one of these columns, which no
-    /// sample had: a scan that meets one ends with what it is.
+    /// Makes scans search for columns that no sample had. A scan that finds one ends with a schema correction.
     pub fn search_for_members(self, missing: Vec<String>) -> Self {
         Self { missing, ..self }
     }
 
-    /// Members of JSON objects of which a scan is to tell: where all columns
-    /// are wanted, also those that no sample had.
+    /// Selects the JSON members that a scan reports. A scan of all columns reports every member that no sample had.
     fn new_members(&self, projection: &[usize]) -> NewMembers {
         let in_files = self.table.schema.fields().len() - self.table.paths.fields.len();
         if !self.table.guesses.may_have_more {
@@ -61,8 +61,7 @@ impl MeshTable {
         }
     }
 
-    /// The partitions of what is left to scan once the names of directories
-    /// have been looked at.
+    /// Prunes files by their Hive partition values, and groups the remaining splits into partitions.
     fn partitions(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<Vec<Split>>> {
         if self.table.paths.fields.is_empty() || filters.is_empty() {
             return Ok(partitions(&self.table.splits, self.target));
@@ -127,7 +126,7 @@ impl TableProvider for MeshTable {
         let told = if self.table.paths.fields.is_empty() {
             TableProviderFilterPushDown::Unsupported
         } else {
-            // They may leave out whole files.
+            // The filters may prune whole files.
             TableProviderFilterPushDown::Inexact
         };
         Ok(vec![told; filters.len()])

@@ -1,4 +1,4 @@
-//! CSV, JSON and text tables: columns guessed from samples, and units.
+//! Opens CSV, JSON and text tables: infers the schema from samples, and finds the splits.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -23,48 +23,45 @@ use crate::json::complete;
 use crate::scan::{Compression, Encoding, Reader, ScanFile, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
-/// Types are guessed from this many bytes at the beginning of a part.
+/// Types are inferred from this many bytes at the start of a split.
 const SAMPLE_BYTES: usize = 512 << 10;
 
-/// Where no record ends in so many, four times as many are looked at, up to
-/// this: as much as a record may have.
+/// A sample without a complete record grows fourfold, up to this size: the longest allowed record.
 const SAMPLE_BYTES_MAX: usize = RECORD_BYTES_MAX;
 
-/// Files of one table of which a sample of more than [`SAMPLE_BYTES`] is in
-/// memory at the same time.
+/// At most this many files of a table hold a sample larger than [`SAMPLE_BYTES`] in memory at once.
 const LONG_SAMPLES_AT_ONCE: usize = 1;
 
-/// Parts of one file that are sampled: the first, one in the middle, the last.
+/// At most this many splits of a file are sampled: the first, the middle and the last.
 const SAMPLED_PARTS_MAX: usize = 3;
 
-/// Files of one table of which types are guessed; of the others only the
-/// names of their columns are read.
+/// This many files of a table are sampled in several splits. The others are sampled only at their start.
 const SAMPLED_FILES_MAX: usize = 16;
 
 /// Files opened at the same time.
 const FILES_AT_ONCE: usize = 16;
 
-/// What was found out about one file.
+/// The results of sniffing and sampling one file.
 pub(super) struct Opened {
     splits: Vec<Split>,
     pub(super) columns: Vec<String>,
     pub(super) has_header: bool,
     pub(super) dialect: Dialect,
     pub(super) schema: Schema,
-    /// No part of it can be read alone.
+    /// The file cannot be split.
     pub(super) is_one: bool,
     pub(super) text_fallbacks: Vec<TextFallback>,
     compression: Compression,
     encoding: Encoding,
-    /// The first sample was all of it.
+    /// The first sample covered the whole file.
     is_known: bool,
-    /// No letter of the samples tells how others are written.
+    /// The samples were all ASCII, so the encoding is still unknown.
     is_ascii: bool,
     pub(super) sampled_rows: usize,
     sampled_bytes: usize,
 }
 
-/// A table whose files are being opened.
+/// Opens the files of one table.
 struct Opening<'a> {
     reader: Reader,
     told: &'a ReadOptions,
@@ -73,13 +70,13 @@ struct Opening<'a> {
     growing: Semaphore,
 }
 
-/// The beginning of a part of a file, as UTF-8.
+/// The start of a split, as UTF-8.
 struct Sample {
     text: Vec<u8>,
-    /// It is the whole file.
+    /// The sample is the whole file.
     is_whole: bool,
     encoding: Encoding,
-    /// Of a CSV, what separates its fields by the look of it.
+    /// The delimiter, if the file is CSV.
     separator: u8,
 }
 
@@ -93,7 +90,7 @@ pub(super) async fn open(
     let opening = &Opening { reader, told, store, split_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
     let csv = table.snapshots.iter().find(|snapshot| format_of(snapshot) == Format::Csv);
     let open = |(file, snapshot): (usize, FileSnapshot)| async move {
-        // What has no known format has the separator of what has.
+        // A file of unknown format is sniffed under the name of the table's first CSV file.
         let like = csv.filter(|_| format_of(&snapshot) == Format::Bytes).unwrap_or(&snapshot).name.clone();
         opening.file(file, snapshot, &like).await
     };
@@ -125,7 +122,7 @@ pub(super) async fn open(
         }
         Reader::Lines { with_file: true } => text_columns(&["file", "line"]),
         Reader::Lines { with_file: false } => text_columns(&["line"]),
-        // Avro and Arrow say themselves which columns they have.
+        // Avro and Arrow files carry their own schemas.
         Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => text_columns(&["word"]),
     };
     if schema.fields().is_empty() {
@@ -193,14 +190,13 @@ impl Opening<'_> {
             self.look(&mut opened, &snapshot, &sample, from, 0)?;
         }
         if file >= SAMPLED_FILES_MAX {
-            // Of a hundred thousand files these would be many, and say the same.
+            // With a hundred thousand files, these would be numerous and repetitive.
             opened.text_fallbacks = Vec::new();
         }
         Ok(opened)
     }
 
-    /// Takes in what a sample says of columns and rows: from a byte on, behind
-    /// so many lines.
+    /// Updates a file's schema and row count from a sample, which starts `lines` lines after byte `from`.
     fn look(&self, opened: &mut Opened, snapshot: &FileSnapshot, rows: &[u8], from: u64, lines: usize) -> Result<()> {
         match self.reader {
             Reader::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
@@ -214,15 +210,15 @@ impl Opening<'_> {
         Ok(())
     }
 
-    /// The first records of a file, which may be all; at least one, unless that
-    /// is longer than any sample, which is an error.
+    /// Reads a file's first records: at least one, and possibly all. Fails if the first is longer than the largest
+    /// sample.
     async fn first_sample(&self, snapshot: &Arc<FileSnapshot>, like: &str, compression: Compression) -> Result<Sample> {
         let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
         loop {
             let bytes = read_prefix(self.store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
             let is_whole = bytes.len() < wanted;
             let encoding = match (&self.told.encoding, Encoding::of_bytes(&bytes)) {
-                // A mark says in which order the bytes of UTF-16 are.
+                // The byte order mark decides the byte order of UTF-16.
                 (Some(told), found) if told.is_utf_16() && found.is_utf_16() => found,
                 (Some(told), _) => told.clone(),
                 (None, found) => found,
@@ -235,7 +231,7 @@ impl Opening<'_> {
             if !is_whole {
                 text.truncate(self.complete(&text, separator));
             }
-            // Of lines and words nothing but their number depends on it.
+            // For lines and words, the sample affects only the row estimate.
             if is_whole || !text.is_empty() || matches!(self.reader, Reader::Lines { .. } | Reader::Words) {
                 return Ok(Sample { text, is_whole, encoding, separator });
             }
@@ -249,8 +245,8 @@ impl Opening<'_> {
         }
     }
 
-    /// The first records of a later part; none where the first is longer than
-    /// any sample, of which the scan says so, should it come there.
+    /// Reads the first records of a later split. Returns none if the first is longer than the largest sample; the scan
+    /// reports that if it gets there.
     async fn later_sample(
         &self,
         snapshot: &Arc<FileSnapshot>,
@@ -279,7 +275,7 @@ impl Opening<'_> {
         }
     }
 
-    /// Up to where the records of a sample are there to their end.
+    /// Returns the end of the last complete record in a sample.
     fn complete(&self, text: &[u8], separator: u8) -> usize {
         match self.reader {
             Reader::Json => complete(text),
@@ -291,8 +287,7 @@ impl Opening<'_> {
         self.growing.acquire().await.map_err(|_| Error::bug("a semaphore was closed"))
     }
 
-    /// The parts of a file that can be scanned apart. `separator` is what a
-    /// cutter takes for that of its fields.
+    /// Divides a file into splits. `separator` is the delimiter that the cutter assumes.
     async fn splits(
         &self,
         file: usize,
@@ -309,7 +304,7 @@ impl Opening<'_> {
         }
         let ranges = match &snapshot.source {
             SnapshotSource::Object(manifest) => {
-                // Chunks end where records do only if the object was cut as what it is read as.
+                // Chunks end at record boundaries only if the object was cut for the format that it is read as.
                 let cut_for = match self.reader {
                     Reader::Csv => manifest.format == Format::Csv,
                     _ => matches!(manifest.format, Format::Csv | Format::Json | Format::Text),
@@ -332,7 +327,7 @@ impl Opening<'_> {
     }
 }
 
-/// Parts of which a sample is taken, besides that of the beginning.
+/// Picks the splits to sample besides the first.
 fn sampled(splits: &[Split], parts: usize) -> Vec<Range<u64>> {
     let picks: &[usize] = match splits.len() {
         0 | 1 => &[],
@@ -343,8 +338,7 @@ fn sampled(splits: &[Split], parts: usize) -> Vec<Range<u64>> {
     picks.iter().filter_map(|at| splits.get(*at)).map(|split| split.start..split.end).collect()
 }
 
-/// The bytes of the complete records that a sample begins with. Those of a CSV
-/// end where its cutter and its reader end them.
+/// Returns the length of the complete records in a sample. CSV records end where the cutter and the reader end them.
 fn complete_records(sample: &[u8], delimiter: Option<u8>) -> usize {
     let end = match delimiter {
         Some(delimiter) => Quotes::new(delimiter).advance(sample).or_else(|| last_return(sample, delimiter)),
@@ -353,8 +347,7 @@ fn complete_records(sample: &[u8], delimiter: Option<u8>) -> usize {
     end.unwrap_or(0)
 }
 
-/// Behind the last carriage return outside quotes, which ends a record of a CSV
-/// that has no newlines.
+/// Returns the offset after the last carriage return outside quotes, which ends a record in a CSV without newlines.
 fn last_return(sample: &[u8], delimiter: u8) -> Option<usize> {
     let (mut quotes, mut from, mut end) = (Quotes::new(delimiter), 0, None);
     for at in memchr::memchr_iter(b'\r', sample) {
@@ -365,7 +358,7 @@ fn last_return(sample: &[u8], delimiter: u8) -> Option<usize> {
     end
 }
 
-/// Columns of which no value was seen hold text.
+/// Gives the text type to columns in which no value was seen.
 fn unknown_as_text(schema: &Schema) -> Schema {
     let fields: Vec<_> = schema
         .fields()
@@ -382,7 +375,7 @@ fn text_columns(names: &[&str]) -> Schema {
     Schema::new(names.iter().map(|name| Field::new(*name, DataType::Utf8View, false)).collect::<Vec<_>>())
 }
 
-/// How many rows there are, going by the samples.
+/// Estimates the number of rows from the samples.
 fn estimate(schema: &Schema, opened: &[Opened]) -> Statistics {
     let rows: usize = opened.iter().map(|file| file.sampled_rows).sum();
     let sampled: usize = opened.iter().map(|file| file.sampled_bytes).sum();

@@ -1,4 +1,4 @@
-//! A table as a query names it.
+//! Table references: the names, globs and read options in a query.
 
 use datafusion::common::TableReference;
 use serde::{Deserialize, Serialize};
@@ -9,18 +9,17 @@ use super::ReadOptions;
 /// A table as a query names it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reference {
-    /// The name under which the planner looks for it: one part, or two or
-    /// three that the query wrote with dots.
+    /// The name that the planner looks up: one part, or two or three that the query joined with dots.
     pub path: Vec<String>,
-    /// The names or globs of the files that it stands for.
+    /// The names or globs of the table's files.
     pub patterns: Vec<String>,
     pub kind: TableKind,
-    /// What the query says of how they are written.
+    /// The read options that the query gives.
     pub options: ReadOptions,
 }
 
 impl Reference {
-    /// The reference as DataFusion keeps it.
+    /// Converts the reference to DataFusion's type.
     pub fn table_reference(&self) -> TableReference {
         match &self.path[..] {
             [schema, table] => TableReference::partial(schema.as_str(), table.as_str()),

@@ -1,13 +1,12 @@
-//! What scans have taught of the types of columns.
+//! Corrects an inferred schema when a scan meets a value that does not fit.
 //!
-//! Types are guessed from samples. A task that meets a value that does not fit
-//! fails with [`Error::WrongGuess`], whose notes are a [`SchemaCorrection`]; the engine
-//! that planned keeps it, and the query is planned again with columns that are
-//! wide enough. Any reader that guesses can use it: end the scan of a slice
-//! with a `Fault` that says which columns need to be wider.
+//! Types are inferred from samples. A task that meets such a value fails with [`Error::WrongGuess`], whose notes are a
+//! [`SchemaCorrection`]. The engine that planned the query keeps the correction and plans again with wider columns. Any
+//! reader that infers types can take part, by ending the scan of a slice with a `Fault` that lists the columns to
+//! widen.
 //!
-//! Lessons are kept by query: another one, that does not come across such a
-//! value, has the same types whatever was asked before it, here or elsewhere.
+//! Corrections are kept per query. A query that does not meet such a value gets the same types whatever ran before it,
+//! on this peer or another.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -21,16 +20,16 @@ use shoal_types::{Error, QuerySource, Result, wire};
 use super::TextFallback;
 use super::types::merge;
 
-/// Queries of which lessons are kept; the oldest is forgotten.
+/// Corrections are kept for this many queries. The oldest is evicted.
 const QUERIES_MAX: usize = 256;
 
-/// Columns of one file that have to hold more than was guessed.
+/// The columns of one file that need wider types than were inferred.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SchemaCorrection {
-    /// The pin's key, which stands for the file's name and content.
+    /// The snapshot's key, which identifies the file's name and content.
     pub file: String,
     columns: Vec<u8>,
-    /// Why some of them are text.
+    /// The reasons why some of the columns are text.
     pub text_fallbacks: Vec<TextFallback>,
 }
 
@@ -40,26 +39,26 @@ impl SchemaCorrection {
         Ok(Self { file: file.to_owned(), columns, text_fallbacks })
     }
 
-    /// A lesson as an error carries it.
+    /// Encodes a correction as the notes of an error.
     pub(crate) fn notes(file: &str, columns: &Schema, text_fallbacks: Vec<TextFallback>) -> Result<Bytes> {
         wire::encode(&Self::new(file, columns, text_fallbacks)?)
     }
 
-    /// The types that the columns need at least.
+    /// Returns the narrowest types that the columns need.
     pub fn columns(&self) -> Result<Schema> {
         let schema = decode_schema(&self.columns).map_err(|error| Error::bug(error.strip_backtrace()))?;
         Ok(schema.as_ref().clone())
     }
 }
 
-/// The lessons of the latest queries.
+/// The schema corrections of the latest queries.
 #[derive(Debug, Default)]
 pub struct SchemaCorrections {
     queries: Mutex<VecDeque<(blake3::Hash, Vec<SchemaCorrection>)>>,
 }
 
 impl SchemaCorrections {
-    /// Takes the notes of an error in.
+    /// Records the correction in an error's notes.
     pub fn learn(&self, source: &QuerySource, notes: &[u8]) -> Result<()> {
         let query = key_of(source);
         let correction: SchemaCorrection = wire::decode(notes)?;
@@ -86,7 +85,7 @@ impl SchemaCorrections {
         Ok(())
     }
 
-    /// Has a query that another one is made into begin with what that has learned.
+    /// Copies the corrections of `from` to `to`, a query derived from it.
     pub fn share(&self, from: &QuerySource, to: &QuerySource) {
         let corrections = self.of(from);
         let to = key_of(to);

@@ -11,14 +11,15 @@ use shoal_types::{Error, Result};
 const DIGITS_128: u8 = 38;
 const DIGITS_256: u8 = 76;
 
-/// The columns of a table of several files, by name, in the order in which
-/// they are first met. Every column may be null: a file may lack it.
+/// Unites the schemas of a table's files by column name, in order of first appearance. Every column is nullable, since
+/// a file may lack it.
 ///
 /// # Errors
-/// `Invalid`, with both files and types, where no type holds the values of two.
+///
+/// `Invalid`, naming both files and types, if two types have no supertype.
 pub(super) fn united<'a>(files: impl IntoIterator<Item = (&'a str, &'a Schema)>) -> Result<Schema> {
     let mut fields: Vec<FieldRef> = Vec::new();
-    // Where a column is in `fields`, and the file that gave it its type.
+    // Each column's index in `fields`, and the file that gave it its type.
     let mut known: HashMap<&str, (usize, &str)> = HashMap::new();
     for (file, schema) in files {
         for field in schema.fields() {
@@ -51,11 +52,10 @@ fn unlike(field: &Field, file: &str, before: &DataType, from: &str) -> Error {
     )
 }
 
-/// The type that holds the values of both, if there is one.
+/// Returns the type that holds the values of both, if there is one.
 ///
-/// Numbers widen: whole ones beside fractions become `DOUBLE`, beside decimals
-/// decimals. Structs have the fields of both, by name. Times without a zone
-/// are taken as UTC beside such that have one.
+/// Integers widen to `DOUBLE` with floats, and to decimals with decimals. Structs get the fields of both, by name. A
+/// timestamp without a zone is taken as UTC if the other has one.
 pub(super) fn supertype(one: &DataType, other: &DataType) -> Option<DataType> {
     use DataType::{Date32, Date64, Float16, Float32, Float64, Int64, List, Null, Struct, Time32, Time64, Timestamp};
     if one == other {
@@ -123,7 +123,7 @@ fn finer(one: TimeUnit, other: TimeUnit) -> TimeUnit {
     one.max(other)
 }
 
-/// The digits before and behind the point of an exact number.
+/// Returns the digits before and after the point of an exact numeric type.
 fn digits(of: &DataType) -> Option<(i16, i16)> {
     use DataType::{
         Decimal32, Decimal64, Decimal128, Decimal256, Int8, Int16, Int32, Int64, UInt8, UInt16, UInt32, UInt64,

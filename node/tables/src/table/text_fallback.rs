@@ -1,4 +1,4 @@
-//! Why a column is text that people may take for numbers.
+//! Explains why a column that looks numeric fell back to text.
 
 use std::sync::Arc;
 
@@ -9,25 +9,25 @@ use super::TableSnapshot;
 use crate::scan::lines_before;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
-/// Columns of one file and sample of which it is told.
+/// At most this many text fallbacks are recorded for a file.
 pub(crate) const DOUBTS_MAX: usize = 100;
 
-/// The first value for which a column became text.
+/// The first value that made a column fall back to text.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TextFallback {
-    /// The pin's key.
+    /// The snapshot's key.
     pub file: String,
     pub column: String,
     pub value: String,
-    /// What the column was until then, in the words of SQL.
+    /// The SQL name of the column's type before that value.
     pub was: String,
-    /// The byte from which lines are counted, and the line.
+    /// The byte from which `line` is counted.
     pub from: u64,
     pub line: usize,
 }
 
-/// Says for a query that cannot be planned, as it computes with text, where
-/// that text is. Any other error stays as it is.
+/// Rewrites a planning error about computing with text so that it names the value that made the column text. Other
+/// errors are unchanged.
 pub async fn explain_text_fallback(
     error: Error,
     sql: &str,
@@ -42,7 +42,7 @@ pub async fn explain_text_fallback(
     let sql = sql.to_lowercase();
     let named =
         |text: &str| text_fallbacks.iter().find(|text_fallback| names(text, &text_fallback.column.to_lowercase()));
-    // The function that the error names is that of the column.
+    // Prefer a column among the arguments of the function that the error names.
     let function = what.split('\'').nth(1).or_else(|| what.split(' ').next()).unwrap_or_default().to_lowercase() + "(";
     let arguments = sql.split(&function).skip(1).map(|rest| rest.split(')').next().unwrap_or_default());
     let Some(text_fallback) = arguments.filter_map(named).next().or_else(|| named(&sql)) else { return error };
@@ -78,7 +78,7 @@ fn remedy(column: &str, value: &str, was: &str) -> String {
     )
 }
 
-/// Whether the query has that name in it, by itself.
+/// Whether `sql` contains the column's name as a whole word.
 fn names(sql: &str, column: &str) -> bool {
     let is_part = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
     sql.match_indices(column)

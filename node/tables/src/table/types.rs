@@ -1,4 +1,4 @@
-//! Types of columns when files of one table do not agree.
+//! Widens and merges column types, and parses SQL type names.
 
 use std::sync::Arc;
 
@@ -7,10 +7,9 @@ use shoal_types::{Error, Result};
 
 use crate::json::Kind;
 
-/// The type that holds the values of both, if there is one.
+/// Returns the type that holds the values of both, if there is one.
 ///
-/// Integers and floats widen; a date and a timestamp make a timestamp. What
-/// is guessed from a sample (`guessed`) falls back to text.
+/// Integers and floats widen; a date and a timestamp make a timestamp. Inferred types (`guessed`) fall back to text.
 pub(crate) fn widen(one: &DataType, other: &DataType, guessed: bool) -> Option<DataType> {
     use DataType::{
         Date32, Float32, Float64, Int8, Int16, Int32, Int64, Null, Timestamp, UInt8, UInt16, UInt32, Utf8View,
@@ -56,8 +55,7 @@ fn finer(one: TimeUnit, other: TimeUnit) -> TimeUnit {
     one.max(other)
 }
 
-/// The columns of a table of several files, by name: each file's, in the
-/// order in which they are first met. Every column may be null.
+/// Merges the schemas of a table's files by column name, in order of first appearance. Every column is nullable.
 pub(crate) fn merge<'a>(schemas: impl IntoIterator<Item = (&'a str, &'a Schema)>, guessed: bool) -> Result<Schema> {
     let mut fields: Vec<FieldRef> = Vec::new();
     for (file, schema) in schemas {
@@ -83,7 +81,7 @@ pub(crate) fn merge<'a>(schemas: impl IntoIterator<Item = (&'a str, &'a Schema)>
     Ok(Schema::new(fields))
 }
 
-/// The type that SQL calls so.
+/// Parses a SQL type name.
 pub(crate) fn sql_type(name: &str) -> Result<DataType> {
     let upper = name.trim().to_ascii_uppercase();
     let (word, arguments) = match upper.split_once('(') {
@@ -128,7 +126,7 @@ pub(crate) fn sql_type(name: &str) -> Result<DataType> {
     })
 }
 
-/// The type in which a table has a column: text as views, nothing in dictionaries.
+/// Converts a file's column type to a table's: strings become views, and dictionaries are unpacked.
 pub(crate) fn table_type(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Dictionary(_, values) => table_type(values),
@@ -138,7 +136,7 @@ pub(crate) fn table_type(data_type: &DataType) -> DataType {
     }
 }
 
-/// A schema with the types that tables have.
+/// Converts a schema's columns to table types.
 pub(crate) fn table_schema(schema: &Schema) -> Schema {
     let fields: Vec<_> = schema
         .fields()

@@ -1,16 +1,18 @@
+//! Finds the boundaries of Arrow IPC record batches.
+
 use arrow::ipc::{MessageHeader, root_as_message};
 
 use super::{HEAD_BYTES_MAX, Step, Units, number};
 
-/// The record batches of Arrow IPC (Arrow columnar format 1.5, "Encapsulated
-/// message format"), of a stream or of a file, which is a stream between a
-/// magic and a footer. A batch goes with the dictionaries before it; the schema
-/// is in the first chunk, and the footer in the last.
+/// Walks the record batches of an Arrow IPC stream or file (Arrow columnar format 1.5, "Encapsulated message format").
+///
+/// A file is a stream between a magic and a footer. A batch stays with the dictionaries before it. The schema is in the
+/// first chunk, and the footer in the last.
 #[derive(Debug, Default)]
 pub(crate) struct Arrow {
-    /// Whether the beginning of the file is passed.
+    /// Whether the walk has passed the start of the file.
     has_begun: bool,
-    /// Whether a message was met: zeros before the first one are padding.
+    /// Whether a message was seen. Zeros before the first one are padding.
     has_message: bool,
 }
 

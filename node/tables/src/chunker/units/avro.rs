@@ -1,26 +1,28 @@
+//! Finds the boundaries of Avro blocks.
+
 use super::{HEAD_BYTES_MAX, Step, Units};
 
-/// The blocks of an Avro file (Avro 1.12, "Object Container Files"): a head
-/// that ends in a marker, then blocks that say how long they are, each
-/// followed by the marker.
+/// Walks the blocks of an Avro file (Avro 1.12, "Object Container Files").
+///
+/// The header ends in a sync marker. Each block gives its length and is followed by the marker.
 #[derive(Debug, Default)]
 pub(crate) struct Avro {
     marker: Option<[u8; MARKER_BYTES]>,
-    /// The data of a block was passed, and its marker follows.
+    /// The walk has passed a block's data, and the sync marker is next.
     at_marker: bool,
 }
 
 const MAGIC: &[u8] = b"Obj\x01";
 const MARKER_BYTES: usize = 16;
 
-/// Why something does not read.
+/// The reason why parsing stopped.
 enum Trouble {
-    /// It takes so many bytes, or more.
+    /// Parsing needs at least this many bytes.
     Short(usize),
     Bad,
 }
 
-/// Reads what stands one after the other.
+/// Reads Avro values in sequence.
 struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
@@ -34,7 +36,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// A number in zigzag code, of ten bytes at most.
+    /// Reads a zigzag varint of at most ten bytes.
     fn long(&mut self) -> Result<i64, Trouble> {
         let mut number = 0u64;
         for shift in (0..64).step_by(7) {
@@ -51,7 +53,7 @@ impl<'a> Reader<'a> {
         u64::try_from(self.long()?).map_err(|_| Trouble::Bad)
     }
 
-    /// The head: magic, a map of bytes, and the marker.
+    /// Reads the header (magic, metadata map, sync marker) and returns the marker.
     fn head(&mut self) -> Result<[u8; MARKER_BYTES], Trouble> {
         if !self.bytes.iter().zip(MAGIC).all(|(byte, magic)| byte == magic) {
             return Err(Trouble::Bad);
@@ -60,7 +62,7 @@ impl<'a> Reader<'a> {
         loop {
             let entries = self.long()?;
             if entries < 0 {
-                // How many bytes they are is said too.
+                // A negative count is followed by the entries' size in bytes.
                 self.length()?;
             }
             for _ in 0..entries.unsigned_abs() {
@@ -75,7 +77,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The length of a block's data.
+    /// Reads a block's header and returns the length of its data.
     fn block(&mut self) -> Result<u64, Trouble> {
         self.length()?;
         self.length()
@@ -116,8 +118,8 @@ impl Units for Avro {
     }
 }
 
-/// The length of the head that a file begins with, or of the block and its
-/// marker that are next in it; `None` where there is only a part of it.
+/// Returns the length of the file header (`is_head`), or of the next block with its sync marker. Returns `None` if
+/// `bytes` holds only part of it.
 pub(crate) fn avro_bytes(bytes: &[u8], is_head: bool) -> Result<Option<usize>, &'static str> {
     let mut reader = Reader { bytes, at: 0 };
     let read = match is_head {

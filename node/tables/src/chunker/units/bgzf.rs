@@ -1,20 +1,22 @@
+//! Finds the boundaries of BGZF members.
+
 use super::{Step, Units, number};
 
-/// The members of a BGZF file (SAM specification, section 4.1): gzip whose
-/// members of at most 64 KiB say in an extra field how long they are.
+/// Walks the members of a BGZF file (SAM specification, section 4.1). BGZF is gzip whose members, of at most 64 KiB,
+/// give their length in an extra field.
 ///
-/// Of other gzip a member's end is known only once it is inflated, and its
-/// beginning is three bytes that stand anywhere: it is not cut by members.
+/// Other gzip is not cut by members: a member's end is known only after inflating it, and its three magic bytes can
+/// occur anywhere.
 #[derive(Debug)]
 pub(crate) struct Bgzf;
 
-/// Magic, deflate, and the flag of extra fields alone.
+/// The gzip magic, the deflate method, and only the flag for extra fields.
 const MAGIC: [u8; 4] = [0x1f, 0x8b, 8, 4];
 
-/// The head up to the extra fields.
+/// The length of the header before the extra fields.
 const FIXED_BYTES: usize = 12;
 
-/// Head, the fewest bytes of deflate, checksum and length.
+/// The shortest member: header, shortest deflate stream, checksum and length.
 const MEMBER_BYTES_MIN: u32 = 28;
 
 impl Units for Bgzf {

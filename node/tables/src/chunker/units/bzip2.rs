@@ -1,10 +1,13 @@
+//! Finds the boundaries of bzip2 streams.
+
 use memchr::memmem;
 
 use super::{Step, Units};
 
-/// The streams of a bzip2 file, of which parallel compressors make many. None
-/// says how long it is, but each begins at a byte with ten that stand nowhere
-/// else but by a chance of 2⁻⁷⁶ for each byte.
+/// Walks the streams of a bzip2 file; parallel compressors write many.
+///
+/// A stream does not give its length, but starts with a byte-aligned signature of ten bytes. The signature occurs by
+/// chance with probability 2⁻⁷⁶ per byte.
 #[derive(Debug, Default)]
 pub(crate) struct Bzip2 {
     is_within: bool,
@@ -12,7 +15,7 @@ pub(crate) struct Bzip2 {
 
 const HEAD_BYTES: usize = 10;
 
-/// Of the first block; or of the end, where a stream has none.
+/// The magic of a stream's first block, and that of the end of an empty stream.
 const BLOCKS: [&[u8]; 2] = [b"1AY&SY", b"\x17\x72\x45\x38\x50\x90"];
 
 fn begins(bytes: &[u8]) -> bool {
@@ -37,8 +40,8 @@ impl Units for Bzip2 {
             self.is_within = false;
             return Step::End(next as u64);
         }
-        // No head begins up to ten bytes before the end; the last of these stay, so that where
-        // it has come to is known to be within.
+        // No header starts earlier than ten bytes before the end. Keep those ten, so that the position reached is known
+        // to be inside the stream.
         match bytes.len() - HEAD_BYTES {
             0 => Step::Need(HEAD_BYTES + 1),
             within => Step::Within(within as u64),

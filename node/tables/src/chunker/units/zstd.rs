@@ -1,10 +1,12 @@
+//! Finds the boundaries of zstd frames.
+
 use super::{Step, Units, number};
 
-/// The frames of a zstd file (RFC 8878, section 3.1): each a row of blocks
-/// that say how long they are, the last one that it is the last.
+/// Walks the frames of a zstd file (RFC 8878, section 3.1). Each block of a frame gives its length and whether it is
+/// the last.
 #[derive(Debug, Default)]
 pub(crate) struct Zstd {
-    /// The frame that it is in, if any.
+    /// The current frame, if any.
     frame: Option<Frame>,
 }
 
@@ -14,7 +16,7 @@ struct Frame {
 }
 
 const MAGIC: u32 = 0xfd2f_b528;
-/// Sixteen magics of frames that decoders skip.
+/// The common prefix of the sixteen magics of skippable frames.
 const SKIPPED: u32 = 0x0184_d2a5;
 
 impl Zstd {

@@ -1,9 +1,8 @@
-//! Statistics of Parquet files, without those that may be wrong.
+//! Removes Parquet statistics that may be wrong.
 //!
-//! Writers leave NaN out of the least and greatest value of a column, though
-//! it is greater than all others to a query. Old ones compared text and
-//! unsigned numbers as if they were signed. Row groups would be passed over,
-//! and greatest values given, that are not.
+//! Writers leave NaN out of a column's minimum and maximum, though queries order it above all other values. Old writers
+//! compared text and unsigned numbers as signed. Trusting those bounds would skip matching row groups and return wrong
+//! maxima.
 
 use std::any::Any;
 use std::collections::HashSet;
@@ -36,13 +35,12 @@ use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
 
-/// Reads Parquet files by DataFusion's reader, which believes all statistics
-/// that it is shown.
+/// Wraps DataFusion's Parquet readers, which trust all statistics, so that they see only sanitized ones.
 #[derive(Debug)]
 pub(crate) struct SanitizingReaderFactory(CachedParquetFileReaderFactory);
 
 impl SanitizingReaderFactory {
-    /// Readers of the plan's pinned files, with the footers that others have read.
+    /// Makes a factory for the plan's snapshots that shares the footer cache.
     pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
         let footers = env.cache_manager.get_file_metadata_cache();
         Ok(Self(CachedParquetFileReaderFactory::new(env.object_store(url)?, footers)))
@@ -80,8 +78,8 @@ impl AsyncFileReader for SanitizingReader {
     }
 }
 
-/// A plan that was decoded, whose Parquet scans believe no more than those of
-/// the planner did: how files are read is no part of a plan's encoding.
+/// Makes the Parquet scans of a decoded plan sanitize statistics, as the planner's did. A plan's encoding does not
+/// include its reader factory.
 pub fn with_sanitized_statistics(
     plan: Arc<dyn ExecutionPlan>,
     context: &TaskContext,
@@ -102,7 +100,7 @@ pub fn with_sanitized_statistics(
     .data()
 }
 
-/// The metadata, in which columns whose least and greatest values may be wrong have none.
+/// Removes the minimum and maximum from the columns where they may be wrong.
 pub(super) fn believed(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<ParquetMetaData>> {
     if !metadata.row_groups().iter().any(|group| group.columns().iter().any(is_doubted)) {
         return Ok(metadata);
@@ -122,12 +120,11 @@ pub(super) fn believed(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<Parq
     Ok(Arc::new(builder.set_row_groups(groups).set_page_index(pages).build()))
 }
 
-/// Where the pages of a file lie, and the least and greatest values of those
-/// whose column is not doubted.
+/// A page index that keeps all page offsets, but hides the bounds of untrusted columns.
 #[derive(Debug)]
 struct SanitizedPageIndex {
     all: Arc<dyn PageIndexProvider>,
-    /// Row groups and columns.
+    /// The untrusted columns, as pairs of row group and column.
     doubted: HashSet<(usize, usize)>,
 }
 

@@ -1,4 +1,4 @@
-//! What the footers of a table's files tell of its columns.
+//! Merges the statistics in the footers of a table's files.
 
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::common::stats::Precision;
@@ -7,16 +7,16 @@ use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 
 use super::ParquetFile;
 
-/// Whole numbers up to this are exact as a `DOUBLE`.
+/// Integers up to this are exact as a `DOUBLE`.
 const EXACT_DOUBLE_MAX: i128 = 1 << 53;
 
-/// The statistics of a table of these columns.
+/// Computes a table's statistics.
 ///
-/// Each file's are read by its own schema, and then become those of the
-/// table's types: by any other schema its values would count as missing.
+/// Each file's statistics are read with its own schema and then cast to the table's types. With any other schema, its
+/// values would count as missing.
 pub(super) fn of_table(files: &[ParquetFile], table: &Schema) -> DfResult<Statistics> {
     let mut merged = Statistics::new_unknown(table).with_num_rows(Precision::Exact(0));
-    // Whether a file before has any value of a column.
+    // Whether an earlier file has a value in each column.
     let mut has_values = vec![false; table.fields().len()];
     for (at, file) in files.iter().enumerate() {
         let own = DFParquetMetadata::statistics_from_parquet_metadata(&file.metadata, &file.schema)?;
@@ -24,7 +24,7 @@ pub(super) fn of_table(files: &[ParquetFile], table: &Schema) -> DfResult<Statis
             merged.column_statistics.iter_mut().zip(table.fields()).zip(&mut has_values)
         {
             let its = of_column(&own, &file.schema, field);
-            // A file that has no value tells nothing of the least and the greatest.
+            // A file with only NULLs does not affect the minimum and maximum.
             if own.num_rows != its.null_count {
                 (column.min_value, column.max_value) = match *has_values {
                     true => (column.min_value.min(&its.min_value), column.max_value.max(&its.max_value)),
@@ -47,14 +47,14 @@ pub(super) fn of_table(files: &[ParquetFile], table: &Schema) -> DfResult<Statis
     Ok(merged)
 }
 
-/// Of one file's column, as the table has it.
+/// Returns the statistics of one file's column, in the table's type.
 fn of_column(own: &Statistics, schema: &SchemaRef, field: &Field) -> ColumnStatistics {
     let Some((at, its)) = schema.column_with_name(field.name()) else {
         return ColumnStatistics::new_unknown().with_null_count(own.num_rows).with_byte_size(Precision::Exact(0));
     };
     let column = &own.column_statistics[at];
     if its.data_type().is_nested() {
-        // Parquet has statistics of their leaves alone.
+        // Parquet has statistics only for the leaves of a nested column.
         return ColumnStatistics::new_unknown().with_byte_size(column.byte_size);
     }
     let bound = |bound: &Precision<ScalarValue>| match bound.get_value() {
@@ -70,8 +70,7 @@ fn of_column(own: &Statistics, schema: &SchemaRef, field: &Field) -> ColumnStati
     }
 }
 
-/// A whole number of a file that the table's column, a `DOUBLE`, would round:
-/// the file, the column and the number.
+/// Finds an integer that the table's `DOUBLE` column would round. Returns the file, the column and the number.
 pub(super) fn rounded<'a>(files: &'a [ParquetFile], table: &'a Schema) -> DfResult<Option<(usize, &'a str, i128)>> {
     let doubles: Vec<&Field> =
         table.fields().iter().map(AsRef::as_ref).filter(|field| *field.data_type() == DataType::Float64).collect();
