@@ -18,8 +18,8 @@ pub(crate) use columns::{Column, column};
 pub(crate) use options::ColumnRef;
 pub use options::Options;
 pub(crate) use records::{Records, line_of};
-pub use sniffer::{Complaint, HEAD_BYTES, Head, separator};
-pub(crate) use values::{Spelling, shown, type_name};
+pub use sniffer::{HEAD_BYTES, SniffError, SniffedHeader, separator};
+pub(crate) use values::{ValueFormats, shorten_value, type_name};
 
 /// The CSV dialect of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub struct Dialect {
     pub comment: Option<u8>,
     /// The number of bytes before the first row: the preamble and the header.
     pub skipped_bytes: u64,
-    pub(crate) spelling: Spelling,
+    pub(crate) spelling: ValueFormats,
     /// Values that are NULL, besides the empty one.
     pub nulls: Vec<String>,
     /// A space follows every delimiter and is not part of the value.
@@ -51,7 +51,7 @@ impl Dialect {
             escape: None,
             comment: None,
             skipped_bytes: 0,
-            spelling: Spelling::default(),
+            spelling: ValueFormats::default(),
             nulls: Vec::new(),
             is_spaced: false,
             pads: false,

@@ -89,7 +89,7 @@ impl OpenTable {
         if paths.fields.is_empty() {
             return self;
         }
-        let schema = paths.behind(&self.schema);
+        let schema = paths.append_to(&self.schema);
         let in_files = schema.fields().len() - paths.fields.len();
         let column = |(at, field): (usize, &FieldRef)| match self.schema.column_with_name(field.name()) {
             Some((its, _)) if at < in_files => self.statistics.column_statistics[its].clone(),

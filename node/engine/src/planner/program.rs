@@ -98,7 +98,7 @@ impl Planner {
         let plan = request.steps(input, reducers).map_err(planning_error)?;
         let context =
             PlanningContext { planner: self, state, store, snapshots, planning, title: title_of(&request.job.title()) };
-        context.cut_into_job(plan, false).map_err(|obstacle| match obstacle {
+        context.cut_into_job(plan, false).map_err(|fallback| match fallback {
             Fallback::Failed(error) => error,
             Fallback::SingleTask(why) => Error::bug(format!("the plan of a program cannot be cut: {why}")),
         })

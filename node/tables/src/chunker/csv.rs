@@ -1,7 +1,7 @@
 //! Finds cuts in CSV files.
 
 use super::CutLimits;
-use super::scan::{Rule, Scan, Seek};
+use super::scan::{FindCut, Rule, Scan};
 use crate::csv::{HEAD_BYTES, separator};
 
 /// Finds cuts in a CSV file, after sniffing the delimiter from its first bytes.
@@ -17,7 +17,7 @@ impl CsvScan {
     }
 }
 
-impl Seek for CsvScan {
+impl FindCut for CsvScan {
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize> {
         if self.scan.is_none() && (at_end || bytes.len() >= HEAD_BYTES) {
             let rule = Rule::Csv { delimiter: separator(&self.name, bytes, at_end) };

@@ -58,7 +58,7 @@ impl ParquetCutter {
     }
 
     /// Returns the remaining cuts. The first call plans them, and needs the whole file.
-    fn giving_out(&mut self) -> Result<&mut VecDeque<Range<u64>>> {
+    fn remaining_cuts(&mut self) -> Result<&mut VecDeque<Range<u64>>> {
         if let State::TakingIn = self.state {
             let cuts = if self.spool.len() == 0 { VecDeque::new() } else { self.plan()? };
             self.state = State::GivingOut(cuts);
@@ -176,7 +176,7 @@ impl Cutter for ParquetCutter {
             }
             return cutter.finish_some();
         }
-        match self.giving_out()?.pop_front() {
+        match self.remaining_cuts()?.pop_front() {
             Some(cut) => Ok(vec![self.spool.read(cut.start, cut.end)?]),
             None => Ok(Vec::new()),
         }

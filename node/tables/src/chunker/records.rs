@@ -5,7 +5,7 @@ use shoal_ports::{Cut, Cutter};
 use shoal_types::Result;
 
 use super::CutLimits;
-use super::scan::Seek;
+use super::scan::FindCut;
 
 /// Cuts a stream whose record boundaries can be found in one pass.
 ///
@@ -17,7 +17,7 @@ pub(super) struct RecordCutter<S> {
     buffer: BytesMut,
 }
 
-impl<S: Seek> RecordCutter<S> {
+impl<S: FindCut> RecordCutter<S> {
     /// Input is consumed in steps of this size, so that a piece of many gigabytes is not copied whole.
     const STEP_BYTES: usize = 1 << 20;
 
@@ -42,7 +42,7 @@ impl<S: Seek> RecordCutter<S> {
     }
 }
 
-impl<S: Seek> Cutter for RecordCutter<S> {
+impl<S: FindCut> Cutter for RecordCutter<S> {
     fn push(&mut self, mut bytes: Bytes) -> Result<Vec<Cut>> {
         let mut cuts = Vec::new();
         while !bytes.is_empty() {

@@ -29,7 +29,7 @@ pub(super) fn ends_record(rule: Rule, bytes: &[u8]) -> bool {
 }
 
 /// Finds the next cut in the bytes since the last one.
-pub(super) trait Seek: Send {
+pub(super) trait FindCut: Send {
     /// Returns where to cut `bytes`, which extend those of the last call. Returns `None` if that depends on later
     /// input, or if the input has ended and is one chunk.
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize>;
@@ -40,7 +40,7 @@ pub(super) trait Seek: Send {
 
 /// The known record boundaries on either side of the target.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Ends {
+pub(super) struct NearestBoundaries {
     /// The last boundary between the minimum and the target.
     pub(super) before: Option<usize>,
     /// The first boundary past the target.
@@ -49,27 +49,29 @@ pub(super) struct Ends {
 
 /// The decision whether and where to cut.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Choice {
+pub(super) enum CutDecision {
     Cut(usize),
     Wait,
     /// No record ends within the maximum size.
     Force,
 }
 
-impl Ends {
+impl NearestBoundaries {
     /// Chooses the boundary nearest the target. There are `len` bytes, and all boundaries up to `seen` are known.
-    pub(super) fn choose(self, limits: CutLimits, seen: usize, len: usize, at_end: bool) -> Choice {
+    pub(super) fn choose(self, limits: CutLimits, seen: usize, len: usize, at_end: bool) -> CutDecision {
         let CutLimits { target_bytes: target, max_bytes: max, .. } = limits;
         let after = self.after.filter(|after| *after <= max);
         let whole = (at_end && len > target && len <= max).then_some(len);
-        let wait_until = |is_known: bool, choice| if is_known { choice } else { Choice::Wait };
+        let wait_until = |is_known: bool, choice| if is_known { choice } else { CutDecision::Wait };
         match (self.before, after.or(whole)) {
-            (Some(before), Some(after)) => Choice::Cut(if target - before <= after - target { before } else { after }),
+            (Some(before), Some(after)) => {
+                CutDecision::Cut(if target - before <= after - target { before } else { after })
+            }
             // Any later boundary is farther from the target.
-            (Some(before), None) if at_end && len > target => Choice::Cut(before),
-            (Some(before), None) => wait_until(seen >= max.min(2 * target - before), Choice::Cut(before)),
-            (None, Some(after)) => Choice::Cut(after),
-            (None, None) => wait_until(seen >= max || len > max && at_end, Choice::Force),
+            (Some(before), None) if at_end && len > target => CutDecision::Cut(before),
+            (Some(before), None) => wait_until(seen >= max.min(2 * target - before), CutDecision::Cut(before)),
+            (None, Some(after)) => CutDecision::Cut(after),
+            (None, None) => wait_until(seen >= max || len > max && at_end, CutDecision::Force),
         }
     }
 }
@@ -86,18 +88,18 @@ pub(super) struct Scan {
     /// The number of bytes scanned.
     seen: usize,
     in_quotes: bool,
-    ends: Ends,
+    ends: NearestBoundaries,
 }
 
-impl Seek for Scan {
+impl FindCut for Scan {
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize> {
         if self.ends.after.is_none() {
             self.advance(bytes);
         }
         match self.ends.choose(self.limits, self.seen, bytes.len(), at_end) {
-            Choice::Cut(at) => Some(at),
-            Choice::Wait => None,
-            Choice::Force => Some(self.forced(bytes)),
+            CutDecision::Cut(at) => Some(at),
+            CutDecision::Wait => None,
+            CutDecision::Force => Some(self.force_cut(bytes)),
         }
     }
 
@@ -108,11 +110,11 @@ impl Seek for Scan {
 
 impl Scan {
     pub(super) fn new(rule: Rule, limits: CutLimits) -> Self {
-        Self { rule, limits, at_start: true, seen: 0, in_quotes: false, ends: Ends::default() }
+        Self { rule, limits, at_start: true, seen: 0, in_quotes: false, ends: NearestBoundaries::default() }
     }
 
     /// Picks a cut when no record ends within the maximum size.
-    fn forced(&self, bytes: &[u8]) -> usize {
+    fn force_cut(&self, bytes: &[u8]) -> usize {
         let max = self.limits.max_bytes.min(bytes.len());
         match self.rule {
             Rule::Anywhere | Rule::Lines => max,

@@ -68,7 +68,7 @@ impl Spool {
     pub(super) fn parquet_footer(&mut self) -> Result<ParquetMetaData, ParquetError> {
         let reader = ParquetMetaDataReader::new();
         match &mut self.place {
-            Place::Memory(memory) => lent(memory, |bytes| reader.parse_and_finish(bytes)),
+            Place::Memory(memory) => lend_bytes(memory, |bytes| reader.parse_and_finish(bytes)),
             Place::File(file) => reader.parse_and_finish(file),
         }
     }
@@ -76,7 +76,7 @@ impl Spool {
 
 /// Lends the buffer to `read` as shared bytes. Restores it even after a panic, because a file that turns out not to be
 /// Parquet must still be stored.
-fn lent<T>(memory: &mut BytesMut, read: impl FnOnce(&Bytes) -> T) -> T {
+fn lend_bytes<T>(memory: &mut BytesMut, read: impl FnOnce(&Bytes) -> T) -> T {
     let bytes = std::mem::take(memory).freeze();
     let answer = catch_unwind(AssertUnwindSafe(|| read(&bytes)));
     *memory = bytes.try_into_mut().unwrap_or_else(|bytes| BytesMut::from(&bytes[..]));
@@ -100,7 +100,7 @@ mod tests {
         let mut spool = Spool::new(100);
         spool.push(b"PAR1 or so").unwrap();
         let Place::Memory(memory) = &mut spool.place else { panic!("it is small") };
-        let caught = catch_unwind(AssertUnwindSafe(|| lent(memory, |_| resume_unwind(Box::new("odd")))));
+        let caught = catch_unwind(AssertUnwindSafe(|| lend_bytes(memory, |_| resume_unwind(Box::new("odd")))));
         assert!(caught.is_err());
         assert_eq!(spool.read(0, 4).unwrap(), "PAR1");
     }

@@ -7,7 +7,7 @@ mod bzip2;
 mod zstd;
 
 use super::CutLimits;
-use super::scan::{Choice, Ends, Seek};
+use super::scan::{CutDecision, FindCut, NearestBoundaries};
 
 pub(super) use self::arrow::Arrow;
 pub(super) use self::avro::Avro;
@@ -56,12 +56,21 @@ pub(super) struct UnitScan<U> {
     /// The number of bytes that the next step needs.
     needed: usize,
     is_lost: bool,
-    ends: Ends,
+    ends: NearestBoundaries,
 }
 
 impl<U: Units> UnitScan<U> {
     pub(super) fn new(units: U, limits: CutLimits) -> Self {
-        Self { units, limits, seen: 0, ahead: 0, ends_ahead: false, needed: 0, is_lost: false, ends: Ends::default() }
+        Self {
+            units,
+            limits,
+            seen: 0,
+            ahead: 0,
+            ends_ahead: false,
+            needed: 0,
+            is_lost: false,
+            ends: NearestBoundaries::default(),
+        }
     }
 
     fn advance(&mut self, bytes: &[u8], at_end: bool) {
@@ -114,7 +123,7 @@ impl<U: Units> UnitScan<U> {
         self.limits.target_bytes.max(self.seen + 1)
     }
 
-    fn plainly(&mut self, len: usize) {
+    fn note_plain_cut(&mut self, len: usize) {
         let plain = self.plain();
         if plain > self.limits.target_bytes {
             self.ends.after.get_or_insert(plain);
@@ -124,23 +133,23 @@ impl<U: Units> UnitScan<U> {
     }
 }
 
-impl<U: Units> Seek for UnitScan<U> {
+impl<U: Units> FindCut for UnitScan<U> {
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize> {
         self.advance(bytes, at_end);
         let mut seen = self.seen;
         if self.is_lost {
-            self.plainly(bytes.len());
+            self.note_plain_cut(bytes.len());
             seen = bytes.len();
         }
         match self.ends.choose(self.limits, seen, bytes.len(), at_end) {
-            Choice::Cut(at) => Some(at),
-            Choice::Wait => None,
-            Choice::Force => Some(self.limits.max_bytes.min(bytes.len())),
+            CutDecision::Cut(at) => Some(at),
+            CutDecision::Wait => None,
+            CutDecision::Force => Some(self.limits.max_bytes.min(bytes.len())),
         }
     }
 
     fn restart(&mut self, at: usize) {
-        let Ends { before, after } = std::mem::take(&mut self.ends);
+        let NearestBoundaries { before, after } = std::mem::take(&mut self.ends);
         let is_plain = self.is_lost && at == self.plain();
         if !is_plain && (before == Some(at) || after == Some(at)) {
             // Walk the rest again, since only one of its boundaries was kept.

@@ -38,10 +38,10 @@ pub(crate) fn column(
             Err(row) => Column::Misfit { row },
         },
         DataType::Int64 => {
-            fields.primitive::<Int64Type>(data_type, |text| values::integer(&values::ungrouped(text, spelling)))
+            fields.primitive::<Int64Type>(data_type, |text| values::integer(&values::strip_thousands(text, spelling)))
         }
         DataType::Float64 => fields.primitive::<Float64Type>(data_type, |text| {
-            values::float(&values::ungrouped(text, spelling), spelling.decimal)
+            values::float(&values::strip_thousands(text, spelling), spelling.decimal)
         }),
         DataType::Date32 => fields.primitive::<Date32Type>(data_type, |text| values::date(text, spelling)),
         DataType::Timestamp(unit, None) => match unit {

@@ -6,14 +6,14 @@ use super::Dialect;
 
 /// The special characters needed to find quoted empty strings.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Empties {
+pub(super) struct QuoteSyntax {
     pub quote: u8,
     escape: Option<u8>,
     delimiter: u8,
     comment: Option<u8>,
 }
 
-impl Empties {
+impl QuoteSyntax {
     /// Returns `None` if quoting is off, or if `nullstr` includes the empty string.
     pub(super) fn of(dialect: &Dialect) -> Option<Self> {
         let Dialect { quote, escape, delimiter, comment, nulls, .. } = dialect;
@@ -23,7 +23,7 @@ impl Empties {
 }
 
 /// Calls `found` with the index of each field of the raw record that is a quoted empty string.
-pub(super) fn empty_in_quotes(mut record: &[u8], signs: Empties, found: &mut impl FnMut(usize)) {
+pub(super) fn empty_in_quotes(mut record: &[u8], signs: QuoteSyntax, found: &mut impl FnMut(usize)) {
     // Skip blank lines and comments before the record.
     while let Some(first) = record.first() {
         record = if matches!(first, b'\n' | b'\r') {
@@ -51,7 +51,7 @@ pub(super) fn empty_in_quotes(mut record: &[u8], signs: Empties, found: &mut imp
 }
 
 /// Returns the number of bytes before the closing quote.
-fn quoted_bytes(text: &[u8], signs: Empties) -> usize {
+fn quoted_bytes(text: &[u8], signs: QuoteSyntax) -> usize {
     let mut at = 0;
     while let Some(byte) = text.get(at) {
         let is_doubled = *byte == signs.quote && text.get(at + 1) == Some(&signs.quote);
@@ -71,7 +71,7 @@ mod tests {
     fn check(record: &str, expected: &[usize]) {
         let mut found = Vec::new();
         let dialect = Dialect { comment: Some(b'#'), escape: Some(b'\\'), ..Dialect::new(b',') };
-        empty_in_quotes(record.as_bytes(), Empties::of(&dialect).unwrap(), &mut |field| found.push(field));
+        empty_in_quotes(record.as_bytes(), QuoteSyntax::of(&dialect).unwrap(), &mut |field| found.push(field));
         assert_eq!(found, expected, "{record}");
     }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::values::Decimal;
-use super::{Dialect, Spelling};
+use super::{Dialect, ValueFormats};
 
 /// The CSV options that a query gives, as in `read_csv('…', delim => ';')`.
 ///
@@ -51,7 +51,7 @@ impl Options {
             escape: self.escape,
             comment: self.comment,
             skipped_bytes: 0,
-            spelling: Spelling {
+            spelling: ValueFormats {
                 decimal: self.decimal.unwrap_or_default(),
                 thousands: self.thousands,
                 date: self.date.clone(),

@@ -7,7 +7,7 @@ use memchr::memmem;
 use shoal_arrow::batches::BATCH_ROWS;
 
 use super::Dialect;
-use super::empties::{Empties, empty_in_quotes};
+use super::empties::{QuoteSyntax, empty_in_quotes};
 
 /// The buffer of field ends grows by at least this many entries.
 const FIELDS_STEP: usize = 1 << 10;
@@ -26,7 +26,7 @@ pub(crate) struct Records {
     /// The start in `ends` and `data` of each complete record, and of the next one.
     starts: Vec<(usize, usize)>,
     /// Set if quoted empty strings differ from NULL. `quoted` then lists those fields.
-    empties: Option<Empties>,
+    empties: Option<QuoteSyntax>,
     quoted: Vec<usize>,
     /// The raw bytes of the incomplete record.
     unended: Vec<u8>,
@@ -48,7 +48,7 @@ impl Records {
             ends: Vec::new(),
             ends_len: 0,
             starts: vec![(0, 0)],
-            empties: Empties::of(dialect),
+            empties: QuoteSyntax::of(dialect),
             quoted: Vec::new(),
             unended: Vec::new(),
         }

@@ -3,8 +3,8 @@
 use arrow::datatypes::DataType;
 use shoal_types::Format;
 
-use super::values::{Decimal, float, holds, may_be_thousands, widened};
-use super::{Dialect, Options, Records, Spelling};
+use super::values::{Decimal, float, holds, may_be_thousands, widen_to_hold};
+use super::{Dialect, Options, Records, ValueFormats};
 
 /// The delimiter is sniffed from this many bytes. The cutter and the reader sniff the same bytes, so they agree.
 pub const HEAD_BYTES: usize = 64 << 10;
@@ -16,7 +16,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
-pub struct Head {
+pub struct SniffedHeader {
     pub dialect: Dialect,
     /// The names as written. They are empty strings if the file has no header.
     pub names: Vec<String>,
@@ -25,7 +25,7 @@ pub struct Head {
 
 /// The reason why sniffing failed, and the remedy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Complaint {
+pub struct SniffError {
     pub what: String,
     pub hint: String,
 }
@@ -38,26 +38,26 @@ pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
     let end = head.len().min(HEAD_BYTES - BYTE_ORDER_MARK.len() + mark);
     let is_whole = is_whole && end == head.len();
     let head = &head[mark..end];
-    let above = Above::of(head, 0, Some(b'#'));
-    above.separator.unwrap_or_else(|| guessed(Format::delimiter_of_name(name), &head[above.bytes..], is_whole))
+    let above = Preamble::of(head, 0, Some(b'#'));
+    above.separator.unwrap_or_else(|| guess_delimiter(Format::delimiter_of_name(name), &head[above.bytes..], is_whole))
 }
 
-impl Head {
+impl SniffedHeader {
     /// Sniffs the file whose first (or only) records are `text`. Uses `separator` unless the query gives another.
-    pub fn of(text: &[u8], separator: u8, told: &Options) -> Result<Self, Complaint> {
+    pub fn of(text: &[u8], separator: u8, told: &Options) -> Result<Self, SniffError> {
         if told.comment.is_some() && text.contains(&b'\r') && !text.contains(&b'\n') {
             // The parser ends a comment only at a newline, so it would drop all rows after one.
-            return Err(Complaint {
+            return Err(SniffError {
                 what: "its lines end in carriage returns alone, which does not go with 'comment'".into(),
                 hint: "leave the option out, or give the file newlines: tr '\\r' '\\n' < FILE".into(),
             });
         }
         let mut dialect = told.dialect(separator);
-        let above = Above::of(text, told.skipped_lines, dialect.comment.or(Some(b'#')));
+        let above = Preamble::of(text, told.skipped_lines, dialect.comment.or(Some(b'#')));
         let mut begin = above.bytes;
         if told.delimiter.is_none() && told.skipped_lines > 0 {
             // The delimiter was sniffed from lines that are skipped, so sniff it again.
-            dialect.delimiter = above.separator.unwrap_or_else(|| guessed(separator, &text[begin..], true));
+            dialect.delimiter = above.separator.unwrap_or_else(|| guess_delimiter(separator, &text[begin..], true));
         }
         let mut records = read(&dialect, &text[begin..]);
         // The preamble's last comment is the header if it has as many fields as the rows.
@@ -79,7 +79,7 @@ impl Head {
         let has_header = told.header.unwrap_or_else(|| !is_data(&records, &dialect.spelling));
         let width = common_width(&records);
         if has_header && told.header.is_none() && told.skipped_lines == 0 {
-            title(&records, width, text, begin, &dialect)?;
+            reject_title(&records, width, text, begin, &dialect)?;
         }
         let names = if has_header {
             let name = |name: &[u8]| String::from_utf8_lossy(name).trim().to_owned();
@@ -102,14 +102,14 @@ impl Head {
 
 /// The bytes before the header: a byte order mark, skipped lines, blank lines, `sep=;` and comments.
 #[derive(Debug, Default)]
-struct Above {
+struct Preamble {
     bytes: usize,
     separator: Option<u8>,
     /// The offset of the last comment, if it directly precedes the records.
     last_comment: Option<usize>,
 }
 
-impl Above {
+impl Preamble {
     fn of(text: &[u8], skipped_lines: usize, comment: Option<u8>) -> Self {
         let mut above = Self { bytes: if text.starts_with(BYTE_ORDER_MARK) { 3 } else { 0 }, ..Self::default() };
         for _ in 0..skipped_lines {
@@ -164,7 +164,7 @@ fn first_record_bytes(dialect: &Dialect, text: &[u8]) -> usize {
 }
 
 /// Picks the delimiter that gives the most records the same number of fields.
-fn guessed(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
+fn guess_delimiter(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
     let mut best = (0, by_name);
     for delimiter in [by_name, b';', b'\t', b'|', b','] {
         let records = first_records(&Dialect::new(delimiter), text, is_whole);
@@ -212,13 +212,13 @@ fn str_of(field: &[u8]) -> &str {
 }
 
 /// Infers each column's type from the records starting at `from`.
-fn types(records: &Records, from: usize, width: usize, spelling: &Spelling) -> Vec<DataType> {
+fn types(records: &Records, from: usize, width: usize, spelling: &ValueFormats) -> Vec<DataType> {
     let mut types = vec![DataType::Null; width];
     for record in from..records.len() {
         for (known, field) in types.iter_mut().zip(records.fields(record)) {
             let field = str_of(field);
             if !field.is_empty() && !holds(known, field, spelling) {
-                *known = widened(known, field, spelling);
+                *known = widen_to_hold(known, field, spelling);
             }
         }
     }
@@ -227,7 +227,7 @@ fn types(records: &Records, from: usize, width: usize, spelling: &Spelling) -> V
 
 /// Whether the first record is data rather than a header: all its values fit their columns, and at least one is not a
 /// plausible name.
-fn is_data(records: &Records, spelling: &Spelling) -> bool {
+fn is_data(records: &Records, spelling: &ValueFormats) -> bool {
     if records.len() < 2 {
         return false;
     }
@@ -247,7 +247,7 @@ fn is_data(records: &Records, spelling: &Spelling) -> bool {
     let has_years = |column| (1..records.len()).all(|record| is_year(str_of(records.field(record, column))));
     first.iter().zip(&below).enumerate().any(|(column, (field, known))| {
         !matches!(known, DataType::Null | DataType::Utf8View)
-            && match widened(&DataType::Null, field, spelling) {
+            && match widen_to_hold(&DataType::Null, field, spelling) {
                 DataType::Int64 => !counts && (!is_year(field) || has_years(column)),
                 DataType::Float64 | DataType::Date32 | DataType::Timestamp(..) => true,
                 _ => false,
@@ -286,7 +286,13 @@ fn decimal(records: &Records, delimiter: u8) -> Decimal {
 }
 
 /// Fails if a title line precedes the header and would be mistaken for it.
-fn title(records: &Records, width: usize, text: &[u8], begin: usize, dialect: &Dialect) -> Result<(), Complaint> {
+fn reject_title(
+    records: &Records,
+    width: usize,
+    text: &[u8],
+    begin: usize,
+    dialect: &Dialect,
+) -> Result<(), SniffError> {
     let named = |record: usize| records.fields(record).filter(|name| !name.trim_ascii().is_empty()).count();
     let is_narrow = records.width(0) < width && records.width(0) == 1;
     let is_alone = records.width(0) == width && named(0) < width && records.len() > 2;
@@ -313,7 +319,7 @@ fn title(records: &Records, width: usize, text: &[u8], begin: usize, dialect: &D
     let newlines = memchr::memchr_iter(b'\n', &text[..above]).count();
     let lines = if newlines == 0 { memchr::memchr_iter(b'\r', &text[..above]).count() } else { newlines };
     let title = String::from_utf8_lossy(records.field(0, 0)).trim().to_owned();
-    Err(Complaint {
+    Err(SniffError {
         what: format!("it begins with '{title}', which looks like a title above the line that names the columns"),
         hint: format!("say how many lines to skip: read_csv('…', skip => {lines})"),
     })
@@ -323,8 +329,8 @@ fn title(records: &Records, width: usize, text: &[u8], begin: usize, dialect: &D
 mod tests {
     use super::*;
 
-    fn of(text: &str) -> Result<Head, Complaint> {
-        Head::of(text.as_bytes(), separator("x.csv", text.as_bytes(), true), &Options::default())
+    fn of(text: &str) -> Result<SniffedHeader, SniffError> {
+        SniffedHeader::of(text.as_bytes(), separator("x.csv", text.as_bytes(), true), &Options::default())
     }
 
     fn check(text: &str, delimiter: char, names: &[&str], rest: &str) {
@@ -361,8 +367,8 @@ mod tests {
     #[test]
     fn comments_are_refused_where_they_would_take_the_rows_behind_them() {
         let told = Options { comment: Some(b'#'), ..Options::default() };
-        assert!(Head::of(b"a,b\r1,2\r#x\r3,4\r", b',', &told).unwrap_err().what.contains("carriage returns"));
-        assert!(Head::of(b"a,b\r\n1,2\r\n#x\r\n3,4\r\n", b',', &told).is_ok());
+        assert!(SniffedHeader::of(b"a,b\r1,2\r#x\r3,4\r", b',', &told).unwrap_err().what.contains("carriage returns"));
+        assert!(SniffedHeader::of(b"a,b\r\n1,2\r\n#x\r\n3,4\r\n", b',', &told).is_ok());
     }
 
     #[test]

@@ -16,7 +16,7 @@ const EXACT_FLOAT_MAX: u64 = 1 << 53;
 
 /// The formats of numbers, dates and timestamps in a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Spelling {
+pub(crate) struct ValueFormats {
     pub decimal: Decimal,
     /// The thousands separator, such as the point in `1.234,56`.
     pub thousands: Option<char>,
@@ -57,7 +57,7 @@ pub(crate) fn may_be_thousands(text: &str, mark: char) -> bool {
 const SHOWN_CHARS_MAX: usize = 60;
 
 /// Shortens a value for an error message.
-pub(crate) fn shown(text: &str) -> String {
+pub(crate) fn shorten_value(text: &str) -> String {
     match text.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
@@ -77,12 +77,12 @@ pub(crate) fn type_name(data_type: &DataType) -> String {
 }
 
 /// Whether `text` parses as `data_type` without loss.
-pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &Spelling) -> bool {
+pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &ValueFormats) -> bool {
     match data_type {
         DataType::Null => false,
         DataType::Boolean => boolean(text).is_some(),
-        DataType::Int64 => integer(&ungrouped(text, spelling)).is_some(),
-        DataType::Float64 => float(&ungrouped(text, spelling), spelling.decimal).is_some(),
+        DataType::Int64 => integer(&strip_thousands(text, spelling)).is_some(),
+        DataType::Float64 => float(&strip_thousands(text, spelling), spelling.decimal).is_some(),
         DataType::Date32 => date(text, spelling).is_some(),
         DataType::Timestamp(unit, None) => timestamp(text, *unit, spelling).is_some(),
         _ => true,
@@ -90,7 +90,7 @@ pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &Spelling) -> bo
 }
 
 /// Returns the narrowest type that holds both `text` and the values of `known`.
-pub(crate) fn widened(known: &DataType, text: &str, spelling: &Spelling) -> DataType {
+pub(crate) fn widen_to_hold(known: &DataType, text: &str, spelling: &ValueFormats) -> DataType {
     const GUESSES: [DataType; 6] = [
         DataType::Int64,
         DataType::Float64,
@@ -105,7 +105,7 @@ pub(crate) fn widened(known: &DataType, text: &str, spelling: &Spelling) -> Data
 }
 
 /// Removes the thousands separators from a number. Other text is unchanged.
-pub(crate) fn ungrouped<'a>(text: &'a str, spelling: &Spelling) -> Cow<'a, str> {
+pub(crate) fn strip_thousands<'a>(text: &'a str, spelling: &ValueFormats) -> Cow<'a, str> {
     let Some(mark) = spelling.thousands.filter(|mark| text.contains(*mark)) else { return Cow::Borrowed(text) };
     let whole = text.trim_ascii().split(spelling.decimal.byte()).next().unwrap_or_default();
     let mut groups = whole.strip_prefix('-').unwrap_or(whole).split(mark);
@@ -183,7 +183,7 @@ pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
 }
 
 /// Parses a date as days since 1970.
-pub(crate) fn date(text: &str, spelling: &Spelling) -> Option<i32> {
+pub(crate) fn date(text: &str, spelling: &ValueFormats) -> Option<i32> {
     let text = text.trim_ascii();
     let day = match &spelling.date {
         Some(format) => NaiveDate::parse_from_str(text, format).ok()?,
@@ -194,7 +194,7 @@ pub(crate) fn date(text: &str, spelling: &Spelling) -> Option<i32> {
 }
 
 /// Parses a date with an optional time and no offset, as `unit`s since 1970.
-pub(crate) fn timestamp(text: &str, unit: TimeUnit, spelling: &Spelling) -> Option<i64> {
+pub(crate) fn timestamp(text: &str, unit: TimeUnit, spelling: &ValueFormats) -> Option<i64> {
     let text = text.trim_ascii();
     let time = match &spelling.timestamp {
         Some(format) => NaiveDateTime::parse_from_str(text, format).ok(),
@@ -248,9 +248,9 @@ mod tests {
     use super::*;
 
     fn of(texts: &[&str]) -> DataType {
-        let spelling = Spelling::default();
+        let spelling = ValueFormats::default();
         let take = |known: DataType, text: &&str| {
-            if holds(&known, text, &spelling) { known } else { widened(&known, text, &spelling) }
+            if holds(&known, text, &spelling) { known } else { widen_to_hold(&known, text, &spelling) }
         };
         texts.iter().fold(DataType::Null, take)
     }
@@ -314,8 +314,11 @@ mod tests {
 
     #[test]
     fn days_and_times_are_read_by_the_format_that_was_named() {
-        let spelling =
-            Spelling { date: Some("%d/%m/%Y".into()), timestamp: Some("%d/%m/%Y %H:%M".into()), ..Spelling::default() };
+        let spelling = ValueFormats {
+            date: Some("%d/%m/%Y".into()),
+            timestamp: Some("%d/%m/%Y %H:%M".into()),
+            ..ValueFormats::default()
+        };
         assert_eq!(date("02/01/1970", &spelling), Some(1));
         assert_eq!(date("1970-01-02", &spelling), None);
         assert_eq!(timestamp("01/01/1970 00:01", TimeUnit::Second, &spelling), Some(60));
@@ -324,7 +327,7 @@ mod tests {
 
     #[test]
     fn thousands_are_grouped_as_was_told() {
-        let spelling = Spelling { decimal: Decimal::Comma, thousands: Some('.'), ..Spelling::default() };
+        let spelling = ValueFormats { decimal: Decimal::Comma, thousands: Some('.'), ..ValueFormats::default() };
         for (text, wanted) in [
             ("1.234,56", Some(1234.56)),
             ("-1.234.567", Some(-1_234_567.0)),
@@ -332,7 +335,7 @@ mod tests {
             ("1.23", None),
             ("1.2345", None),
         ] {
-            assert_eq!(float(&ungrouped(text, &spelling), spelling.decimal), wanted, "{text}");
+            assert_eq!(float(&strip_thousands(text, &spelling), spelling.decimal), wanted, "{text}");
         }
     }
 
@@ -359,7 +362,7 @@ mod tests {
             let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
             let found = of(&texts);
             for text in &texts {
-                prop_assert!(holds(&found, text, &Spelling::default()), "{:?} in {}", texts, found);
+                prop_assert!(holds(&found, text, &ValueFormats::default()), "{:?} in {}", texts, found);
             }
         }
     }

@@ -17,7 +17,7 @@ use arrow::error::ArrowError;
 
 use super::kind::float;
 use super::text::Peek;
-use super::{Kind, Text, Trouble};
+use super::{InferredType, JsonParser, JsonReadError};
 
 /// At most this many members may become columns after sampling. A file with more is refused.
 const NEW_MEMBERS_MAX: usize = 10_000;
@@ -42,23 +42,23 @@ enum Values {
     /// The concatenated bytes of the values, and the end of each.
     Text(Vec<u8>, Vec<i32>),
     List(FieldRef, Box<Column>, Vec<i32>),
-    Struct(Fields, Members),
+    Struct(Fields, MemberColumns),
 }
 
 /// Builds one column for each member of an object.
-pub(crate) struct Members {
+pub(crate) struct MemberColumns {
     names: Vec<String>,
     places: HashMap<String, usize>,
     columns: Vec<Column>,
     /// The column of the next member, if members come in column order.
     next: usize,
-    others: Others,
+    others: UnknownMembers,
 }
 
 /// The policy for members that have no column.
-enum Others {
+enum UnknownMembers {
     /// They are skipped, except that wanted ones are recorded in `found`.
-    Rows { wanted: NewMembers, found: IndexMap<String, Kind> },
+    Rows { wanted: NewMembers, found: IndexMap<String, InferredType> },
     /// The object is a misfit, so its column will be widened with the member.
     Misfit,
 }
@@ -106,7 +106,7 @@ impl Column {
             DataType::Decimal128(digits, 0) => Values::Decimals(Vec::new(), 10i128.pow(u32::from(*digits).min(38))),
             DataType::Float64 => Values::Floats(Vec::new()),
             DataType::List(items) => Values::List(Arc::clone(items), Box::new(Self::new(items.data_type())), vec![0]),
-            DataType::Struct(fields) => Values::Struct(fields.clone(), Members::within(fields)),
+            DataType::Struct(fields) => Values::Struct(fields.clone(), MemberColumns::within(fields)),
             // Other types come from the query, and are cast from text.
             _ => Values::Text(Vec::new(), vec![0]),
         };
@@ -152,12 +152,12 @@ impl Column {
     }
 
     /// Appends the next value of `text`. After an error the column may hold part of it, so truncate the column.
-    fn push(&mut self, text: &mut Text<'_>) -> Result<(), Trouble> {
+    fn push(&mut self, text: &mut JsonParser<'_>) -> Result<(), JsonReadError> {
         let peek = text.peek()?;
         self.push_at(text, peek)
     }
 
-    fn push_at(&mut self, text: &mut Text<'_>, peek: Peek) -> Result<(), Trouble> {
+    fn push_at(&mut self, text: &mut JsonParser<'_>, peek: Peek) -> Result<(), JsonReadError> {
         if peek == Peek::Null {
             text.null()?;
             self.push_null();
@@ -231,18 +231,18 @@ impl Column {
     }
 }
 
-impl Members {
+impl MemberColumns {
     /// Makes the top-level columns. Those for which `is_unseen` is true accept only nulls.
     pub(crate) fn of_rows(fields: &Fields, wanted: &NewMembers, is_unseen: impl Fn(&str) -> bool) -> Self {
-        Self::with(fields, Others::Rows { wanted: wanted.clone(), found: IndexMap::new() }, is_unseen)
+        Self::with(fields, UnknownMembers::Rows { wanted: wanted.clone(), found: IndexMap::new() }, is_unseen)
     }
 
     /// Makes the fields of a nested object.
     fn within(fields: &Fields) -> Self {
-        Self::with(fields, Others::Misfit, |_| false)
+        Self::with(fields, UnknownMembers::Misfit, |_| false)
     }
 
-    fn with(fields: &Fields, others: Others, is_unseen: impl Fn(&str) -> bool) -> Self {
+    fn with(fields: &Fields, others: UnknownMembers, is_unseen: impl Fn(&str) -> bool) -> Self {
         let names: Vec<String> = fields.iter().map(|field| field.name().clone()).collect();
         let places = names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
         let column = |field: &FieldRef| match is_unseen(field.name()) {
@@ -253,10 +253,10 @@ impl Members {
     }
 
     /// Returns the wanted members that were seen and have no column.
-    pub(crate) fn found(&self) -> impl Iterator<Item = (&str, &Kind)> {
+    pub(crate) fn found(&self) -> impl Iterator<Item = (&str, &InferredType)> {
         let found = match &self.others {
-            Others::Rows { found, .. } => Some(found),
-            Others::Misfit => None,
+            UnknownMembers::Rows { found, .. } => Some(found),
+            UnknownMembers::Misfit => None,
         };
         found.into_iter().flatten().map(|(name, kind)| (name.as_str(), kind))
     }
@@ -268,10 +268,10 @@ impl Members {
             *at
         } else {
             return match &mut self.others {
-                Others::Misfit => Place::Misfit,
-                Others::Rows { found, wanted } => match found.get_index_of(name) {
+                UnknownMembers::Misfit => Place::Misfit,
+                UnknownMembers::Rows { found, wanted } => match found.get_index_of(name) {
                     Some(at) => Place::New(at),
-                    None if wanted.has(name) => Place::New(found.insert_full(name.to_owned(), Kind::Null).0),
+                    None if wanted.has(name) => Place::New(found.insert_full(name.to_owned(), InferredType::Null).0),
                     None => Place::Nowhere,
                 },
             };
@@ -282,7 +282,7 @@ impl Members {
 
     /// Appends the next object as row `row`. Of two members with the same name, the last wins. After an error, truncate
     /// the columns.
-    pub(crate) fn push(&mut self, text: &mut Text<'_>, row: usize) -> Result<(), Trouble> {
+    pub(crate) fn push(&mut self, text: &mut JsonParser<'_>, row: usize) -> Result<(), JsonReadError> {
         self.next = 0;
         let mut next = text.object()?.map(|name| self.place(name));
         while let Some(place) = next {
@@ -293,9 +293,9 @@ impl Members {
                         column.truncate(row);
                     }
                     let start = text.at();
-                    column.push(text).map_err(|trouble| match trouble {
-                        Trouble::Misfit { value, .. } => Trouble::Misfit { value, column: at, at: start },
-                        syntax @ Trouble::Syntax { .. } => syntax,
+                    column.push(text).map_err(|read_error| match read_error {
+                        JsonReadError::Misfit { value, .. } => JsonReadError::Misfit { value, column: at, at: start },
+                        syntax @ JsonReadError::Syntax { .. } => syntax,
                     })?;
                 }
                 Place::New(at) => self.see_new(at, text)?,
@@ -308,14 +308,14 @@ impl Members {
         Ok(())
     }
 
-    fn see_new(&mut self, at: usize, text: &mut Text<'_>) -> Result<(), Trouble> {
-        let Others::Rows { found, .. } = &mut self.others else { return text.skip() };
+    fn see_new(&mut self, at: usize, text: &mut JsonParser<'_>) -> Result<(), JsonReadError> {
+        let UnknownMembers::Rows { found, .. } = &mut self.others else { return text.skip() };
         if at >= NEW_MEMBERS_MAX {
             let what = format!(
                 "its objects have more than {NEW_MEMBERS_MAX} different names; \
                  say which are columns: read_json('…', columns => {{'id': 'BIGINT'}})"
             );
-            return Err(Trouble::Syntax { what, at: text.at() });
+            return Err(JsonReadError::Syntax { what, at: text.at() });
         }
         found[at].see(text)
     }
@@ -331,10 +331,10 @@ impl Members {
     }
 }
 
-fn misfit(value: &str) -> Trouble {
-    Trouble::Misfit { value: value.into(), column: 0, at: 0 }
+fn misfit(value: &str) -> JsonReadError {
+    JsonReadError::Misfit { value: value.into(), column: 0, at: 0 }
 }
 
-fn end(at: usize) -> Result<i32, Trouble> {
-    i32::try_from(at).map_err(|_| Trouble::Syntax { what: "a batch of rows has more than 2 GiB".into(), at: 0 })
+fn end(at: usize) -> Result<i32, JsonReadError> {
+    i32::try_from(at).map_err(|_| JsonReadError::Syntax { what: "a batch of rows has more than 2 GiB".into(), at: 0 })
 }

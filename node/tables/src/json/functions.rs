@@ -11,19 +11,23 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 
 use super::text::Peek;
-use super::{Text, Trouble};
+use super::{JsonParser, JsonReadError};
 
 /// An error shows at most this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 60;
 
 pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
-    const ALL: [(What, &str, &[&str]); 6] = [
-        (What::Extract, JSON_EXTRACT, &["json_extract_path"]),
-        (What::ExtractText, JSON_EXTRACT_TEXT, &["json_extract_path_text", "json_value", "json_extract_scalar"]),
-        (What::Length, "json_array_length", &[]),
-        (What::Keys, "json_keys", &["json_object_keys"]),
-        (What::IsValid, "json_valid", &[]),
-        (What::Write, "to_json", &["row_to_json"]),
+    const ALL: [(JsonOperation, &str, &[&str]); 6] = [
+        (JsonOperation::Extract, JSON_EXTRACT, &["json_extract_path"]),
+        (
+            JsonOperation::ExtractText,
+            JSON_EXTRACT_TEXT,
+            &["json_extract_path_text", "json_value", "json_extract_scalar"],
+        ),
+        (JsonOperation::Length, "json_array_length", &[]),
+        (JsonOperation::Keys, "json_keys", &["json_object_keys"]),
+        (JsonOperation::IsValid, "json_valid", &[]),
+        (JsonOperation::Write, "to_json", &["row_to_json"]),
     ];
     ALL.into_iter().map(|(what, name, aliases)| {
         let signature = Signature::user_defined(Volatility::Immutable);
@@ -33,7 +37,7 @@ pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum What {
+enum JsonOperation {
     Extract,
     ExtractText,
     Length,
@@ -44,7 +48,7 @@ enum What {
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct JsonFunction {
-    what: What,
+    what: JsonOperation,
     name: &'static str,
     aliases: Vec<String>,
     signature: Signature,
@@ -69,10 +73,12 @@ impl ScalarUDFImpl for JsonFunction {
             other => other.clone(),
         };
         match (self.what, types) {
-            (What::Extract | What::ExtractText, [json, path]) if path.is_string() || path.is_integer() => {
+            (JsonOperation::Extract | JsonOperation::ExtractText, [json, path])
+                if path.is_string() || path.is_integer() =>
+            {
                 Ok(vec![of(json), DataType::Utf8View])
             }
-            (What::Extract | What::ExtractText, _) => {
+            (JsonOperation::Extract | JsonOperation::ExtractText, _) => {
                 plan_err!("{} takes JSON and a path, as '$.user.name'", self.name)
             }
             (_, [json]) => Ok(vec![of(json)]),
@@ -82,10 +88,10 @@ impl ScalarUDFImpl for JsonFunction {
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
         Ok(match self.what {
-            What::Extract | What::ExtractText | What::Write => DataType::Utf8View,
-            What::Length => DataType::Int64,
-            What::Keys => DataType::List(Arc::new(Field::new_list_field(DataType::Utf8, true))),
-            What::IsValid => DataType::Boolean,
+            JsonOperation::Extract | JsonOperation::ExtractText | JsonOperation::Write => DataType::Utf8View,
+            JsonOperation::Length => DataType::Int64,
+            JsonOperation::Keys => DataType::List(Arc::new(Field::new_list_field(DataType::Utf8, true))),
+            JsonOperation::IsValid => DataType::Boolean,
         })
     }
 
@@ -94,23 +100,23 @@ impl ScalarUDFImpl for JsonFunction {
         let rows = if constant { 1 } else { args.number_rows };
         let arrays = args.args.iter().map(|arg| arg.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
         let Some(json) = arrays.first() else { return exec_err!("{} takes an argument", self.name) };
-        let texts = if json.data_type().is_string() && self.what != What::Write {
+        let texts = if json.data_type().is_string() && self.what != JsonOperation::Write {
             cast(json, &DataType::Utf8View)?
         } else {
-            written(json)?
+            encode_json(json)?
         };
         let texts = texts.as_string_view();
         let values: ArrayRef = match self.what {
-            What::Write => Arc::new(texts.clone()),
-            What::Extract | What::ExtractText => {
+            JsonOperation::Write => Arc::new(texts.clone()),
+            JsonOperation::Extract | JsonOperation::ExtractText => {
                 let Some(paths) = arrays.get(1) else { return exec_err!("{} takes a path", self.name) };
-                Arc::new(extracted(texts, paths.as_string_view(), self.what == What::ExtractText)?)
+                Arc::new(extract_values(texts, paths.as_string_view(), self.what == JsonOperation::ExtractText)?)
             }
-            What::Length => {
+            JsonOperation::Length => {
                 let length = |text: Option<&str>| text.map(length).transpose();
                 Arc::new(texts.iter().map(length).collect::<DfResult<Int64Array>>()?)
             }
-            What::Keys => {
+            JsonOperation::Keys => {
                 let mut keys = arrow::array::ListBuilder::new(StringBuilder::new());
                 for text in texts {
                     match text.map(names).transpose()?.flatten() {
@@ -120,12 +126,12 @@ impl ScalarUDFImpl for JsonFunction {
                 }
                 Arc::new(keys.finish())
             }
-            What::IsValid => {
+            JsonOperation::IsValid => {
                 let is_valid = |text: &str| {
-                    let mut read = Text::new(text.as_bytes());
+                    let mut read = JsonParser::new(text.as_bytes());
                     // The parser takes a number at the end of the input for a truncated one.
                     let whole = format!("{text} ");
-                    read.skip().is_ok() || Text::new(whole.as_bytes()).skip().is_ok()
+                    read.skip().is_ok() || JsonParser::new(whole.as_bytes()).skip().is_ok()
                 };
                 Arc::new(texts.iter().map(|text| text.map(is_valid)).collect::<arrow::array::BooleanArray>())
             }
@@ -138,7 +144,7 @@ impl ScalarUDFImpl for JsonFunction {
 }
 
 /// Encodes values of any type as JSON.
-fn written(values: &ArrayRef) -> DfResult<ArrayRef> {
+fn encode_json(values: &ArrayRef) -> DfResult<ArrayRef> {
     let field = Arc::new(Field::new("value", values.data_type().clone(), true));
     let options = EncoderOptions::default().with_explicit_nulls(true);
     let mut encoder = make_encoder(&field, values.as_ref(), &options)?;
@@ -155,7 +161,7 @@ fn written(values: &ArrayRef) -> DfResult<ArrayRef> {
     Ok(Arc::new(texts.finish()))
 }
 
-fn extracted(texts: &StringViewArray, paths: &StringViewArray, unquoted: bool) -> DfResult<StringViewArray> {
+fn extract_values(texts: &StringViewArray, paths: &StringViewArray, unquoted: bool) -> DfResult<StringViewArray> {
     let mut values = StringViewBuilder::with_capacity(texts.len());
     let mut known: Option<(&str, Vec<Step>)> = None;
     for (text, path) in texts.iter().zip(paths) {
@@ -167,24 +173,24 @@ fn extracted(texts: &StringViewArray, paths: &StringViewArray, unquoted: bool) -
             Some((last, steps)) if *last == path => steps,
             _ => &known.insert((path, steps(path)?)).1,
         };
-        let value = found(text, steps).map_err(|trouble| no_json(text, &trouble))?;
+        let value = find_value(text, steps).map_err(|read_error| no_json(text, &read_error))?;
         match value {
             None => values.append_null(),
             Some("null") if unquoted => values.append_null(),
-            Some(value) if unquoted && value.starts_with('"') => {
-                values.append_value(Text::new(value.as_bytes()).string().map_err(|trouble| no_json(text, &trouble))?)
-            }
+            Some(value) if unquoted && value.starts_with('"') => values.append_value(
+                JsonParser::new(value.as_bytes()).string().map_err(|read_error| no_json(text, &read_error))?,
+            ),
             Some(value) => values.append_value(value),
         }
     }
     Ok(values.finish())
 }
 
-fn no_json(text: &str, trouble: &Trouble) -> datafusion::error::DataFusionError {
+fn no_json(text: &str, read_error: &JsonReadError) -> datafusion::error::DataFusionError {
     let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
-    let what = match trouble {
-        Trouble::Syntax { what, .. } => what.as_str(),
-        Trouble::Misfit { .. } => "it does not fit",
+    let what = match read_error {
+        JsonReadError::Syntax { what, .. } => what.as_str(),
+        JsonReadError::Misfit { .. } => "it does not fit",
     };
     exec_datafusion_err!("'{shown}' is no JSON: {what}; json_valid(…) tells which values are")
 }
@@ -236,10 +242,10 @@ fn steps(path: &str) -> DfResult<Vec<Step>> {
 }
 
 /// Returns the raw text of the value at a path.
-fn found<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, Trouble> {
+fn find_value<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, JsonReadError> {
     let mut value = json.trim();
     for step in steps {
-        let mut text = Text::new(value.as_bytes());
+        let mut text = JsonParser::new(value.as_bytes());
         let next = match (text.peek()?, step) {
             (Peek::Object, Step::Member(wanted)) => member(&mut text, wanted)?,
             // `'$.0'` and `-> '0'` name members too.
@@ -258,7 +264,7 @@ fn found<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, Trouble> 
 }
 
 /// Returns a member's value. Of several members with that name, the last wins.
-fn member<'t>(text: &mut Text<'t>, wanted: &str) -> Result<Option<&'t str>, Trouble> {
+fn member<'t>(text: &mut JsonParser<'t>, wanted: &str) -> Result<Option<&'t str>, JsonReadError> {
     let mut value = None;
     let mut next = text.object()?.map(|name| name == wanted);
     while let Some(is_wanted) = next {
@@ -272,7 +278,7 @@ fn member<'t>(text: &mut Text<'t>, wanted: &str) -> Result<Option<&'t str>, Trou
     Ok(value)
 }
 
-fn items<'t>(text: &mut Text<'t>) -> Result<Vec<&'t str>, Trouble> {
+fn items<'t>(text: &mut JsonParser<'t>) -> Result<Vec<&'t str>, JsonReadError> {
     let (mut items, mut next) = (Vec::new(), text.array()?);
     while next.is_some() {
         items.push(text.raw()?);
@@ -283,19 +289,19 @@ fn items<'t>(text: &mut Text<'t>) -> Result<Vec<&'t str>, Trouble> {
 
 fn length(json: &str) -> DfResult<i64> {
     let of = || {
-        let mut text = Text::new(json.as_bytes());
+        let mut text = JsonParser::new(json.as_bytes());
         match text.peek()? {
             Peek::Array => Ok(items(&mut text)?.len() as i64),
             _ => Ok(0),
         }
     };
-    of().map_err(|trouble| no_json(json, &trouble))
+    of().map_err(|read_error| no_json(json, &read_error))
 }
 
 /// Returns the names of an object's members, or `None` for other values.
 fn names(json: &str) -> DfResult<Option<Vec<String>>> {
     let of = || {
-        let mut text = Text::new(json.as_bytes());
+        let mut text = JsonParser::new(json.as_bytes());
         if text.peek()? != Peek::Object {
             return Ok(None);
         }
@@ -307,7 +313,7 @@ fn names(json: &str) -> DfResult<Option<Vec<String>>> {
         }
         Ok(Some(names))
     };
-    of().map_err(|trouble| no_json(json, &trouble))
+    of().map_err(|read_error| no_json(json, &read_error))
 }
 
 #[cfg(test)]
@@ -325,13 +331,13 @@ mod tests {
             ("$.missing.x", None),
             ("$.a[0]", None),
         ] {
-            assert_eq!(found(json, &steps(path).unwrap()).unwrap(), expected, "{path}");
+            assert_eq!(find_value(json, &steps(path).unwrap()).unwrap(), expected, "{path}");
         }
         let list = r#"{"b c": [1, {"d": "x"}, null]}"#;
         for path in [r#"$."b c"[1].d"#, "$['b c'][-2].d", "/b c/1/d"] {
-            assert_eq!(found(list, &steps(path).unwrap()).unwrap(), Some("\"x\""), "{path}");
+            assert_eq!(find_value(list, &steps(path).unwrap()).unwrap(), Some("\"x\""), "{path}");
         }
         assert!(steps("$a").is_err() && steps("$.a[x]").is_err() && steps("$..a").is_err());
-        assert!(found("{\"a\": 1", &steps("b").unwrap()).is_err());
+        assert!(find_value("{\"a\": 1", &steps("b").unwrap()).is_err());
     }
 }

@@ -7,7 +7,7 @@ use indexmap::IndexMap;
 
 use super::objects::{line_end, may_be_cut};
 use super::text::Peek;
-use super::{Objects, Text, Trouble};
+use super::{JsonParser, JsonReadError, ObjectFinder};
 
 /// Integers with more digits than this are read as text.
 const DIGITS_MAX: u8 = 38;
@@ -20,7 +20,7 @@ const MEMBERS_MAX: usize = 1_000;
 
 /// The inferred type of all values seen at one position.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) enum Kind {
+pub(crate) enum InferredType {
     #[default]
     Null,
     Bool,
@@ -33,19 +33,19 @@ pub(crate) enum Kind {
     Float,
     /// Strings, or values of mixed types, each kept as written.
     Text,
-    List(Box<Kind>),
+    List(Box<InferredType>),
     /// The members by name, in order of first appearance.
-    Object(IndexMap<String, Kind>),
+    Object(IndexMap<String, InferredType>),
 }
 
-impl Kind {
+impl InferredType {
     /// Widens the type to hold the next value of `text`.
-    pub(crate) fn see(&mut self, text: &mut Text<'_>) -> Result<(), Trouble> {
+    pub(crate) fn see(&mut self, text: &mut JsonParser<'_>) -> Result<(), JsonReadError> {
         let peek = text.peek()?;
         self.see_at(text, peek, 0)
     }
 
-    fn see_at(&mut self, text: &mut Text<'_>, peek: Peek, depth: usize) -> Result<(), Trouble> {
+    fn see_at(&mut self, text: &mut JsonParser<'_>, peek: Peek, depth: usize) -> Result<(), JsonReadError> {
         if *self == Self::Null && depth < DEPTH_MAX {
             match peek {
                 Peek::Array => *self = Self::List(Box::default()),
@@ -201,15 +201,15 @@ pub(super) fn float(text: &str) -> Option<f64> {
     (value.is_finite() && is_kept).then_some(value)
 }
 
-fn place_of(members: &mut IndexMap<String, Kind>, name: &str) -> usize {
-    members.get_index_of(name).unwrap_or_else(|| members.insert_full(name.to_owned(), Kind::Null).0)
+fn place_of(members: &mut IndexMap<String, InferredType>, name: &str) -> usize {
+    members.get_index_of(name).unwrap_or_else(|| members.insert_full(name.to_owned(), InferredType::Null).0)
 }
 
 /// Returns the end of the last complete object in a prefix of a file.
 pub(crate) fn complete(text: &[u8]) -> usize {
-    let (mut objects, mut at) = (Objects::default(), 0);
+    let (mut objects, mut at) = (ObjectFinder::default(), 0);
     while let Ok(Some(start)) = objects.next(text, at) {
-        let mut row = Text::new(&text[start..]);
+        let mut row = JsonParser::new(&text[start..]);
         if row.skip().is_err() {
             break;
         }
@@ -226,35 +226,35 @@ pub(crate) fn has_lines(text: &[u8]) -> bool {
 
 /// Infers the type of a sample's rows and counts them. If `is_more`, the last row may be truncated. A line that is not
 /// an object is an error, or is skipped if `drops`.
-pub(crate) fn sampled(text: &[u8], is_more: bool, drops: bool) -> Result<(Kind, usize), Trouble> {
-    let (mut objects, mut rows, mut kind, mut at) = (Objects::default(), 0, Kind::Null, 0);
+pub(crate) fn infer_sample(text: &[u8], is_more: bool, drops: bool) -> Result<(InferredType, usize), JsonReadError> {
+    let (mut objects, mut rows, mut kind, mut at) = (ObjectFinder::default(), 0, InferredType::Null, 0);
     loop {
-        let trouble = match objects.next(text, at) {
+        let read_error = match objects.next(text, at) {
             Ok(None) => break,
             Ok(Some(start)) => {
-                let mut row = Text::new(&text[start..]);
+                let mut row = JsonParser::new(&text[start..]);
                 at = start;
                 match kind.see(&mut row) {
                     Ok(()) => {
                         (rows, at) = (rows + 1, start + row.at());
                         continue;
                     }
-                    Err(trouble) => trouble.behind(start),
+                    Err(read_error) => read_error.offset_by(start),
                 }
             }
-            Err(trouble) => trouble,
+            Err(read_error) => read_error,
         };
-        if is_more && may_be_cut(&trouble, text.len()) {
+        if is_more && may_be_cut(&read_error, text.len()) {
             return Ok((kind, rows));
         }
         if !drops || !objects.pass_line() {
-            return Err(trouble);
+            return Err(read_error);
         }
         at += text[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
         at = line_end(text, at).unwrap_or(text.len());
     }
     if !is_more && !objects.may_end() {
-        return Err(Trouble::Syntax { what: "its array does not end".into(), at: text.len() });
+        return Err(JsonReadError::Syntax { what: "its array does not end".into(), at: text.len() });
     }
     Ok((kind, rows))
 }
@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     fn types(text: &str) -> Vec<String> {
-        let (kind, _) = sampled(text.as_bytes(), false, false).unwrap();
+        let (kind, _) = infer_sample(text.as_bytes(), false, false).unwrap();
         kind.schema().fields().iter().map(|field| format!("{} {}", field.name(), field.data_type())).collect()
     }
 
@@ -282,23 +282,23 @@ mod tests {
     fn members_of_nested_objects_are_put_together() {
         let text =
             r#"[{"u": {"b": 1, "a": [null]}, "e": {}, "l": []}, {"u": {"a": [{"x": 1}], "c": "t"}, "l": [1, 2.5]}]"#;
-        let (kind, rows) = sampled(text.as_bytes(), false, false).unwrap();
+        let (kind, rows) = infer_sample(text.as_bytes(), false, false).unwrap();
         let DataType::Struct(fields) = kind.schema().field(0).data_type().clone() else { panic!() };
         assert_eq!(fields.iter().map(|field| field.name().as_str()).collect::<Vec<_>>(), ["b", "a", "c"]);
         assert!(matches!(fields[1].data_type(), DataType::List(items) if items.data_type().is_nested()));
         let list = DataType::List(Arc::new(Field::new("item", DataType::Float64, true)));
         assert_eq!((rows, kind.schema().field(2).data_type()), (2, &list));
-        assert_eq!(Kind::of_type(&list), Kind::List(Box::new(Kind::Float)));
+        assert_eq!(InferredType::of_type(&list), InferredType::List(Box::new(InferredType::Float)));
     }
 
     #[test]
     fn a_sample_may_end_within_a_row() {
         let text = "{\"a\": 1}\n{\"a\": \"wörld\", \"b\": -Infinity}\n";
         for end in 0..text.len() {
-            let (_, rows) = sampled(&text.as_bytes()[..end], true, false).unwrap();
+            let (_, rows) = infer_sample(&text.as_bytes()[..end], true, false).unwrap();
             assert_eq!(rows, usize::from(end >= 8) + usize::from(end >= text.len() - 1), "{end}");
         }
-        assert!(sampled(b"{\"a\": 1} and some text that is none", true, false).is_err());
-        assert!(sampled(b"[{\"a\": 1}", false, false).is_err());
+        assert!(infer_sample(b"{\"a\": 1} and some text that is none", true, false).is_err());
+        assert!(infer_sample(b"[{\"a\": 1}", false, false).is_err());
     }
 }

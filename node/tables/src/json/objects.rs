@@ -1,6 +1,6 @@
 //! Finds the top-level objects in a JSON stream.
 
-use super::Trouble;
+use super::JsonReadError;
 
 /// An error this close to the end of the input may be due to truncation. No indivisible token, such as `-Infinity` or
 /// `\ud83d\ude00`, is longer.
@@ -8,7 +8,7 @@ const CUT_BYTES: usize = 16;
 
 /// Finds the start of each top-level object in a stream.
 #[derive(Debug, Default)]
-pub(crate) struct Objects {
+pub(crate) struct ObjectFinder {
     place: Place,
 }
 
@@ -19,31 +19,31 @@ enum Place {
     /// In an array, before its first item.
     Opened,
     /// In an array, after an item.
-    BehindItem,
+    AfterItem,
     /// In an array, after a comma.
-    BehindComma,
+    AfterComma,
 }
 
-impl Objects {
+impl ObjectFinder {
     /// Returns the start of the next object at or after `at`, or `None` if the text ends first. Call it again with the
     /// end of that object, or with 0 for the next piece.
     ///
     /// # Errors
     ///
     /// Fails on any other value, since rows are objects.
-    pub(crate) fn next(&mut self, text: &[u8], mut at: usize) -> Result<Option<usize>, Trouble> {
+    pub(crate) fn next(&mut self, text: &[u8], mut at: usize) -> Result<Option<usize>, JsonReadError> {
         while let Some(byte) = text.get(at) {
             self.place = match (self.place, byte) {
                 (_, b' ' | b'\t' | b'\r' | b'\n') => self.place,
                 (Place::Outside, b'{') => return Ok(Some(at)),
-                (Place::Opened | Place::BehindComma, b'{') => {
-                    self.place = Place::BehindItem;
+                (Place::Opened | Place::AfterComma, b'{') => {
+                    self.place = Place::AfterItem;
                     return Ok(Some(at));
                 }
                 (Place::Outside, b'[') => Place::Opened,
-                (Place::Opened | Place::BehindItem, b']') => Place::Outside,
-                (Place::BehindItem, b',') => Place::BehindComma,
-                (Place::BehindItem, _) => return Err(syntax("expected `,` or `]`", at)),
+                (Place::Opened | Place::AfterItem, b']') => Place::Outside,
+                (Place::AfterItem, b',') => Place::AfterComma,
+                (Place::AfterItem, _) => return Err(syntax("expected `,` or `]`", at)),
                 _ => return Err(syntax("a row is an object, and this is none", at)),
             };
             at += 1;
@@ -53,8 +53,8 @@ impl Objects {
 
     /// Undoes the start of an object that is incomplete and will be read again.
     pub(crate) fn again(&mut self) {
-        if self.place == Place::BehindItem {
-            self.place = Place::BehindComma;
+        if self.place == Place::AfterItem {
+            self.place = Place::AfterComma;
         }
     }
 
@@ -74,8 +74,8 @@ impl Objects {
 }
 
 /// Whether the error may be due to truncation, so that more input could fix it.
-pub(crate) fn may_be_cut(trouble: &Trouble, text_bytes: usize) -> bool {
-    matches!(trouble, Trouble::Syntax { at, .. } if at + CUT_BYTES >= text_bytes)
+pub(crate) fn may_be_cut(read_error: &JsonReadError, text_bytes: usize) -> bool {
+    matches!(read_error, JsonReadError::Syntax { at, .. } if at + CUT_BYTES >= text_bytes)
 }
 
 /// Returns the offset after the line that contains `at`, or `None` if the line is incomplete.
@@ -83,6 +83,6 @@ pub(crate) fn line_end(text: &[u8], at: usize) -> Option<usize> {
     memchr::memchr(b'\n', text.get(at..)?).map(|end| at + end + 1)
 }
 
-fn syntax(what: &str, at: usize) -> Trouble {
-    Trouble::Syntax { what: what.into(), at }
+fn syntax(what: &str, at: usize) -> JsonReadError {
+    JsonReadError::Syntax { what: what.into(), at }
 }

@@ -1,6 +1,6 @@
 //! Parses JSON value by value.
 
-use super::Trouble;
+use super::JsonReadError;
 
 /// Values may be nested up to this depth.
 const DEPTH_MAX: usize = 200;
@@ -9,7 +9,7 @@ const DEPTH_MAX: usize = 200;
 ///
 /// Returns numbers as written, so that no precision is lost. Accepts `NaN`, `Infinity` and `-Infinity`, which Python
 /// writes.
-pub(crate) struct Text<'t> {
+pub(crate) struct JsonParser<'t> {
     bytes: &'t [u8],
     at: usize,
     /// The latest string that contained escapes, unescaped.
@@ -27,9 +27,9 @@ pub(crate) enum Peek {
     Object,
 }
 
-type Result<T> = std::result::Result<T, Trouble>;
+type Result<T> = std::result::Result<T, JsonReadError>;
 
-impl<'t> Text<'t> {
+impl<'t> JsonParser<'t> {
     pub(crate) fn new(bytes: &'t [u8]) -> Self {
         Self { bytes, at: 0, unescaped: String::new() }
     }
@@ -111,7 +111,7 @@ impl<'t> Text<'t> {
             return Ok(&self.written(start)?[1..self.at - start - 1]);
         }
         self.unescaped = serde_json::from_slice(&self.bytes[start..self.at])
-            .map_err(|error| Trouble::Syntax { what: format!("a text in quotes: {error}"), at: start })?;
+            .map_err(|error| JsonReadError::Syntax { what: format!("a text in quotes: {error}"), at: start })?;
         Ok(&self.unescaped)
     }
 
@@ -253,7 +253,7 @@ impl<'t> Text<'t> {
 
     fn written_at(&self, start: usize, end: usize) -> Result<&'t str> {
         std::str::from_utf8(&self.bytes[start..end])
-            .map_err(|_| Trouble::Syntax { what: "it is not UTF-8".into(), at: start })
+            .map_err(|_| JsonReadError::Syntax { what: "it is not UTF-8".into(), at: start })
     }
 
     fn expected<T>(&self, what: &str) -> Result<T> {
@@ -262,7 +262,7 @@ impl<'t> Text<'t> {
             [byte, ..] if byte.is_ascii_graphic() => format!("`{}`", char::from(*byte)),
             _ => "something else".into(),
         };
-        Err(Trouble::Syntax { what: format!("it should have {what}, and there is {there}"), at: self.at })
+        Err(JsonReadError::Syntax { what: format!("it should have {what}, and there is {there}"), at: self.at })
     }
 }
 
@@ -274,7 +274,7 @@ mod tests {
     use super::*;
 
     /// Builds the next value from the parser's tokens.
-    fn value(text: &mut Text<'_>) -> Result<Value> {
+    fn value(text: &mut JsonParser<'_>) -> Result<Value> {
         Ok(match text.peek()? {
             Peek::Null => text.null().map(|()| Value::Null)?,
             Peek::Bool => text.bool()?.into(),
@@ -324,16 +324,16 @@ mod tests {
         fn whatever_is_written_is_read_and_nothing_that_is_cut_off(written in any_value(), pretty: bool) {
             let written = Value::Object([("v".to_owned(), written)].into_iter().collect());
             let text = if pretty { serde_json::to_string_pretty(&written) } else { serde_json::to_string(&written) }.unwrap();
-            prop_assert_eq!(value(&mut Text::new(text.as_bytes())).unwrap(), written);
-            prop_assert_eq!(Text::new(text.as_bytes()).raw().unwrap(), &text);
+            prop_assert_eq!(value(&mut JsonParser::new(text.as_bytes())).unwrap(), written);
+            prop_assert_eq!(JsonParser::new(text.as_bytes()).raw().unwrap(), &text);
             for end in 0..text.len() {
-                prop_assert!(Text::new(&text.as_bytes()[..end]).skip().is_err());
+                prop_assert!(JsonParser::new(&text.as_bytes()[..end]).skip().is_err());
             }
         }
 
         #[test]
         fn what_another_reader_refuses_is_refused(bytes in "\\{\"a\":[-0-9.eE+ntrul\\[\\]{},: \"\\\\]{0,8}\\}") {
-            let mine = value(&mut Text::new(bytes.as_bytes()));
+            let mine = value(&mut JsonParser::new(bytes.as_bytes()));
             let other = serde_json::Deserializer::from_str(&bytes).into_iter::<Value>().next().unwrap();
             // A float may be out of its range.
             prop_assert!(mine.is_ok() == other.is_ok() || bytes.contains(['e', 'E']), "{:?} {:?}", mine, other);

@@ -24,7 +24,7 @@ use parquet::file::metadata::ParquetMetaData;
 /// Selects the row groups and pages in a file's range that may match the scan's filter.
 ///
 /// The result depends only on the file and the filters. The extra `filters` prune only whole row groups.
-pub(super) fn wanted(
+pub(super) fn select_row_groups(
     source: &ParquetSource,
     file: &PartitionedFile,
     metadata: &ParquetMetaData,

@@ -90,12 +90,12 @@ impl fmt::Debug for ColumnCache {
 
 /// Counts the memory that arrays retain. A shared buffer, as in batches of text, counts once.
 #[derive(Debug, Default)]
-pub(super) struct Held {
+pub(super) struct RetainedMemory {
     seen: HashSet<usize>,
     pub bytes: u64,
 }
 
-impl Held {
+impl RetainedMemory {
     pub(super) fn add(&mut self, data: &ArrayData) {
         for buffer in data.buffers().iter().chain(data.nulls().map(|nulls| nulls.buffer())) {
             if self.seen.insert(buffer.data_ptr().as_ptr() as usize) {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     fn bytes_of(arrays: &[ArrayRef]) -> u64 {
-        let mut held = Held::default();
+        let mut held = RetainedMemory::default();
         arrays.iter().for_each(|array| held.add(&array.to_data()));
         held.bytes
     }

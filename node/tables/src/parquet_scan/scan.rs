@@ -25,8 +25,8 @@ use parquet::file::metadata::ParquetMetaData;
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::bloom::RuntimeFilter;
 
-use super::access::wanted;
-use super::cache::{ColumnCache, ColumnKey, DecodedColumn, Held};
+use super::access::select_row_groups;
+use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory};
 use super::key_range::KeyRange;
 
 /// If the selected pages hold at most this share of a row group's rows, only they are read.
@@ -35,13 +35,13 @@ const PAGES_SHARE: usize = 4;
 /// Replaces DataFusion's Parquet scan, and reads column by column through the cache.
 #[derive(Debug, Clone)]
 pub(super) struct ColumnScanExec {
-    reading: Arc<Reading>,
+    reading: Arc<ScanState>,
     properties: Arc<PlanProperties>,
 }
 
 /// The state that a scan's streams share.
 #[derive(Debug, Clone)]
-struct Reading {
+struct ScanState {
     config: FileScanConfig,
     source: ParquetSource,
     readers: Arc<dyn ParquetFileReaderFactory>,
@@ -61,7 +61,7 @@ struct Reading {
 impl ColumnScanExec {
     /// Returns a scan that skips row groups without a key in `range`, or `None` if the column is computed.
     pub(super) fn with_range(&self, column: usize, range: &Arc<KeyRange>) -> Option<Self> {
-        let mut reading = Reading::clone(&self.reading);
+        let mut reading = ScanState::clone(&self.reading);
         let read = reading.exprs.get(column)?.downcast_ref::<Column>()?;
         let place = *reading.columns.get(read.index())?;
         reading.keys.push((Column::new(reading.schema.field(column).name(), column), Arc::clone(range)));
@@ -91,7 +91,7 @@ impl ColumnScanExec {
             return Ok(None);
         }
         let exprs = exprs.into_iter().map(|expr| reassign_expr_columns(expr, &read)).collect::<DfResult<_>>()?;
-        let reading = Reading {
+        let reading = ScanState {
             config: config.clone(),
             source: source.clone(),
             readers: Arc::clone(readers),
@@ -158,24 +158,24 @@ impl ExecutionPlan for ColumnScanExec {
     }
 }
 
-impl Reading {
+impl ScanState {
     async fn file(self: Arc<Self>, file: PartitionedFile, context: Arc<TaskContext>) -> DfResult<BatchStream> {
         let mut reader = self.readers.create_reader(0, file.clone(), None, &ExecutionPlanMetricsSet::new())?;
         let metadata = reader.get_metadata(None).await?;
         let name: Arc<str> = file.path().as_ref().into();
         let table = self.source.table_schema().table_schema();
         let ranges: Vec<_> = self.ranges.iter().filter_map(|(column, range)| range.filter(column, table)).collect();
-        let accesses = wanted(&self.source, &file, &metadata, &ranges)?.into_inner().into_iter().enumerate();
+        let accesses = select_row_groups(&self.source, &file, &metadata, &ranges)?.into_inner().into_iter().enumerate();
         let groups: Vec<RowGroup> =
             accesses.filter_map(|(at, access)| self.row_group(&name, at, access, &metadata)).collect();
         let runs = groups.chunk_by(|one, next| one.missing == next.missing && one.is_whole() == next.is_whole());
         let count = metadata.num_row_groups();
         let streams: Vec<_> = runs.map(|run| Arc::clone(&self).run(&file, count, run.to_vec(), &context)).collect();
-        Ok(self.sifted(stream::iter(streams).try_flatten().boxed()))
+        Ok(self.apply_runtime_filters(stream::iter(streams).try_flatten().boxed()))
     }
 
     /// Drops most of the rows that have no join partner.
-    fn sifted(&self, batches: BatchStream) -> BatchStream {
+    fn apply_runtime_filters(&self, batches: BatchStream) -> BatchStream {
         let runtime_filter = |(key, range): &(Column, Arc<KeyRange>)| {
             Some(RuntimeFilter::new(Arc::clone(range.bloom.get()?), vec![Arc::new(key.clone())]))
         };
@@ -231,13 +231,13 @@ impl Reading {
             let of_group = move |group: RowGroup| {
                 let this = Arc::clone(&self);
                 let batches = group.known.iter().flatten().map(|column| column.batches.len()).max().unwrap_or(0);
-                stream::iter((0..batches).map(move |batch| this.made_of(group.columns(batch, &[])?)))
+                stream::iter((0..batches).map(move |batch| this.project_batch(group.columns(batch, &[])?)))
             };
             return Ok(stream::iter(groups).flat_map(of_group).boxed());
         }
         let decoded = self.decode(file, count, &groups, context)?;
-        let mut joining = Joining::new(groups.into_iter());
-        Ok(decoded.map(move |batch| self.made_of(joining.columns(&batch?, &self)?)).boxed())
+        let mut joining = ColumnMerger::new(groups.into_iter());
+        Ok(decoded.map(move |batch| self.project_batch(joining.columns(&batch?, &self)?)).boxed())
     }
 
     /// Decodes the missing columns of some row groups with DataFusion's reader.
@@ -263,7 +263,7 @@ impl Reading {
     }
 
     /// Computes an output batch from the columns that were read.
-    fn made_of(&self, columns: Vec<ArrayRef>) -> DfResult<RecordBatch> {
+    fn project_batch(&self, columns: Vec<ArrayRef>) -> DfResult<RecordBatch> {
         let read = RecordBatch::try_new(Arc::clone(&self.read), columns)?;
         let rows = read.num_rows();
         let made = self.exprs.iter().map(|expr| expr.evaluate(&read)?.into_array(rows)).collect::<DfResult<_>>()?;
@@ -304,21 +304,21 @@ impl RowGroup {
 }
 
 /// Combines decoded batches with cached columns, and adds the decoded columns to the cache.
-struct Joining {
+struct ColumnMerger {
     groups: std::vec::IntoIter<RowGroup>,
     group: Option<RowGroup>,
     batches: usize,
     rows: usize,
-    collected: Vec<Collected>,
+    collected: Vec<ColumnCollector>,
 }
 
-impl Joining {
+impl ColumnMerger {
     fn new(groups: std::vec::IntoIter<RowGroup>) -> Self {
         Self { groups, group: None, batches: 0, rows: 0, collected: Vec::new() }
     }
 
     /// Returns all columns of the next batch. Batches never span row groups.
-    fn columns(&mut self, batch: &RecordBatch, reading: &Reading) -> DfResult<Vec<ArrayRef>> {
+    fn columns(&mut self, batch: &RecordBatch, reading: &ScanState) -> DfResult<Vec<ArrayRef>> {
         let group = match self.group.take() {
             Some(group) => group,
             None => {
@@ -327,7 +327,8 @@ impl Joining {
                 (self.batches, self.rows) = (0, 0);
                 let keys = reading.keys(&group.file, group.at).zip(&group.known).filter(|(_, known)| known.is_none());
                 let is_kept = group.is_whole();
-                self.collected = keys.filter(|_| is_kept).map(|(key, _)| Collected::new(key, &reading.cache)).collect();
+                self.collected =
+                    keys.filter(|_| is_kept).map(|(key, _)| ColumnCollector::new(key, &reading.cache)).collect();
                 group
             }
         };
@@ -349,16 +350,16 @@ impl Joining {
 }
 
 /// Collects a column for the cache, and discards it if it grows too large.
-struct Collected {
+struct ColumnCollector {
     key: ColumnKey,
     batches: Vec<ArrayRef>,
-    held: Held,
+    held: RetainedMemory,
     bytes_max: u64,
 }
 
-impl Collected {
+impl ColumnCollector {
     fn new(key: ColumnKey, cache: &ColumnCache) -> Self {
-        Self { key, batches: Vec::new(), held: Held::default(), bytes_max: cache.column_bytes_max() }
+        Self { key, batches: Vec::new(), held: RetainedMemory::default(), bytes_max: cache.column_bytes_max() }
     }
 
     fn push(&mut self, array: &ArrayRef) {

@@ -7,11 +7,11 @@ use arrow::datatypes::{DataType, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use shoal_arrow::batches::BATCH_ROWS;
 
-use super::fault::Fault;
+use super::fault::BadRecord;
 use super::{Decode, RecordScan, ScanFile, encoding_hint};
 use crate::chunker::Quotes;
-use crate::csv::values::{holds, widened};
-use crate::csv::{Column, Dialect, Records, column, shown, type_name};
+use crate::csv::values::{holds, widen_to_hold};
+use crate::csv::{Column, Dialect, Records, column, shorten_value, type_name};
 
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -19,14 +19,14 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// Decodes the CSV records of one file into the table's columns.
 ///
 /// Columns are matched by name: a file may order them differently, and those that it lacks are null. If a value does
-/// not fit an inferred type, the decoder reads on to find the types that the slice needs, and ends with a [`Fault`]
+/// not fit an inferred type, the decoder reads on to find the types that the slice needs, and ends with a [`BadRecord`]
 /// that lists them.
 pub(crate) struct CsvDecode {
     dialect: Dialect,
     records: Records,
     /// The number of fields in a record. It is 0 for a file of blank lines only.
     width: usize,
-    columns: Vec<Wanted>,
+    columns: Vec<OutputColumn>,
     schema: SchemaRef,
     begins_file: bool,
     /// The bytes still to skip before the first row.
@@ -36,11 +36,11 @@ pub(crate) struct CsvDecode {
     /// `None` if the dialect quotes differently from what the cutter assumes.
     quotes: Option<Quotes>,
     unfinished_bytes: usize,
-    misfit: Option<Fault>,
+    misfit: Option<BadRecord>,
 }
 
 /// An output column of the scan.
-struct Wanted {
+struct OutputColumn {
     name: String,
     /// The column's position in the file, if the file has it.
     at: Option<usize>,
@@ -59,7 +59,7 @@ impl CsvDecode {
         begins_file: bool,
     ) -> Result<Self, ArrowError> {
         let schema = Arc::new(table.project(&scan.projection)?);
-        let wanted = |field: &Arc<arrow::datatypes::Field>| Wanted {
+        let wanted = |field: &Arc<arrow::datatypes::Field>| OutputColumn {
             name: field.name().clone(),
             at: file.columns.iter().position(|column| column == field.name()),
             data_type: field.data_type().clone(),
@@ -136,9 +136,10 @@ impl CsvDecode {
                                 continue;
                             }
                             let was = type_name(&wider);
-                            wider = widened(&wider, text, &self.dialect.spelling);
+                            wider = widen_to_hold(&wider, text, &self.dialect.spelling);
                             if wider == DataType::Utf8View {
-                                text_fallback = Some((self.before + *row as u64, one.name.clone(), shown(text), was));
+                                text_fallback =
+                                    Some((self.before + *row as u64, one.name.clone(), shorten_value(text), was));
                             }
                         }
                         misfits.push((fault, one.name.clone(), wider, text_fallback));
@@ -194,7 +195,7 @@ impl CsvDecode {
         Ok(rows)
     }
 
-    fn ragged(&self, record: usize) -> Fault {
+    fn ragged(&self, record: usize) -> BadRecord {
         let fields = |count: usize| if count == 1 { "1 field".into() } else { format!("{count} fields") };
         let (width, wanted) = (self.records.width(record), self.width);
         let hint = if width < wanted {
@@ -204,21 +205,21 @@ impl CsvDecode {
              read_csv('…', ignore_errors => true)"
         };
         let what = format!("it has {}, and the file has {wanted} columns", fields(width));
-        Fault::new(self.before + record as u64, what, hint)
+        BadRecord::new(self.before + record as u64, what, hint)
     }
 
     fn no_text(&self, record: usize) -> ArrowError {
         let value = self.records.fields(record).find(|field| std::str::from_utf8(field).is_err()).unwrap_or_default();
-        let what = format!("'{}' is not UTF-8", shown(&String::from_utf8_lossy(value)));
+        let what = format!("'{}' is not UTF-8", shorten_value(&String::from_utf8_lossy(value)));
         let written = self.records.fields(record).collect::<Vec<_>>().join(&b' ');
-        Fault::new(self.before + record as u64, what, encoding_hint("read_csv", &written)).into()
+        BadRecord::new(self.before + record as u64, what, encoding_hint("read_csv", &written)).into()
     }
 
-    fn misfit(&self, wanted: &Wanted, row: usize, text: &str) -> Fault {
-        let Wanted { name, data_type, .. } = wanted;
-        let what = format!("'{}' in column '{name}' is no {}", shown(text), type_name(data_type));
+    fn misfit(&self, wanted: &OutputColumn, row: usize, text: &str) -> BadRecord {
+        let OutputColumn { name, data_type, .. } = wanted;
+        let what = format!("'{}' in column '{name}' is no {}", shorten_value(text), type_name(data_type));
         let hint = format!("read the column as text: read_csv('…', types => {{'{name}': 'VARCHAR'}})");
-        Fault::new(self.before + row as u64, what, hint)
+        BadRecord::new(self.before + row as u64, what, hint)
     }
 }
 
@@ -272,7 +273,7 @@ impl Decode for CsvDecode {
                 // The previous chunk may have been cut inside quotes.
                 "a quote is never closed, or a record is longer than a chunk"
             };
-            return Err(Fault::new(last, what, hint).into());
+            return Err(BadRecord::new(last, what, hint).into());
         }
         self.flush(out)?;
         match self.misfit.take() {

@@ -73,7 +73,7 @@ impl Encoding {
             other(UTF_16BE)
         } else {
             // Detection confuses the other encodings too often.
-            seeming(head).filter(|seeming| *seeming == WINDOWS_1252).map_or(Self::Utf8, other)
+            guess_encoding(head).filter(|seeming| *seeming == WINDOWS_1252).map_or(Self::Utf8, other)
         }
     }
 
@@ -146,7 +146,7 @@ impl Encoding {
 
 /// Guesses the encoding of a text that is not UTF-8. Returns `None` if it is UTF-8, perhaps with a few broken
 /// characters.
-fn seeming(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
+fn guess_encoding(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     let (mut is_other, mut at) = (false, 0);
     for chunk in text.utf8_chunks() {
         if !chunk.valid().is_ascii() {
@@ -168,7 +168,7 @@ fn seeming(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
 
 /// Builds a hint that shows how to give `function` the text's likely encoding.
 pub(crate) fn encoding_hint(function: &str, text: &[u8]) -> String {
-    let name = seeming(text).unwrap_or(WINDOWS_1252).name().to_ascii_lowercase();
+    let name = guess_encoding(text).unwrap_or(WINDOWS_1252).name().to_ascii_lowercase();
     format!("say how its characters are written; it looks like {function}('…', encoding => '{name}')")
 }
 

@@ -9,7 +9,7 @@ use crate::table::widen;
 
 /// A record that cannot be read with the plan's schema.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Fault {
+pub(crate) struct BadRecord {
     /// The record's index in the slice, from 0.
     pub record: u64,
     pub what: String,
@@ -20,7 +20,7 @@ pub(crate) struct Fault {
     pub text_fallbacks: Vec<(u64, String, String, String)>,
 }
 
-impl Fault {
+impl BadRecord {
     pub(crate) fn new(record: u64, what: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { record, what: what.into(), hint: hint.into(), wider: Vec::new(), text_fallbacks: Vec::new() }
     }
@@ -38,16 +38,16 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for BadRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.what)
     }
 }
 
-impl std::error::Error for Fault {}
+impl std::error::Error for BadRecord {}
 
-impl From<Fault> for ArrowError {
-    fn from(fault: Fault) -> Self {
+impl From<BadRecord> for ArrowError {
+    fn from(fault: BadRecord) -> Self {
         Self::ExternalError(Box::new(fault))
     }
 }

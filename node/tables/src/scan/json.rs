@@ -7,10 +7,12 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use shoal_arrow::batches::{BATCH_ROWS, RECORD_BYTES_MAX};
 
-use super::fault::Fault;
+use super::fault::BadRecord;
 use super::{Decode, RecordScan};
 use crate::csv::type_name;
-use crate::json::{Kind, Members, NewMembers, Objects, Text, Trouble, line_end, may_be_cut};
+use crate::json::{
+    InferredType, JsonParser, JsonReadError, MemberColumns, NewMembers, ObjectFinder, line_end, may_be_cut,
+};
 
 /// A batch ends early once its objects have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -21,10 +23,10 @@ const VALUE_CHARS_MAX: usize = 60;
 /// Decodes JSON objects into rows. Absent members are null, and unwanted members are skipped.
 ///
 /// If a value does not fit an inferred type, or a wanted member has no column, the decoder reads on to find the columns
-/// and types that the slice needs. It ends with a [`Fault`] that lists them.
+/// and types that the slice needs. It ends with a [`BadRecord`] that lists them.
 pub(crate) struct JsonDecode {
-    objects: Objects,
-    members: Members,
+    objects: ObjectFinder,
+    members: MemberColumns,
     schema: SchemaRef,
     /// The columns whose types the query gave. `unseen` lists those in which no value has been seen.
     told: Vec<String>,
@@ -40,7 +42,7 @@ pub(crate) struct JsonDecode {
     wanted: usize,
     /// Lines that have been read.
     lines: u64,
-    misfit: Option<Fault>,
+    misfit: Option<BadRecord>,
 }
 
 impl JsonDecode {
@@ -48,8 +50,8 @@ impl JsonDecode {
         let schema = Arc::new(table.project(&scan.projection)?);
         let unseen = scan.unseen.clone();
         Ok(Self {
-            objects: Objects::default(),
-            members: Members::of_rows(schema.fields(), &scan.new_members, |name| {
+            objects: ObjectFinder::default(),
+            members: MemberColumns::of_rows(schema.fields(), &scan.new_members, |name| {
                 unseen.iter().any(|column| column == name)
             }),
             schema,
@@ -73,7 +75,7 @@ impl JsonDecode {
             let start = match self.objects.next(text, at) {
                 Ok(Some(start)) => start,
                 Ok(None) => break,
-                Err(trouble) => match self.left_out(text, at, is_last, trouble)? {
+                Err(read_error) => match self.skip_bad_line(text, at, is_last, read_error)? {
                     Some(behind) => {
                         at = behind;
                         continue;
@@ -81,8 +83,8 @@ impl JsonDecode {
                     None => return Ok(self.keep(text, at)),
                 },
             };
-            let mut row = Text::new(&text[start..]);
-            let Err(trouble) = self.members.push(&mut row, self.rows) else {
+            let mut row = JsonParser::new(&text[start..]);
+            let Err(read_error) = self.members.push(&mut row, self.rows) else {
                 at = start + row.at();
                 (self.rows, self.bytes) = (self.rows + 1, self.bytes + row.at());
                 if self.rows == BATCH_ROWS || self.bytes > BATCH_BYTES_MAX {
@@ -91,20 +93,20 @@ impl JsonDecode {
                 continue;
             };
             self.members.truncate(self.rows);
-            let trouble = match trouble.behind(start) {
-                Trouble::Misfit { value, column, at: place } => match self.widen(text, &value, column, place)? {
+            let read_error = match read_error.offset_by(start) {
+                JsonReadError::Misfit { value, column, at: place } => match self.widen(text, &value, column, place)? {
                     Ok(()) => {
                         self.objects.again();
                         at = start;
                         continue;
                     }
-                    Err(trouble) => trouble,
+                    Err(read_error) => read_error,
                 },
-                syntax @ Trouble::Syntax { .. } => syntax,
+                syntax @ JsonReadError::Syntax { .. } => syntax,
             };
             self.objects.again();
-            if is_last || !may_be_cut(&trouble, text.len()) {
-                match self.left_out(text, start, is_last, trouble)? {
+            if is_last || !may_be_cut(&read_error, text.len()) {
+                match self.skip_bad_line(text, start, is_last, read_error)? {
                     Some(behind) => {
                         at = behind;
                         continue;
@@ -126,15 +128,15 @@ impl JsonDecode {
 
     /// Skips a line that is not JSON, or fails unless `drops` is set. Returns where to continue, or `None` if the line
     /// is incomplete.
-    fn left_out(
+    fn skip_bad_line(
         &mut self,
         text: &[u8],
         at: usize,
         is_last: bool,
-        trouble: Trouble,
+        read_error: JsonReadError,
     ) -> Result<Option<usize>, ArrowError> {
         if !self.drops || !self.objects.pass_line() {
-            return Err(self.fault(text, trouble));
+            return Err(self.fault(text, read_error));
         }
         let begin = at + text[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
         Ok(line_end(text, begin).or(is_last.then_some(text.len())))
@@ -142,23 +144,29 @@ impl JsonDecode {
 
     /// Widens a column to hold the value at `at`. The decoder then returns no more batches, and reports the types at
     /// the end. The inner error is a syntax error in the text.
-    fn widen(&mut self, text: &[u8], value: &str, column: usize, at: usize) -> Result<Result<(), Trouble>, ArrowError> {
+    fn widen(
+        &mut self,
+        text: &[u8],
+        value: &str,
+        column: usize,
+        at: usize,
+    ) -> Result<Result<(), JsonReadError>, ArrowError> {
         let field = self.schema.field(column);
         let (name, is) = (field.name().clone(), field.data_type().clone());
         let is_unseen = self.unseen.contains(&name);
-        let mut kind = if is_unseen { Kind::Null } else { Kind::of_type(&is) };
-        if let Err(trouble) = kind.see(&mut Text::new(&text[at..])) {
-            return Ok(Err(trouble.behind(at)));
+        let mut kind = if is_unseen { InferredType::Null } else { InferredType::of_type(&is) };
+        if let Err(read_error) = kind.see(&mut JsonParser::new(&text[at..])) {
+            return Ok(Err(read_error.offset_by(at)));
         }
         let value: String = value.chars().take(VALUE_CHARS_MAX).collect();
-        let fault = Fault::new(
+        let fault = BadRecord::new(
             self.lines + newlines(&text[..at]),
             format!("{value} in column '{name}' is no {}", type_name(&is)),
             format!("read the column as text: read_json('…', types => {{'{name}': 'VARCHAR'}})"),
         );
         let wider = kind.data_type();
         if self.told.contains(&name) && self.drops {
-            return Ok(Err(Trouble::Syntax { what: fault.what, at }));
+            return Ok(Err(JsonReadError::Syntax { what: fault.what, at }));
         }
         if self.told.contains(&name) || wider == is && !is_unseen {
             return Err(fault.into());
@@ -170,7 +178,7 @@ impl JsonDecode {
         self.schema = Arc::new(Schema::new(fields));
         self.note_new_members();
         let is_unseen = |name: &str| self.unseen.iter().any(|column| column == name);
-        self.members = Members::of_rows(self.schema.fields(), &self.new_members, is_unseen);
+        self.members = MemberColumns::of_rows(self.schema.fields(), &self.new_members, is_unseen);
         (self.rows, self.bytes) = (0, 0);
         Ok(Ok(()))
     }
@@ -194,7 +202,7 @@ impl JsonDecode {
             let misfit = self.misfit.get_or_insert_with(|| {
                 let hint =
                     "say which columns there are: read_json('…', columns => {'id': 'BIGINT', 'name': 'VARCHAR'})";
-                Fault::new(
+                BadRecord::new(
                     self.lines,
                     format!("'{name}' is in none of the objects that the columns were taken from"),
                     hint,
@@ -204,13 +212,13 @@ impl JsonDecode {
         }
     }
 
-    fn fault(&self, text: &[u8], trouble: Trouble) -> ArrowError {
-        let (what, at) = match trouble {
-            Trouble::Syntax { what, at } => (what, at),
-            Trouble::Misfit { value, at, .. } => (format!("{value} does not fit"), at),
+    fn fault(&self, text: &[u8], read_error: JsonReadError) -> ArrowError {
+        let (what, at) = match read_error {
+            JsonReadError::Syntax { what, at } => (what, at),
+            JsonReadError::Misfit { value, at, .. } => (format!("{value} does not fit"), at),
         };
         let hint = "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
-        Fault::new(self.lines + newlines(&text[..at.min(text.len())]), what, hint).into()
+        BadRecord::new(self.lines + newlines(&text[..at.min(text.len())]), what, hint).into()
     }
 }
 
@@ -245,7 +253,7 @@ impl Decode for JsonDecode {
         let rest = std::mem::take(&mut self.rest);
         self.read(&rest, true, out)?;
         if !self.objects.may_end() {
-            return Err(self.fault(&[], Trouble::Syntax { what: "its array does not end".into(), at: 0 }));
+            return Err(self.fault(&[], JsonReadError::Syntax { what: "its array does not end".into(), at: 0 }));
         }
         self.flush(out)?;
         self.note_new_members();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::error::ArrowError;
 use shoal_types::Error;
 
-use super::fault::Fault;
+use super::fault::BadRecord;
 use super::{Compression, Reader, RecordScan, Slice, read_prefix};
 use crate::csv::line_of;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
@@ -26,7 +26,7 @@ pub(crate) async fn located(
     error: ArrowError,
 ) -> Error {
     let fault = match &error {
-        ArrowError::ExternalError(inner) => inner.downcast_ref::<Fault>(),
+        ArrowError::ExternalError(inner) => inner.downcast_ref::<BadRecord>(),
         _ => None,
     };
     let text = text_of(store, snapshot, scan, slice).await;

@@ -92,7 +92,7 @@ impl ByteSource {
                     let inside = ((range.start.max(at) - at) as u32, (range.end.min(end) - at) as u32);
                     parts.push(self.chunk(chunk.id, (!whole).then_some(inside), counters).await?);
                 }
-                Ok(joined(parts))
+                Ok(concat_parts(parts))
             }
         }
     }
@@ -106,7 +106,7 @@ fn inline_range(snapshot: &FileSnapshot, inline: &Bytes, range: Range<u64>) -> R
     Ok(inline.slice(range))
 }
 
-fn joined(mut parts: Vec<Bytes>) -> Bytes {
+fn concat_parts(mut parts: Vec<Bytes>) -> Bytes {
     if parts.len() == 1 {
         return parts.swap_remove(0);
     }

@@ -97,13 +97,13 @@ impl SnapshotStore {
         let (at, chunk) = manifest.offsets().find(|(at, chunk)| {
             *at <= range.start && range.end <= at + u64::from(chunk.bytes) && range.start < range.end
         })?;
-        let known = self.remembered(chunk.id).is_some();
+        let known = self.cached_chunk(chunk.id).is_some();
         let cheap = chunk.bytes <= WHOLE_CHUNK_BYTES_MAX || wanted * 2 >= u64::from(chunk.bytes);
         (known || cheap).then_some((chunk.id, at))
     }
 
     async fn whole_chunk(&self, chunk: ChunkId, is_remembered: bool) -> Result<Bytes> {
-        if let Some(bytes) = self.remembered(chunk) {
+        if let Some(bytes) = self.cached_chunk(chunk) {
             return Ok(bytes);
         }
         let bytes = self.source.chunk(chunk, None, &self.counters).await?;
@@ -117,7 +117,7 @@ impl SnapshotStore {
         Ok(bytes)
     }
 
-    fn remembered(&self, chunk: ChunkId) -> Option<Bytes> {
+    fn cached_chunk(&self, chunk: ChunkId) -> Option<Bytes> {
         let chunks = self.chunks.lock().unwrap_or_else(PoisonError::into_inner);
         chunks.iter().find(|(id, _)| *id == chunk).map(|(_, bytes)| bytes.clone())
     }

@@ -12,7 +12,7 @@ use shoal_arrow::batches::RECORD_BYTES_MAX;
 use shoal_types::Result;
 
 use super::records::bad;
-use super::supertype::united;
+use super::supertype::unite_schemas;
 use super::types::table_schema;
 use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
 use crate::chunker::avro_bytes;
@@ -34,7 +34,7 @@ pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<Snap
     let files: Vec<(Schema, u64, u64)> =
         stream::iter(table.snapshots.clone()).map(open).buffered(HEADS_AT_ONCE).try_collect().await?;
     let names = table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
-    let schema = Arc::new(united(names.zip(files.iter().map(|(schema, ..)| schema)))?);
+    let schema = Arc::new(unite_schemas(names.zip(files.iter().map(|(schema, ..)| schema)))?);
     let splits =
         files.iter().enumerate().map(|(file, (_, start, end))| Split { file, start: *start, end: *end }).collect();
     let scanned = |snapshot: &FileSnapshot| ScanFile {

@@ -7,23 +7,24 @@ use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
 use super::TextFallback;
-use super::records::{Opened, bad};
-use super::text_fallback::DOUBTS_MAX;
+use super::records::{SampledFile, bad};
+use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
-use crate::csv::values::{float, holds, integer, widened};
-use crate::csv::{ColumnRef, Head, Options, Records, Spelling, line_of, shown, type_name};
+use crate::csv::values::{float, holds, integer, widen_to_hold};
+use crate::csv::{ColumnRef, Options, Records, SniffedHeader, ValueFormats, line_of, shorten_value, type_name};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
 
 /// Sniffs a file's dialect and column names from its first records.
 pub(super) fn begin(
-    opened: &mut Opened,
+    opened: &mut SampledFile,
     snapshot: &FileSnapshot,
     text: &[u8],
     separator: u8,
     told: &Options,
 ) -> Result<()> {
-    let head = Head::of(text, separator, told).map_err(|complaint| bad(snapshot, complaint.what, &complaint.hint))?;
+    let head =
+        SniffedHeader::of(text, separator, told).map_err(|complaint| bad(snapshot, complaint.what, &complaint.hint))?;
     if let Some(name) = head.names.iter().find(|name| name.contains('\u{fffd}'))
         && std::str::from_utf8(text).is_err()
     {
@@ -48,15 +49,15 @@ pub(super) fn begin(
 
 /// Widens a file's column types to hold a sample. The sample has no header, and starts `lines` lines after byte `from`.
 pub(super) fn sample(
-    opened: &mut Opened,
+    opened: &mut SampledFile,
     snapshot: &FileSnapshot,
     text: &[u8],
     (from, lines): (u64, usize),
     told: &Options,
 ) -> Result<()> {
     let guessed = if told.is_all_text { DataType::Utf8View } else { DataType::Null };
-    let mut columns: Vec<Guess> =
-        opened.columns.iter().map(|_| Guess { data_type: guessed.clone(), text_at: None }).collect();
+    let mut columns: Vec<ColumnGuess> =
+        opened.columns.iter().map(|_| ColumnGuess { data_type: guessed.clone(), text_at: None }).collect();
     let dialect = &opened.dialect;
     let (mut records, mut rest, mut before) = (Records::new(dialect), text, 0);
     while !rest.is_empty() {
@@ -79,7 +80,7 @@ pub(super) fn sample(
                 let Some((first, value, was)) = column.take(before + record as u64, field, &dialect.spelling) else {
                     continue;
                 };
-                if opened.text_fallbacks.len() < DOUBTS_MAX {
+                if opened.text_fallbacks.len() < TEXT_FALLBACKS_MAX {
                     let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
                     let (file, column) = (snapshot.key.clone(), name.clone());
                     opened.text_fallbacks.push(TextFallback { file, column, value, was, from, line });
@@ -92,53 +93,53 @@ pub(super) fn sample(
     // In a column of text only, the first value explains why it cannot be summed.
     for (name, column) in opened.columns.iter().zip(&mut columns) {
         if let Some((first, value)) = column.text_at.take()
-            && opened.text_fallbacks.len() < DOUBTS_MAX
+            && opened.text_fallbacks.len() < TEXT_FALLBACKS_MAX
         {
             let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
             let (file, column) = (snapshot.key.clone(), name.clone());
             opened.text_fallbacks.push(TextFallback { file, column, value, was: "DOUBLE".into(), from, line });
         }
     }
-    let field = |(name, column): (&String, Guess)| Field::new(name, column.data_type, true);
+    let field = |(name, column): (&String, ColumnGuess)| Field::new(name, column.data_type, true);
     let schema = Schema::new(opened.columns.iter().zip(columns).map(field).collect::<Vec<_>>());
     opened.schema = merge([(snapshot.name.as_str(), &opened.schema), (snapshot.name.as_str(), &schema)], true)?;
     Ok(())
 }
 
 /// The type inferred for a column so far.
-struct Guess {
+struct ColumnGuess {
     data_type: DataType,
     /// The first value and its record, if that value was text. Numbers may follow it.
     text_at: Option<(u64, String)>,
 }
 
-impl Guess {
+impl ColumnGuess {
     /// Widens the type to hold a value. Once the column is known to mix text with numbers or times, returns the first
     /// text's record, that text, and the type of the other values.
-    fn take(&mut self, record: u64, text: &str, spelling: &Spelling) -> Option<(u64, String, String)> {
+    fn take(&mut self, record: u64, text: &str, spelling: &ValueFormats) -> Option<(u64, String, String)> {
         if self.data_type == DataType::Utf8View {
             let is_number = integer(text).is_some() || float(text, spelling.decimal).is_some();
             let (at, value) = if is_number { self.text_at.take()? } else { return None };
-            return Some((at, value, type_name(&widened(&DataType::Null, text, spelling))));
+            return Some((at, value, type_name(&widen_to_hold(&DataType::Null, text, spelling))));
         }
         if holds(&self.data_type, text, spelling) {
             return None;
         }
-        let wider = widened(&self.data_type, text, spelling);
+        let wider = widen_to_hold(&self.data_type, text, spelling);
         let was = std::mem::replace(&mut self.data_type, wider);
         match (&self.data_type, was) {
             (DataType::Utf8View, DataType::Null) => {
-                self.text_at = Some((record, shown(text)));
+                self.text_at = Some((record, shorten_value(text)));
                 None
             }
-            (DataType::Utf8View, was) => Some((record, shown(text), type_name(&was))),
+            (DataType::Utf8View, was) => Some((record, shorten_value(text), type_name(&was))),
             _ => None,
         }
     }
 }
 
 /// Gives files without a header the column names of a file that has one. This suits the parts of a split file.
-pub(super) fn share_header(opened: &mut [Opened]) {
+pub(super) fn share_header(opened: &mut [SampledFile]) {
     let Some(named) = opened.iter().find(|file| file.has_header && !file.columns.is_empty()) else { return };
     let names = named.columns.clone();
     for file in opened.iter_mut().filter(|file| !file.has_header && file.columns.len() == names.len()) {
@@ -151,7 +152,7 @@ pub(super) fn share_header(opened: &mut [Opened]) {
 }
 
 /// Applies the types that the query gives. Returns the schema and the names of those columns.
-pub(super) fn told_types(schema: Schema, told: &Options) -> Result<(Schema, Vec<String>)> {
+pub(super) fn apply_given_types(schema: Schema, told: &Options) -> Result<(Schema, Vec<String>)> {
     let mut fields: Vec<_> = schema.fields().iter().cloned().collect();
     let mut columns = Vec::with_capacity(told.types.len());
     for (column, name) in &told.types {

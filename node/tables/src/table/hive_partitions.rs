@@ -67,7 +67,7 @@ impl PathColumns {
     }
 
     /// Appends these columns to the files' schema.
-    pub(super) fn behind(&self, files: &Schema) -> SchemaRef {
+    pub(super) fn append_to(&self, files: &Schema) -> SchemaRef {
         if self.fields.is_empty() {
             return Arc::new(files.clone());
         }
@@ -88,7 +88,7 @@ impl PathColumns {
     }
 
     /// Returns for each file whether it may match the filters, judging by its path alone.
-    pub(super) fn wanted(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
+    pub(super) fn match_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
         let mut wanted = vec![true; self.values.len()];
         let is_ours = |filter: &&Expr| {
             let columns = filter.column_refs();
@@ -131,13 +131,13 @@ fn pairs(path: &str) -> impl Iterator<Item = (String, Option<String>)> {
     let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
     directories.split('/').filter_map(|part| {
         let (name, value) = part.split_once('=')?;
-        let value = (value != NO_VALUE).then(|| decoded(value));
-        (!name.is_empty()).then(|| (decoded(name), value))
+        let value = (value != NO_VALUE).then(|| percent_decode(value));
+        (!name.is_empty()).then(|| (percent_decode(name), value))
     })
 }
 
 /// Decodes percent escapes, such as `%3A` for a colon. Invalid escapes stay as they are.
-fn decoded(text: &str) -> String {
+fn percent_decode(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some((first, behind)) = rest.split_first() {
@@ -191,6 +191,6 @@ mod tests {
         let (fields, values) = check(&["at=10%3A30/x%20y=100%/a", "at=__HIVE_DEFAULT_PARTITION__/a"]);
         assert_eq!(fields[1].0, "x y");
         assert_eq!(values, [[Some("10:30".into()), Some("100%".into())], [None, None]]);
-        assert_eq!(decoded("%ff%zz%"), "%ff%zz%");
+        assert_eq!(percent_decode("%ff%zz%"), "%ff%zz%");
     }
 }

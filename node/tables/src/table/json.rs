@@ -3,23 +3,23 @@
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_types::Result;
 
-use super::records::{Opened, bad};
+use super::records::{SampledFile, bad};
 use crate::csv::{ColumnRef, Options};
-use crate::json::{Kind, Trouble, has_lines, sampled};
+use crate::json::{InferredType, JsonReadError, has_lines, infer_sample};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
 
 /// Widens a file's schema to hold a sample, the `first` or a later one. The sample may end inside an object.
-pub(super) fn sample(opened: &mut Opened, snapshot: &FileSnapshot, sample: &[u8], first: bool) -> Result<()> {
+pub(super) fn sample(opened: &mut SampledFile, snapshot: &FileSnapshot, sample: &[u8], first: bool) -> Result<()> {
     let drops = opened.dialect.drops;
-    let found = match sampled(sample, true, drops) {
+    let found = match infer_sample(sample, true, drops) {
         // The sample has only what looked like a truncated row, so parse it as a whole file.
-        Ok((_, 0)) if first => sampled(sample, false, drops),
+        Ok((_, 0)) if first => infer_sample(sample, false, drops),
         found => found,
     };
     let (kind, rows) = match found {
         Ok(found) => found,
-        Err(Trouble::Syntax { what, at }) if first => {
+        Err(JsonReadError::Syntax { what, at }) if first => {
             let line = memchr::memchr_iter(b'\n', &sample[..at.min(sample.len())]).count() + 1;
             // A character may have been cut off at the end.
             let is_utf_8 = std::str::from_utf8(sample).map_or_else(|error| error.error_len().is_none(), |_| true);
@@ -41,13 +41,13 @@ pub(super) fn sample(opened: &mut Opened, snapshot: &FileSnapshot, sample: &[u8]
         opened.is_one = !has_lines(sample);
     }
     opened.sampled_rows += rows;
-    opened.schema = Kind::of_columns(&opened.schema).and(kind).schema();
+    opened.schema = InferredType::of_columns(&opened.schema).and(kind).schema();
     Ok(())
 }
 
 /// Returns the columns that the query lists in `columns`, or else those found. If `may_have_more`, adds the columns to
 /// which the query gives a type.
-pub(super) fn told_columns(found: Schema, told: &Options, may_have_more: bool) -> Schema {
+pub(super) fn apply_given_columns(found: Schema, told: &Options, may_have_more: bool) -> Schema {
     let called = |name: &str| {
         let exact = found.fields().iter().find(|field| field.name() == name);
         exact.or_else(|| found.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name))).cloned()

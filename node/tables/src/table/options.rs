@@ -95,7 +95,7 @@ impl ReadOptions {
                 ));
             }
         };
-        let option = Told { function, name: &name, value };
+        let option = NamedOption { function, name: &name, value };
         let has_columns = matches!(kind, TableKind::Csv | TableKind::Json | TableKind::Parquet | TableKind::Avro);
         match name.to_ascii_lowercase().as_str() {
             "hive_partitioning" if has_columns => self.no_paths = !option.truth()?,
@@ -112,7 +112,7 @@ impl ReadOptions {
         Ok(())
     }
 
-    fn json(&mut self, name: &str, option: &Told<'_>) -> Result<()> {
+    fn json(&mut self, name: &str, option: &NamedOption<'_>) -> Result<()> {
         match name {
             "types" | "dtypes" | "column_types" => self.csv.types = option.types()?,
             "columns" => self.csv.columns(option)?,
@@ -130,7 +130,7 @@ impl ReadOptions {
         Ok(())
     }
 
-    fn csv(&mut self, name: &str, option: &Told<'_>) -> Result<()> {
+    fn csv(&mut self, name: &str, option: &NamedOption<'_>) -> Result<()> {
         let csv = &mut self.csv;
         match name {
             "delim" | "sep" | "delimiter" | "separator" => {
@@ -170,7 +170,7 @@ impl ReadOptions {
 
 impl Options {
     /// Sets the names and types of all columns.
-    fn columns(&mut self, option: &Told<'_>) -> Result<()> {
+    fn columns(&mut self, option: &NamedOption<'_>) -> Result<()> {
         self.types = option.types()?;
         let name = |(column, _): &(ColumnRef, String)| match column {
             ColumnRef::Named(name) => name.clone(),
@@ -182,13 +182,13 @@ impl Options {
 }
 
 /// An option and the value that it was given.
-struct Told<'a> {
+struct NamedOption<'a> {
     function: &'a str,
     name: &'a str,
     value: &'a Expr,
 }
 
-impl Told<'_> {
+impl NamedOption<'_> {
     fn wrong(&self, wanted: &str) -> Error {
         let Self { function, name, value } = self;
         Error::invalid(format!("{name} => {value} is not understood"), format!("{function} wants {wanted} for {name}"))

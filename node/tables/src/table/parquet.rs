@@ -15,7 +15,7 @@ use parquet::arrow::parquet_to_arrow_schema;
 use parquet::file::metadata::ParquetMetaData;
 use shoal_types::{Error, Result};
 
-use super::supertype::united;
+use super::supertype::unite_schemas;
 use super::types::table_schema;
 use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
@@ -57,10 +57,10 @@ pub(super) async fn open(
     let schema = match &files[..] {
         // A single file keeps its own NOT NULL constraints.
         [one] => Arc::clone(&one.schema),
-        several => Arc::new(united(names().zip(several.iter().map(|file| file.schema.as_ref())))?),
+        several => Arc::new(unite_schemas(names().zip(several.iter().map(|file| file.schema.as_ref())))?),
     };
     let failed = |error| Error::bug(format!("reading statistics of files: {error}"));
-    if let Some((file, column, number)) = statistics::rounded(&files, &schema).map_err(failed)? {
+    if let Some((file, column, number)) = statistics::find_inexact_integer(&files, &schema).map_err(failed)? {
         let name = names().nth(file).unwrap_or_default();
         return Err(Error::invalid(
             format!("column '{column}' has fractions in one file, and in {name} {number}, which a DOUBLE would round"),
@@ -102,7 +102,7 @@ async fn footer(
         .fetch_metadata()
         .await
         .map_err(|error| shoal_arrow::error::execution_error(error, &snapshot.name))?;
-    sanitize_statistics::believed(metadata).map_err(|error| bad(snapshot, error.to_string()))
+    sanitize_statistics::sanitize_metadata(metadata).map_err(|error| bad(snapshot, error.to_string()))
 }
 
 /// Returns one split for each row group. DataFusion scans a row group if the first page of its first column starts in

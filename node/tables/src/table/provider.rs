@@ -66,7 +66,7 @@ impl MeshTable {
         if self.table.paths.fields.is_empty() || filters.is_empty() {
             return Ok(partitions(&self.table.splits, self.target));
         }
-        let wanted = self.table.paths.wanted(session, filters)?;
+        let wanted = self.table.paths.match_files(session, filters)?;
         let is_wanted = |split: &&Split| wanted.get(split.file).copied().unwrap_or(true);
         Ok(partitions(&self.table.splits.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
     }

@@ -42,7 +42,7 @@ const SAMPLED_FILES_MAX: usize = 16;
 const FILES_AT_ONCE: usize = 16;
 
 /// The results of sniffing and sampling one file.
-pub(super) struct Opened {
+pub(super) struct SampledFile {
     splits: Vec<Split>,
     pub(super) columns: Vec<String>,
     pub(super) has_header: bool,
@@ -62,7 +62,7 @@ pub(super) struct Opened {
 }
 
 /// Opens the files of one table.
-struct Opening<'a> {
+struct TableOpener<'a> {
     reader: Reader,
     told: &'a ReadOptions,
     store: &'a Arc<SnapshotStore>,
@@ -87,14 +87,14 @@ pub(super) async fn open(
     split_bytes: u64,
 ) -> Result<OpenTable> {
     let told = &table.reference.options;
-    let opening = &Opening { reader, told, store, split_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
+    let opening = &TableOpener { reader, told, store, split_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
     let csv = table.snapshots.iter().find(|snapshot| format_of(snapshot) == Format::Csv);
     let open = |(file, snapshot): (usize, FileSnapshot)| async move {
         // A file of unknown format is sniffed under the name of the table's first CSV file.
         let like = csv.filter(|_| format_of(&snapshot) == Format::Bytes).unwrap_or(&snapshot).name.clone();
         opening.file(file, snapshot, &like).await
     };
-    let mut opened: Vec<Opened> = stream::iter(table.snapshots.clone().into_iter().enumerate())
+    let mut opened: Vec<SampledFile> = stream::iter(table.snapshots.clone().into_iter().enumerate())
         .map(open)
         .buffered(FILES_AT_ONCE)
         .try_collect()
@@ -111,11 +111,11 @@ pub(super) async fn open(
             let mut learned = merge([&guessed].into_iter().chain(&corrections).map(|schema| ("", schema)), true)?;
             if reader == Reader::Json {
                 guesses.may_have_more = told.csv.names.is_empty() && !opened.iter().all(|file| file.is_known);
-                learned = json::told_columns(learned, &told.csv, guesses.may_have_more);
+                learned = json::apply_given_columns(learned, &told.csv, guesses.may_have_more);
             }
             let unseen = learned.fields().iter().filter(|field| *field.data_type() == DataType::Null);
             guesses.unseen = unseen.map(|field| field.name().clone()).collect();
-            let (schema, told) = csv::told_types(unknown_as_text(&learned), &told.csv)?;
+            let (schema, told) = csv::apply_given_types(unknown_as_text(&learned), &told.csv)?;
             guesses.unseen.retain(|name| !told.contains(name));
             guesses.told = told;
             schema
@@ -134,7 +134,7 @@ pub(super) async fn open(
         });
     }
     let statistics = estimate(&schema, &opened);
-    let file = |(snapshot, file): (&FileSnapshot, &Opened)| ScanFile {
+    let file = |(snapshot, file): (&FileSnapshot, &SampledFile)| ScanFile {
         key: snapshot.key.clone(),
         columns: file.columns.clone(),
         dialect: file.dialect.clone(),
@@ -151,13 +151,13 @@ pub(super) async fn open(
     Ok(OpenTable { schema: Arc::new(schema), statistics, scan_format, snapshots, splits, guesses, paths })
 }
 
-impl Opening<'_> {
-    async fn file(&self, file: usize, snapshot: FileSnapshot, like: &str) -> Result<Opened> {
+impl TableOpener<'_> {
+    async fn file(&self, file: usize, snapshot: FileSnapshot, like: &str) -> Result<SampledFile> {
         let compression = self.told.compression.unwrap_or_else(|| Compression::of_name(&snapshot.name).0);
         let (_, like) = Compression::of_name(like);
         let snapshot = Arc::new(snapshot);
         let first = self.first_sample(&snapshot, like, compression).await?;
-        let mut opened = Opened {
+        let mut opened = SampledFile {
             splits: Vec::new(),
             columns: Vec::new(),
             has_header: false,
@@ -178,16 +178,16 @@ impl Opening<'_> {
             rows = rows.get(usize::try_from(opened.dialect.skipped_bytes).unwrap_or(usize::MAX)..).unwrap_or_default();
         }
         let lines = memchr::memchr_iter(b'\n', &first.text[..first.text.len() - rows.len()]).count();
-        self.look(&mut opened, &snapshot, rows, 0, lines)?;
+        self.add_sample(&mut opened, &snapshot, rows, 0, lines)?;
         drop(first.text);
 
         opened.splits = self.splits(file, &snapshot, like, first.separator, &opened).await?;
         let parts = if file < SAMPLED_FILES_MAX { SAMPLED_PARTS_MAX } else { 1 };
-        for part in sampled(&opened.splits, parts) {
+        for part in pick_sample_ranges(&opened.splits, parts) {
             let from = part.start;
             let sample = self.later_sample(&snapshot, part, &mut opened).await?;
             opened.sampled_bytes += sample.len();
-            self.look(&mut opened, &snapshot, &sample, from, 0)?;
+            self.add_sample(&mut opened, &snapshot, &sample, from, 0)?;
         }
         if file >= SAMPLED_FILES_MAX {
             // With a hundred thousand files, these would be numerous and repetitive.
@@ -197,7 +197,14 @@ impl Opening<'_> {
     }
 
     /// Updates a file's schema and row count from a sample, which starts `lines` lines after byte `from`.
-    fn look(&self, opened: &mut Opened, snapshot: &FileSnapshot, rows: &[u8], from: u64, lines: usize) -> Result<()> {
+    fn add_sample(
+        &self,
+        opened: &mut SampledFile,
+        snapshot: &FileSnapshot,
+        rows: &[u8],
+        from: u64,
+        lines: usize,
+    ) -> Result<()> {
         match self.reader {
             Reader::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
             Reader::Json => json::sample(opened, snapshot, rows, from == 0)?,
@@ -251,7 +258,7 @@ impl Opening<'_> {
         &self,
         snapshot: &Arc<FileSnapshot>,
         part: Range<u64>,
-        opened: &mut Opened,
+        opened: &mut SampledFile,
     ) -> Result<Vec<u8>> {
         let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
         loop {
@@ -294,7 +301,7 @@ impl Opening<'_> {
         snapshot: &FileSnapshot,
         like: &str,
         separator: u8,
-        opened: &Opened,
+        opened: &SampledFile,
     ) -> Result<Vec<Split>> {
         let whole = || vec![Split { file, start: 0, end: snapshot.bytes }];
         let is_cut_right = self.reader != Reader::Csv || opened.dialect.ends_as_cut(separator);
@@ -328,7 +335,7 @@ impl Opening<'_> {
 }
 
 /// Picks the splits to sample besides the first.
-fn sampled(splits: &[Split], parts: usize) -> Vec<Range<u64>> {
+fn pick_sample_ranges(splits: &[Split], parts: usize) -> Vec<Range<u64>> {
     let picks: &[usize] = match splits.len() {
         0 | 1 => &[],
         _ if parts == 1 => &[],
@@ -376,7 +383,7 @@ fn text_columns(names: &[&str]) -> Schema {
 }
 
 /// Estimates the number of rows from the samples.
-fn estimate(schema: &Schema, opened: &[Opened]) -> Statistics {
+fn estimate(schema: &Schema, opened: &[SampledFile]) -> Statistics {
     let rows: usize = opened.iter().map(|file| file.sampled_rows).sum();
     let sampled: usize = opened.iter().map(|file| file.sampled_bytes).sum();
     let total: u64 = opened.iter().flat_map(|file| &file.splits).map(Split::bytes).sum();

@@ -2,7 +2,7 @@
 //!
 //! Types are inferred from samples. A task that meets such a value fails with [`Error::WrongGuess`], whose notes are a
 //! [`SchemaCorrection`]. The engine that planned the query keeps the correction and plans again with wider columns. Any
-//! reader that infers types can take part, by ending the scan of a slice with a `Fault` that lists the columns to
+//! reader that infers types can take part, by ending the scan of a slice with a `BadRecord` that lists the columns to
 //! widen.
 //!
 //! Corrections are kept per query. A query that does not meet such a value gets the same types whatever ran before it,

@@ -17,7 +17,7 @@ const DIGITS_256: u8 = 76;
 /// # Errors
 ///
 /// `Invalid`, naming both files and types, if two types have no supertype.
-pub(super) fn united<'a>(files: impl IntoIterator<Item = (&'a str, &'a Schema)>) -> Result<Schema> {
+pub(super) fn unite_schemas<'a>(files: impl IntoIterator<Item = (&'a str, &'a Schema)>) -> Result<Schema> {
     let mut fields: Vec<FieldRef> = Vec::new();
     // Each column's index in `fields`, and the file that gave it its type.
     let mut known: HashMap<&str, (usize, &str)> = HashMap::new();
@@ -84,8 +84,8 @@ pub(super) fn supertype(one: &DataType, other: &DataType) -> Option<DataType> {
             Some(Timestamp(finer(*one, *other), zone))
         }
         (Time32(one) | Time64(one), Time32(other) | Time64(other)) => Some(match finer(*one, *other) {
-            split @ (TimeUnit::Second | TimeUnit::Millisecond) => Time32(split),
-            split => Time64(split),
+            unit @ (TimeUnit::Second | TimeUnit::Millisecond) => Time32(unit),
+            unit => Time64(unit),
         }),
         (Struct(one), Struct(other)) => Some(Struct(fields_of_both(one, other)?)),
         (List(one), List(other)) => {
@@ -207,7 +207,8 @@ mod tests {
     fn what_cannot_be_one_column_names_both_files_and_types() {
         let schema = |data_type| Schema::new(vec![Field::new("v", data_type, true)]);
         let (one, two, three) = (schema(DataType::Int32), schema(DataType::Int64), schema(DataType::Utf8));
-        let error = united([("1.parquet", &one), ("2.parquet", &two), ("3.parquet", &three)]).unwrap_err().to_string();
+        let error =
+            unite_schemas([("1.parquet", &one), ("2.parquet", &two), ("3.parquet", &three)]).unwrap_err().to_string();
         assert!(error.contains("'v' is VARCHAR in 3.parquet and BIGINT in 2.parquet"), "{error}");
     }
 }

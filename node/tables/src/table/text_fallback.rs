@@ -10,7 +10,7 @@ use crate::scan::lines_before;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// At most this many text fallbacks are recorded for a file.
-pub(crate) const DOUBTS_MAX: usize = 100;
+pub(crate) const TEXT_FALLBACKS_MAX: usize = 100;
 
 /// The first value that made a column fall back to text.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

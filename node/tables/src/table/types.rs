@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, TimeUnit};
 use shoal_types::{Error, Result};
 
-use crate::json::Kind;
+use crate::json::InferredType;
 
 /// Returns the type that holds the values of both, if there is one.
 ///
@@ -34,7 +34,7 @@ pub(crate) fn widen(one: &DataType, other: &DataType, guessed: bool) -> Option<D
         {
             Some(Float64)
         }
-        (Date32, Timestamp(split, None)) | (Timestamp(split, None), Date32) => Some(Timestamp(*split, None)),
+        (Date32, Timestamp(unit, None)) | (Timestamp(unit, None), Date32) => Some(Timestamp(*unit, None)),
         (Timestamp(one, zone), Timestamp(other, same)) if zone == same => {
             Some(Timestamp(finer(*one, *other), zone.clone()))
         }
@@ -44,7 +44,7 @@ pub(crate) fn widen(one: &DataType, other: &DataType, guessed: bool) -> Option<D
             Some(DataType::Decimal128(*digits, 0))
         }
         (DataType::Struct(_), DataType::Struct(_)) | (DataType::List(_), DataType::List(_)) if guessed => {
-            Some(Kind::of_type(one).and(Kind::of_type(other)).data_type())
+            Some(InferredType::of_type(one).and(InferredType::of_type(other)).data_type())
         }
         _ if guessed => Some(Utf8View),
         _ => None,

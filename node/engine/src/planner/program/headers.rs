@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use shoal_exec::programs::Feed;
-use shoal_tables::csv::{HEAD_BYTES, Head, Options, separator};
+use shoal_tables::csv::{HEAD_BYTES, Options, SniffedHeader, separator};
 use shoal_tables::scan::{Compression, read_prefix};
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use shoal_tables::table::Split;
@@ -51,7 +51,7 @@ pub(super) async fn warn_of_headers(
     {
         let text = prefix(snapshot, store, HEAD_BYTES).await?;
         let lines = &text[..memchr::memrchr(b'\n', &text).map_or(text.len(), |last| last + 1)];
-        let head = Head::of(lines, separator(&snapshot.name, &text, false), &Options::default());
+        let head = SniffedHeader::of(lines, separator(&snapshot.name, &text, false), &Options::default());
         if head.is_ok_and(|head| head.has_header) {
             report.warn(&format!(
                 "only the first part of a split file has its header; --header gives it to each: '{}' seems to have one",
@@ -83,8 +83,9 @@ async fn header(snapshot: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<B
     for bytes in [HEAD_BYTES, HEADER_BYTES_MAX] {
         let text = prefix(snapshot, store, bytes).await?;
         let told = Options { header: Some(true), ..Options::default() };
-        let head =
-            is_csv(snapshot).then(|| Head::of(&text, separator(&snapshot.name, &text, false), &told).ok()).flatten();
+        let head = is_csv(snapshot)
+            .then(|| SniffedHeader::of(&text, separator(&snapshot.name, &text, false), &told).ok())
+            .flatten();
         // A record may end before its newline does: at a carriage return.
         let last = head.map_or(0, |head| (head.dialect.skipped_bytes as usize).saturating_sub(1));
         let newline = text.get(last..).and_then(|rest| memchr::memchr(b'\n', rest));

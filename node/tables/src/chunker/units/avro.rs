@@ -16,7 +16,7 @@ const MAGIC: &[u8] = b"Obj\x01";
 const MARKER_BYTES: usize = 16;
 
 /// The reason why parsing stopped.
-enum Trouble {
+enum ParseFailure {
     /// Parsing needs at least this many bytes.
     Short(usize),
     Bad,
@@ -29,15 +29,16 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn take(&mut self, length: u64) -> Result<&'a [u8], Trouble> {
-        let end = usize::try_from(length).ok().and_then(|length| self.at.checked_add(length)).ok_or(Trouble::Bad)?;
-        let taken = self.bytes.get(self.at..end).ok_or(Trouble::Short(end))?;
+    fn take(&mut self, length: u64) -> Result<&'a [u8], ParseFailure> {
+        let end =
+            usize::try_from(length).ok().and_then(|length| self.at.checked_add(length)).ok_or(ParseFailure::Bad)?;
+        let taken = self.bytes.get(self.at..end).ok_or(ParseFailure::Short(end))?;
         self.at = end;
         Ok(taken)
     }
 
     /// Reads a zigzag varint of at most ten bytes.
-    fn long(&mut self) -> Result<i64, Trouble> {
+    fn long(&mut self) -> Result<i64, ParseFailure> {
         let mut number = 0u64;
         for shift in (0..64).step_by(7) {
             let byte = self.take(1)?[0];
@@ -46,17 +47,17 @@ impl<'a> Reader<'a> {
                 return Ok((number >> 1) as i64 ^ -((number & 1) as i64));
             }
         }
-        Err(Trouble::Bad)
+        Err(ParseFailure::Bad)
     }
 
-    fn length(&mut self) -> Result<u64, Trouble> {
-        u64::try_from(self.long()?).map_err(|_| Trouble::Bad)
+    fn length(&mut self) -> Result<u64, ParseFailure> {
+        u64::try_from(self.long()?).map_err(|_| ParseFailure::Bad)
     }
 
     /// Reads the header (magic, metadata map, sync marker) and returns the marker.
-    fn head(&mut self) -> Result<[u8; MARKER_BYTES], Trouble> {
+    fn head(&mut self) -> Result<[u8; MARKER_BYTES], ParseFailure> {
         if !self.bytes.iter().zip(MAGIC).all(|(byte, magic)| byte == magic) {
-            return Err(Trouble::Bad);
+            return Err(ParseFailure::Bad);
         }
         self.take(MAGIC.len() as u64)?;
         loop {
@@ -72,20 +73,20 @@ impl<'a> Reader<'a> {
                 }
             }
             if entries == 0 {
-                return self.take(MARKER_BYTES as u64)?.try_into().map_err(|_| Trouble::Bad);
+                return self.take(MARKER_BYTES as u64)?.try_into().map_err(|_| ParseFailure::Bad);
             }
         }
     }
 
     /// Reads a block's header and returns the length of its data.
-    fn block(&mut self) -> Result<u64, Trouble> {
+    fn block(&mut self) -> Result<u64, ParseFailure> {
         self.length()?;
         self.length()
     }
 }
 
 impl Avro {
-    fn walk(&mut self, bytes: &[u8]) -> Result<Step, Trouble> {
+    fn walk(&mut self, bytes: &[u8]) -> Result<Step, ParseFailure> {
         let mut reader = Reader { bytes, at: 0 };
         let Some(marker) = self.marker else {
             self.marker = Some(reader.head()?);
@@ -93,14 +94,14 @@ impl Avro {
         };
         if self.at_marker {
             if reader.take(MARKER_BYTES as u64)? != marker {
-                return Err(Trouble::Bad);
+                return Err(ParseFailure::Bad);
             }
             self.at_marker = false;
             return Ok(Step::End(MARKER_BYTES as u64));
         }
         let data_bytes = reader.block()?;
         self.at_marker = true;
-        data_bytes.checked_add(reader.at as u64).map(Step::Within).ok_or(Trouble::Bad)
+        data_bytes.checked_add(reader.at as u64).map(Step::Within).ok_or(ParseFailure::Bad)
     }
 }
 
@@ -108,8 +109,8 @@ impl Units for Avro {
     fn step(&mut self, bytes: &[u8]) -> Step {
         match self.walk(bytes) {
             Ok(step) => step,
-            Err(Trouble::Short(bytes)) if bytes <= HEAD_BYTES_MAX => Step::Need(bytes),
-            Err(Trouble::Short(_) | Trouble::Bad) => Step::Lost,
+            Err(ParseFailure::Short(bytes)) if bytes <= HEAD_BYTES_MAX => Step::Need(bytes),
+            Err(ParseFailure::Short(_) | ParseFailure::Bad) => Step::Lost,
         }
     }
 
@@ -128,7 +129,7 @@ pub(crate) fn avro_bytes(bytes: &[u8], is_head: bool) -> Result<Option<usize>, &
     };
     match read {
         Ok(()) => Ok(Some(reader.at)),
-        Err(Trouble::Short(_)) => Ok(None),
-        Err(Trouble::Bad) => Err("it is not Avro"),
+        Err(ParseFailure::Short(_)) => Ok(None),
+        Err(ParseFailure::Bad) => Err("it is not Avro"),
     }
 }

@@ -74,7 +74,7 @@ impl AsyncFileReader for SanitizingReader {
         &'a mut self,
         options: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
-        async move { believed(self.0.get_metadata(options).await?) }.boxed()
+        async move { sanitize_metadata(self.0.get_metadata(options).await?) }.boxed()
     }
 }
 
@@ -101,7 +101,7 @@ pub fn with_sanitized_statistics(
 }
 
 /// Removes the minimum and maximum from the columns where they may be wrong.
-pub(super) fn believed(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<ParquetMetaData>> {
+pub(super) fn sanitize_metadata(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<ParquetMetaData>> {
     if !metadata.row_groups().iter().any(|group| group.columns().iter().any(is_doubted)) {
         return Ok(metadata);
     }

@@ -71,7 +71,10 @@ fn of_column(own: &Statistics, schema: &SchemaRef, field: &Field) -> ColumnStati
 }
 
 /// Finds an integer that the table's `DOUBLE` column would round. Returns the file, the column and the number.
-pub(super) fn rounded<'a>(files: &'a [ParquetFile], table: &'a Schema) -> DfResult<Option<(usize, &'a str, i128)>> {
+pub(super) fn find_inexact_integer<'a>(
+    files: &'a [ParquetFile],
+    table: &'a Schema,
+) -> DfResult<Option<(usize, &'a str, i128)>> {
     let doubles: Vec<&Field> =
         table.fields().iter().map(AsRef::as_ref).filter(|field| *field.data_type() == DataType::Float64).collect();
     for (at, file) in files.iter().enumerate() {
