@@ -69,6 +69,24 @@ def test_modules_that_a_function_imports_go_along_as_they_are_now(workers: shoal
     assert "lazy" not in sys.modules
 
 
+@pytest.mark.parametrize("is_imported", [True, False])
+def test_a_package_finds_data_files_that_the_peer_has(workers: shoal.Mesh, write: Write, is_imported: bool) -> None:
+    reader = """
+import importlib.resources, pkgutil
+def read():
+    return importlib.resources.files("spelling").joinpath("words.txt").read_text(), pkgutil.get_data("spelling", "words.txt")
+"""
+    write({"spelling/__init__.py": "", "spelling/reader.py": reader, "spelling/words.txt": "shoal"})
+
+    def import_and_read() -> Any:
+        from spelling.reader import read  # type: ignore[import-not-found]
+
+        return read()
+
+    function = importlib.import_module("spelling.reader").read if is_imported else import_and_read
+    assert workers.submit(function).result() == ("shoal", b"shoal")
+
+
 def test_the_decorators_of_functools_go_along(workers: shoal.Mesh) -> None:
     @functools.cache
     def fib(n: int) -> int:

@@ -102,6 +102,31 @@ def test_an_exception_keeps_its_type_and_attributes(call: Any) -> None:
         call(lambda: subprocess.check_call(["false"]))
 
 
+def test_an_exception_keeps_its_causes(call: Any) -> None:
+    def throw() -> None:
+        raise ValueError("no price") from Missing("prices", threading.Lock())
+
+    with pytest.raises(ValueError, match="no price") as caught:
+        call(throw)
+    cause = caught.value.__cause__
+    assert isinstance(cause, Missing)
+    assert "in throw" in str(cause.__cause__)
+
+
+def test_a_call_logs_at_the_level_of_the_program(
+    call: Any, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
+) -> None:
+    def talk() -> None:
+        logging.getLogger("levels.inner").info("informed")
+        logging.getLogger("levels.inner").debug("debugged")
+
+    with caplog.at_level(logging.INFO, "levels"):
+        call(talk)
+    assert capfd.readouterr().err == "informed\n"
+    call(talk)
+    assert capfd.readouterr().err == ""
+
+
 def test_a_large_exception_keeps_its_type(call: Any) -> None:
     with pytest.raises(json.JSONDecodeError, match="char 200002"):
         call(lambda: json.loads(f'"{os.urandom(100_000).hex()}"!'))

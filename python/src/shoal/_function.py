@@ -13,6 +13,7 @@ from ._blobs import BLOB_BYTES_MIN, RecentBlobs
 from ._error import Error
 from ._own_modules import is_installed, own_imports
 from ._packing import Packed, pack_value
+from ._worker.log_levels import LogLevels, log_levels
 from ._worker.outcomes import ATOMS
 
 #: Functions without a variable that can change in place: so many are kept packed, for further calls.
@@ -25,8 +26,8 @@ _UNBOUND = b"unbound"
 
 #: Arguments often differ from call to call, and must not displace the variables of functions.
 _recent_variables, recent_arguments = RecentBlobs(), RecentBlobs()
-#: By a function's id: the function and all that it refers to, in order, and what they were packed as.
-_kept: dict[int, tuple[list[Any], Function]] = {}
+#: By a function's id: the function and all that it refers to, in order, the log levels, and what they were packed as.
+_kept: dict[int, tuple[list[Any], LogLevels, Function]] = {}
 
 
 class Function(NamedTuple):
@@ -57,16 +58,17 @@ def pack(function: Any) -> Function:
         raise Error(f"a {type(function).__name__} is no function", "submit(function, argument, …)")
     constants: list[Any] = []
     is_constant = _gather_constants(function, constants, set())
-    if is_constant and (kept := _kept.get(id(function))):
-        before, packed = kept
+    levels = log_levels()
+    if is_constant and (kept := _kept.get(id(function))) and kept[1] == levels:
+        before, _, packed = kept
         if len(before) == len(constants) and all(its is other for its, other in zip(before, constants)):
             return packed
     name = _name_of(function)
-    packed = Function(name, pack_value(function, f"the function '{name}'", _recent_variables))
+    packed = Function(name, pack_value(function, f"the function '{name}'", _recent_variables, levels))
     if is_constant and isinstance(packed.packed.body, bytes):
         if len(_kept) >= KEPT_MAX:
             _kept.clear()
-        _kept[id(function)] = (constants, packed)
+        _kept[id(function)] = (constants, levels, packed)
     return packed
 
 

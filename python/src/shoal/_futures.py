@@ -49,6 +49,10 @@ class Call(Future[Any]):
             self._tell_followers(None, CancelledError())
         return True
 
+    def _named(self) -> list[Any]:
+        """The classes and sentinels that it takes along."""
+        return [*self._function.packed.all_named(), *self._arguments.all_named()]
+
     def _end(self, value: Any = None, error: BaseException | None = None) -> None:
         """Gives it its result, or its exception, unless it was cancelled."""
         self._tell_followers(value, error)

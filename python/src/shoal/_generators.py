@@ -9,7 +9,7 @@ import random
 import sys
 from typing import Any
 
-from ._worker.scope import shared_generator
+from ._worker.scope import module_variable
 
 #: numpy seeds a generator with 128 random bits. A seed with fewer than so many is the user's.
 RANDOM_SEED_BITS_MIN = 96
@@ -22,13 +22,13 @@ def reduce_generator(value: Any) -> Any:
     kind = type(value)
     if kind is random.Random or kind is random.SystemRandom:
         if value is getattr(random.seed, "__self__", None):
-            return shared_generator, ("random", "_inst")
+            return module_variable, ("random", "_inst")
         return (kind, ()) if kind is random.SystemRandom or _is_unseeded_twister(value) else NotImplemented
     numpy = sys.modules.get("numpy.random")
     if numpy is None or not str(kind.__module__).startswith("numpy.random"):
         return NotImplemented
     if value is numpy.mtrand._rand:
-        return shared_generator, ("numpy.random.mtrand", "_rand")
+        return module_variable, ("numpy.random.mtrand", "_rand")
     if kind in (numpy.Generator, numpy.RandomState) and _is_unseeded(value._bit_generator):
         return kind, (value._bit_generator,)
     if isinstance(value, numpy.BitGenerator) and _is_unseeded(value):

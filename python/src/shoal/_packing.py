@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 import functools
 import io
 import os
@@ -19,12 +20,14 @@ from typing import Any, NamedTuple
 import cloudpickle
 
 from ._blobs import BLOB_BYTES_MIN, Blob, RecentBlobs
+from ._classes import correct_class, reduce_installed_sentinel
 from ._error import Error
 from ._generators import reduce_generator
 from ._mesh import Mesh
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
 from ._worker import scope
-from ._worker.outcomes import name_class, reduce_exception
+from ._worker.log_levels import LogLevels, WithLogLevels
+from ._worker.outcomes import name_class, reduce_exception, reduce_member
 from ._worker.wire import Part, Wire
 
 #: So many arrays of one value are blobs of their own. The others are part of its pickle.
@@ -67,6 +70,12 @@ class Packed(NamedTuple):
         for its in self.inputs:
             yield from its.parts()
 
+    def all_named(self) -> Iterator[Any]:
+        """The classes and sentinels that it names, and those of its inputs."""
+        yield from self.named
+        for its in self.inputs:
+            yield from its.all_named()
+
     def wire(self, stored: dict[Blob, None]) -> Wire:
         """What is sent of it. Adds the blobs that it only names."""
         if isinstance(self.body, bytes) and not self.buffers and not self.inputs:
@@ -83,13 +92,13 @@ class Packed(NamedTuple):
         return part_of(self.body), tuple(map(part_of, self.buffers)), tuple(its.wire(stored) for its in self.inputs)
 
 
-def pack_value(value: Any, what: str, recent: RecentBlobs) -> Packed:
+def pack_value(value: Any, what: str, recent: RecentBlobs, levels: LogLevels = ()) -> Packed:
     """A value with all that it refers to. Functions and classes of the program's own files go along whole."""
     with _turn, _own_modules_by_value():
         while True:
             packer = _Packer(recent)
             try:
-                packed = packer.pack(value)
+                packed = packer.pack(WithLogLevels(value, levels) if levels else value)
             except Exception as error:
                 if _find_unsendable(packer.modules):
                     continue
@@ -154,6 +163,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
             return scope.future_value, (len(self._futures) - 1,)
         if issubclass(kind, BaseException):
             return reduce_exception(value)
+        if issubclass(kind, enum.Enum):
+            return reduce_member(value)
         if kind is _CACHE and _goes_along(value):
             given = value.cache_parameters()
             state = value.__wrapped__
@@ -163,6 +174,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         if kind is typing.NewType and _goes_along(value):
             return kind, (value.__name__, value.__supertype__)
         if kind is object or _is_empty_instance(value):
+            if kind is not object and is_installed(kind.__module__):
+                return reduce_installed_sentinel(value)
             self._named.append(value)
             return scope.sentinel, (id(value), kind)
         if kind is Mesh:
@@ -194,7 +207,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         reduced = super().reducer_override(value)
         if reduced is NotImplemented or len(reduced) < 6:
             return reduced
-        make, args, state, _, _, fill = reduced
+        make, args, state, fill = correct_class(value, reduced)
         self._named.append(value)
         module = value.__module__
         is_listed = not is_installed(module) and getattr(sys.modules.get(module), value.__name__, None) is value
@@ -219,9 +232,9 @@ class _MeshInCall(TypeError):
 
 
 def _is_empty_instance(value: Any) -> bool:
-    """Whether a value of an own class has nothing but its identity."""
+    """Whether a value has nothing but its identity."""
     kind = type(value)
-    if kind.__bases__ != (object,) or is_installed(kind.__module__) or getattr(value, "__dict__", None) != {}:
+    if kind.__bases__ != (object,) or getattr(value, "__dict__", None) != {}:
         return False
     return not any(name.startswith(("__reduce", "__getstate", "__getnewargs", "__slots")) for name in vars(kind))
 

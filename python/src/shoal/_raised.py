@@ -8,6 +8,7 @@ import pickle
 import re
 import signal
 import zlib
+from contextlib import suppress
 from typing import Any
 
 from ._error import Error
@@ -33,7 +34,7 @@ _HINTS = {
 
 
 class PeerTraceback(Exception):
-    """The traceback of an exception on a peer: the cause of the one that the program gets."""
+    """The traceback of an exception on a peer: the last cause of the one that the program gets."""
 
     def __str__(self) -> str:
         return f"\n\n{self.args[0]}"
@@ -91,7 +92,15 @@ def error_of_outcome(kind: Outcome, told: Any, function: Function) -> BaseExcept
             return Error(f"the process of '{function.name}' ended with exit code {told}")
         hint = "the machine may have run out of memory" if -told == signal.SIGKILL else ""
         return Error(f"the process of '{function.name}' was ended by signal {-told} ({signal.strsignal(-told)})", hint)
-    raised, text = told
+    raised, text, *causes = told
     if raised is None:
         raised = Error("the function raised " + text.strip().rpartition("\n")[2])
-    return with_traceback(raised, text, function)
+    last = raised
+    # A cause whose class is not known here ends the chain. The traceback still shows it.
+    with suppress(Exception):
+        for cause in causes:
+            last.__cause__ = pickle.loads(cause)
+            last = last.__cause__
+    with_traceback(last, text, function)
+    error: BaseException = raised
+    return error

@@ -22,6 +22,7 @@ from ._printed import Printed
 from ._raised import error_of_outcome, explained, refusal_of
 from ._run import BLOB_FILES, Work, run, stream_of, tables_of
 from ._worker.control import Outcome, outcomes_in
+from ._worker.outcomes import load
 from ._worker.wire import Wire, batch_of
 
 if TYPE_CHECKING:
@@ -229,7 +230,7 @@ class Calls:
         self._take_back(left)
         for call, (kind, _, data) in ended:
             try:
-                value = pickle.loads(data)
+                value = load(data, call._named)
             except Exception as error:  # noqa: BLE001, a pickle can raise anything
                 why = f"the result of '{call._function.name}' cannot be read here: {error}"
                 call._end(error=Error(why, "have the same packages here and there"))

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import base64
+import enum
 import io
+import operator
 import os
 import pickle
 import traceback
 import types
 import weakref
 import zlib
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Any
+from contextvars import ContextVar
+from typing import Any, Callable
 
 import cloudpickle
 
@@ -21,6 +25,8 @@ from .wire import hook
 RAISED_LETTERS_MAX = 6_000
 #: Where an exception is too large for that, so many letters are kept of each text.
 SHORTENED_LETTERS_MAX = 1_000
+#: So many causes of an exception (``raise … from``) come back with it.
+CAUSES_MAX = 8
 
 #: Values whose pickles name no class.
 ATOMS = frozenset({type(None), bool, int, float, str, bytes})
@@ -28,6 +34,13 @@ ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 #: Classes that went along, in the program and on the peers, by names that both share.
 _classes: weakref.WeakValueDictionary[str, type] = weakref.WeakValueDictionary()
 _tokens: weakref.WeakKeyDictionary[type, str] = weakref.WeakKeyDictionary()
+#: While the program loads a result: lists the classes and sentinels that its call took along.
+_named: ContextVar[Callable[[], Iterable[Any]]] = ContextVar("named")
+
+
+def has_token(kind: type) -> bool:
+    """Whether a class went along."""
+    return kind in _tokens
 
 
 def name_class(named: type, token: str) -> str:
@@ -41,6 +54,21 @@ def name_class(named: type, token: str) -> str:
 def class_named(token: str) -> type:
     """A class of the program. Results name it, and do not carry it: so they cannot change it."""
     return _classes[token]
+
+
+@hook
+def original_sentinel(identity: int, kind: type) -> Any:
+    """The program's own sentinel, for the copy that a call returns."""
+    named = _named.get(list)()
+    return next((its for its in named if id(its) == identity), object.__new__(kind))
+
+
+def reduce_member(member: enum.Enum) -> Any:
+    """Pickles a member of an enum that goes along by its name: a copy of its value may not equal the value."""
+    kind = type(member)
+    if has_token(kind) and kind.__members__.get(member._name_) is member:
+        return operator.getitem, (kind, member._name_)
+    return NotImplemented
 
 
 @hook
@@ -71,7 +99,16 @@ def _slots_of(error: BaseException) -> dict[str, Any]:
 
 
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
+    def __init__(self, file: io.BytesIO, sentinels: Mapping[int, Any]) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+        # A call may have given attributes to an empty object.
+        self._identities = {id(its): key for key, its in sentinels.items() if not getattr(its, "__dict__", None)}
+
     def reducer_override(self, value: Any) -> Any:
+        if id(value) in self._identities:
+            return original_sentinel, (self._identities[id(value)], type(value))
+        if isinstance(value, enum.Enum):
+            return reduce_member(value)
         if isinstance(value, type) and value in _tokens:
             return class_named, (_tokens[value],)
         if isinstance(value, BaseException):
@@ -79,19 +116,35 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         return super().reducer_override(value)
 
 
-def dump(value: Any) -> bytes:
-    """A result as bytes."""
+def dump(value: Any, sentinels: Mapping[int, Any] | None = None) -> bytes:
+    """A result as bytes. The call's sentinels are given by their identity in the program."""
     if type(value) in ATOMS:
         return pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
     file = io.BytesIO()
-    _Pickler(file, pickle.HIGHEST_PROTOCOL).dump(value)
+    _Pickler(file, sentinels or {}).dump(value)
     return file.getvalue()
 
 
+def load(data: bytes | memoryview, named: Callable[[], Iterable[Any]]) -> Any:
+    """Loads a result in the program. ``named`` lists the sentinels that its call took along."""
+    before = _named.set(named)
+    try:
+        return pickle.loads(data)
+    finally:
+        _named.reset(before)
+
+
 def dump_raised(error: BaseException) -> bytes:
-    """An exception and its traceback. Parts that cannot travel become texts."""
+    """An exception, its traceback, and its causes. Parts that cannot travel become texts."""
     text = _describe(error)
-    return _dump_whole((error, text)) or _dump_whole((_reduced(error, None), text)) or dump((None, text))
+    # Each cause is a pickle of its own: the program may lack its class.
+    causes: list[bytes | None] = []
+    cause = error.__cause__
+    while cause is not None and len(causes) < CAUSES_MAX:
+        causes.append(_dump_whole(cause) or _dump_whole(_reduced(cause, None)))
+        cause = cause.__cause__
+    whole = _dump_whole((error, text, *causes))
+    return whole or _dump_whole((_reduced(error, None), text, *causes)) or dump((None, text))
 
 
 def raised_lines(error: BaseException) -> str:

@@ -17,6 +17,7 @@ from typing import Any, Callable
 
 import pyarrow as pa
 
+from . import classes, log_levels  # noqa: F401, pickles name their hooks
 from .control import ANSWER, BEGUN, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
@@ -101,7 +102,7 @@ class Runner:
                     if until is None:
                         # What the first one imports says nothing of how long calls take.
                         began = time.perf_counter()
-                    kind, data = Outcome.VALUE, dump(self._call(call))
+                    kind, data = Outcome.VALUE, dump(self._call(call), scope.sentinels)
                 except Refusal as refusal:
                     kind, data = Outcome.REFUSED, dump(refusal.args)
                 except BaseException as error:  # noqa: BLE001, it is the outcome

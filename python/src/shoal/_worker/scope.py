@@ -128,6 +128,9 @@ class Scope:
     def exec_module(self, module: types.ModuleType) -> None:
         """As a loader."""
         module.__file__, text, _ = self.sources[module.__name__]
+        if module.__file__ and module.__spec__ is not None:
+            module.__spec__.origin = module.__file__
+            module.__spec__.loader = importlib.machinery.SourceFileLoader(module.__name__, module.__file__)
         exec(compile(text, module.__file__, "exec", dont_inherit=True), vars(module))  # noqa: S102
 
 
@@ -140,6 +143,21 @@ def _is_importable(name: str) -> bool:
 def _is_installed(package: str) -> bool:
     """Asked before the program's module of that name can be found."""
     return package in sys.modules or (package.isidentifier() and importlib.util.find_spec(package) is not None)
+
+
+def _set_spec(module: types.ModuleType, file: str | None) -> None:
+    """Tells ``importlib.resources`` and ``pkgutil`` where a module and its packages lie in the program."""
+    name = module.__name__
+    if not file or module.__spec__ is not None or name == "__main__":
+        return
+    folder, file_name = os.path.split(file)
+    is_package = file_name == "__init__.py"
+    loader = importlib.machinery.SourceFileLoader(name, file)
+    module.__spec__ = importlib.machinery.ModuleSpec(name, loader, origin=file, is_package=is_package)
+    module.__file__ = file
+    if "." in name:
+        above = os.path.dirname(folder) if is_package else folder
+        _set_spec(module_named(name.rpartition(".")[0]), os.path.join(above, "__init__.py"))
 
 
 @hook
@@ -162,6 +180,7 @@ def fill_module(module: types.ModuleType, state: tuple[dict[str, Any], dict[str,
     """Gives a module its variables. Of those that could not be sent, it tells why."""
     variables, reasons = state
     vars(module).update(variables)
+    _set_spec(module, variables.get("__file__"))
     fallback = variables.get("__getattr__")
 
     def missing(name: str) -> Any:
@@ -181,6 +200,7 @@ def make_function(make: Callable[..., Any], args: tuple[Any, ...], module: str, 
     code, known, *rest = args
     variables = vars(module_named(module))
     variables.update(known)
+    _set_spec(module_named(module), known.get("__file__"))
     function = make(code, variables, *rest)
     if listed_as:
         variables[listed_as] = function
@@ -253,8 +273,8 @@ def sentinel(identity: int, kind: type) -> Any:
 
 
 @hook
-def shared_generator(module: str, name: str) -> Any:
-    """The generator behind the functions of ``random`` or ``numpy.random``."""
+def module_variable(module: str, name: str) -> Any:
+    """A variable of an installed module, such as the generator behind the functions of ``random``."""
     return getattr(importlib.import_module(module), name)
 
 
