@@ -325,12 +325,12 @@ impl TaskRunner {
 /// Splits a root repartition into its input and the equivalent partitioner.
 fn split_off_partitioner(root: &Arc<dyn ExecutionPlan>) -> Result<(Arc<dyn ExecutionPlan>, Option<Partitioner>)> {
     let Some(repartition) = root.downcast_ref::<RepartitionExec>() else {
-        return Err(Error::bug("a stage that deals its rows has no repartition at its root"));
+        return Err(Error::bug("a stage that partitions its rows has no repartition at its root"));
     };
     let input = repartition.input();
     let partitioner = Partitioner::new(repartition.partitioning(), &input.schema());
     let partitioner = partitioner.map_err(|error| Error::bug(error.strip_backtrace()))?;
-    let partitioner = partitioner.ok_or_else(|| Error::bug("a stage deals its rows in an unknown way"))?;
+    let partitioner = partitioner.ok_or_else(|| Error::bug("a stage partitions its rows in an unknown way"))?;
     Ok((Arc::clone(input), Some(partitioner)))
 }
 

@@ -13,9 +13,9 @@
 //! cheapest order. `groups` is a separate rule that filters the input of a joined aggregate.
 
 mod estimate;
-mod groups;
 mod region;
 mod search;
+mod semi_join_below_aggregate;
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ use datafusion::common::{JoinType, Result as DfResult};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use groups::SemiJoinBelowAggregate;
 use region::{JoinRegion, is_reorderable};
+use semi_join_below_aggregate::SemiJoinBelowAggregate;
 
 #[derive(Debug)]
 pub struct JoinOrder;

@@ -97,7 +97,7 @@ pub(super) fn stage_plan(
         let mut partition = Vec::new();
         for read in reads {
             let snapshot =
-                known.get(read.key.as_str()).ok_or_else(|| Error::bug("a plan reads what it did not pin"))?;
+                known.get(read.key.as_str()).ok_or_else(|| Error::bug("a plan reads a file without a snapshot"))?;
             partition.extend(snapshot.chunks(read.start, read.end));
             snapshots.entry(&read.key).or_insert_with(|| (*snapshot).clone());
         }

@@ -46,7 +46,7 @@ impl PhysicalOptimizerRule for ClearEquivalences {
     }
 
     fn name(&self) -> &'static str {
-        "keep_apart"
+        "clear_equivalences"
     }
 
     fn schema_check(&self) -> bool {

@@ -95,7 +95,7 @@ impl AnalyzerRule for CheckConstantOverflow {
     }
 
     fn name(&self) -> &'static str {
-        "constants_fit"
+        "check_constant_overflow"
     }
 }
 

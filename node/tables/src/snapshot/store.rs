@@ -51,7 +51,7 @@ impl SnapshotStore {
     }
 
     pub fn snapshot(&self, key: &str) -> Result<&Arc<FileSnapshot>> {
-        self.snapshots.get(key).ok_or_else(|| Error::bug(format!("the plan reads {key}, which it did not pin")))
+        self.snapshots.get(key).ok_or_else(|| Error::bug(format!("the plan reads {key}, of which it has no snapshot")))
     }
 
     /// Returns the metadata that DataFusion needs for a file.
@@ -146,7 +146,7 @@ fn as_store_error(error: Error) -> object_store::Error {
 
 impl fmt::Debug for SnapshotStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "PinStore({} files)", self.snapshots.len())
+        write!(f, "SnapshotStore({} files)", self.snapshots.len())
     }
 }
 

@@ -29,7 +29,7 @@ pub(super) struct SemiJoinBelowAggregate;
 
 impl OptimizerRule for SemiJoinBelowAggregate {
     fn name(&self) -> &str {
-        "asked_groups"
+        "semi_join_below_aggregate"
     }
 
     fn apply_order(&self) -> Option<ApplyOrder> {
