@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_engine::read_frames;
-use shoal_runtime::{CopyVersion, PutCondition, Said, Update};
-use shoal_types::{Error, Format, ObjectName, Query, RequestId, Result};
+use shoal_runtime::{Answer, CopyVersion, PutCondition, Said, Update};
+use shoal_types::{Error, Format, ObjectName, Query, QuerySource, RequestId, Result};
 
 use super::Embedded;
 
@@ -29,7 +29,10 @@ impl Embedded {
 
     /// The rows of an answer, and its columns.
     async fn sql(&self, sql: &str) -> Result<(usize, usize)> {
-        let mut updates = self.running.peer.query(Query::new(sql)).await?.updates;
+        Self::shape(self.running.peer.query(Query::new(sql)).await?).await
+    }
+
+    async fn shape(Answer { mut updates, .. }: Answer) -> Result<(usize, usize)> {
         let mut frames = Vec::new();
         while let Some(update) = updates.next().await {
             if let Update::Frame(frame) = update? {
@@ -76,4 +79,15 @@ async fn a_csv_that_becomes_a_tsv_is_read_as_a_whole() {
     let more = stream::iter([Ok(Bytes::from("1\t\"x\ny\"\n"))]).boxed();
     let appended = mesh.running.peer.append(name("b/t.tsv"), None, RequestId::from_bytes([1; 16]), None, more).await;
     assert_eq!(appended.unwrap().format, Format::Bytes);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_job_of_a_named_front_end_is_planned_again_when_its_data_refutes_the_schema() {
+    let mesh = Embedded::of_objects().await;
+    mesh.put("b/t.csv", format!("x\n{}0.5\n{0}", "1\n".repeat(400_000))).await;
+    let run =
+        async |source| Embedded::shape(mesh.running.peer.query_source(source, Query::TASK_MEMORY_BYTES).await?).await;
+    assert_eq!(run(QuerySource::sql("SELECT DISTINCT x FROM 'b/t.csv'")).await.unwrap(), (2, 1));
+    let unknown = run(QuerySource { front_end: "other".into(), bytes: Bytes::new() }).await;
+    assert!(matches!(&unknown, Err(Error::Invalid { what, .. }) if what.contains("front end 'other'")), "{unknown:?}");
 }
