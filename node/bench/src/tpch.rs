@@ -79,7 +79,8 @@ impl TpchArgs {
         }
         let mut comparison = Comparison::start(mesh.client(0)?, self.versus, &self.python, &files, self.runs).await?;
         if self.cold {
-            comparison.time_new_processes(dir);
+            let linked = comparison.time_new_processes(&files, mesh.dir().join("tables"));
+            linked.map_err(|error| Failure::request(format!("cannot link the tables: {error}"), ""))?;
         }
         let mut rows = Vec::new();
         for number in 1..=22 {

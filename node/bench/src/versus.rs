@@ -104,9 +104,16 @@ impl Comparison {
         Ok(Self { client, other, runs, cold_folder: None })
     }
 
-    /// Times a new `shoal sql` process over the files in `folder`, in the place of the mesh.
-    pub(super) fn time_new_processes(&mut self, folder: PathBuf) {
+    /// Times a new `shoal sql` process in the place of the mesh. Links each file into a
+    /// folder of its table's name below `folder`, where the queries find it.
+    pub(super) fn time_new_processes(&mut self, files: &[PathBuf], folder: PathBuf) -> std::io::Result<()> {
+        for file in files {
+            let table = folder.join(table_of(file));
+            std::fs::create_dir_all(&table)?;
+            std::os::unix::fs::symlink(file.canonicalize()?, table.join("rows.parquet"))?;
+        }
         self.cold_folder = Some(folder);
+        Ok(())
     }
 
     /// Runs a query on both, in turn.
