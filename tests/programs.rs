@@ -1,6 +1,7 @@
 //! `shoal run`: programs over data, on a mesh and on this machine alone.
 
 mod hadoop;
+mod inputs;
 mod recovery;
 mod site;
 

@@ -5,6 +5,8 @@ use std::path::Path;
 
 use shoal_cli::failure::Failure;
 
+const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
+
 /// The lines of a file, without their line ends.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct EachLines {
@@ -22,19 +24,34 @@ impl EachLines {
             false => std::fs::File::open(path).and_then(|mut file| file.read_to_end(&mut bytes)),
         };
         read.map_err(|error| Failure::file("read", path, &error))?;
-        match bytes.is_empty() {
+        let each = Self::of(bytes);
+        match each.lines.is_empty() {
             true => Err(Failure::usage(format!("'{}' has no lines", path.display()), "each line is a process")),
-            false => Ok(Self::of(bytes)),
+            false => Ok(each),
         }
     }
 
     fn of(bytes: Vec<u8>) -> Self {
-        let (text, is_latin1) = match String::from_utf8(bytes) {
+        let (text, is_latin1) = match String::from_utf8(without_byte_order_mark(bytes)) {
             Ok(text) => (text, false),
             Err(other) => (other.into_bytes().into_iter().map(char::from).collect(), true),
         };
+        // Some spreadsheets end lines with a carriage return alone.
+        let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
         Self { lines: text.lines().map(ToOwned::to_owned).collect(), is_latin1 }
     }
+}
+
+/// Strips a byte order mark. Valid UTF-16 after one, as PowerShell writes it, becomes UTF-8.
+fn without_byte_order_mark(bytes: Vec<u8>) -> Vec<u8> {
+    let unit_of: fn([u8; 2]) -> u16 = match bytes.as_slice() {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        other => return other.strip_prefix(UTF_8_MARK).unwrap_or(other).to_vec(),
+    };
+    let units: Option<Vec<u16>> =
+        bytes[2..].chunks(2).map(|pair| <[u8; 2]>::try_from(pair).ok().map(unit_of)).collect();
+    units.and_then(|units| String::from_utf16(&units).ok()).map_or(bytes, String::into_bytes)
 }
 
 #[cfg(test)]

@@ -1,0 +1,20 @@
+//! Lists, scripts and compressed files as other tools leave them.
+
+use super::site::everywhere;
+
+#[test]
+fn a_list_has_the_same_lines_whichever_system_wrote_it() {
+    everywhere(|site| {
+        let units = || "\u{feff}é\r\nb\r\n".encode_utf16();
+        let lists: [Vec<u8>; 4] = [
+            "\u{feff}é\r\nb\r\n".into(),
+            "é\rb\r".into(),
+            units().flat_map(u16::to_le_bytes).collect(),
+            units().flat_map(u16::to_be_bytes).collect(),
+        ];
+        for list in lists {
+            site.file("list", &list);
+            assert_eq!(site.run(&["--each", "list", "echo {#}:{}:"]).0, "1:é:\n2:b:\n", "{list:?}");
+        }
+    });
+}
