@@ -18,3 +18,14 @@ fn a_list_has_the_same_lines_whichever_system_wrote_it() {
         }
     });
 }
+
+#[test]
+fn a_compressed_file_of_no_bytes_has_no_lines() {
+    everywhere(|site| {
+        for name in ["in/a.gz", "in/b.bz2", "in/c.xz", "in/d.zst"] {
+            site.input(name, "");
+        }
+        site.input("in/e.txt", "x\n");
+        assert_eq!(site.run(&["--input", "in/", "cat"]).0, "x\n");
+    });
+}

@@ -152,7 +152,12 @@ impl InputPlanner<'_> {
             key: snapshot.key.clone(),
             columns: Vec::new(),
             dialect: Dialect::new(b'\t'),
-            compression: if is_lines { Compression::of_name(&snapshot.name).0 } else { Compression::None },
+            // A file of no bytes is empty, whatever its name.
+            compression: if is_lines && snapshot.bytes > 0 {
+                Compression::of_name(&snapshot.name).0
+            } else {
+                Compression::None
+            },
             encoding: Encoding::Utf8,
             path_values: Vec::new(),
         };
