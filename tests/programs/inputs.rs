@@ -29,3 +29,12 @@ fn a_compressed_file_of_no_bytes_has_no_lines() {
         assert_eq!(site.run(&["--input", "in/", "cat"]).0, "x\n");
     });
 }
+
+#[test]
+fn a_counter_counts_after_a_carriage_return() {
+    everywhere(|site| {
+        site.input("in/a.txt", "x\n");
+        let (_, told) = site.run(&["--input", "in/", r"printf 'half\rreporter:counter:g,n,2\n' >&2"]);
+        assert!(told.contains("counter: g, n = 2"), "{told}");
+    });
+}

@@ -23,6 +23,8 @@ pub(crate) struct Stderr {
     line: Vec<u8>,
     /// Whether the unfinished line is known to be part of the log.
     is_logging: bool,
+    /// Whether a reporter line has just ended with a carriage return, so that a newline is still part of it.
+    is_after_reporter_return: bool,
     status: Option<String>,
     counters: ProgramReport,
 }
@@ -61,8 +63,12 @@ impl Stderr {
 
     fn push(&mut self, bytes: &[u8]) {
         let mut logged = Vec::new();
-        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
-            let is_whole = part.ends_with(b"\n");
+        // As in Hadoop, a carriage return ends a line too. Progress bars write those.
+        for part in bytes.split_inclusive(|byte| matches!(*byte, b'\n' | b'\r')) {
+            if std::mem::take(&mut self.is_after_reporter_return) && part == b"\n" {
+                continue;
+            }
+            let is_whole = matches!(part.last(), Some(b'\n' | b'\r'));
             if self.is_logging {
                 logged.extend_from_slice(part);
             } else {
@@ -74,6 +80,7 @@ impl Stderr {
                     logged.append(&mut self.line);
                 }
             }
+            self.is_after_reporter_return = !self.is_logging && part.ends_with(b"\r");
             self.is_logging &= !is_whole;
         }
         self.add_to_log(&logged);
@@ -128,6 +135,15 @@ mod tests {
         let report = read(b"reporter:status:begun\nreporter:counter:g,a b,2\r\nreporter:status:done", 5).into_report();
         assert_eq!(Vec::from_iter(report.statuses), [("done".to_owned(), 1)]);
         assert_eq!(Vec::from_iter(report.counters), [(("g".to_owned(), "a b".to_owned()), 2)]);
+    }
+
+    #[test]
+    fn a_counter_after_a_progress_bar_counts() {
+        for piece_bytes in [1, 7, 4096] {
+            let stderr = read(b"50%\rreporter:counter:g,n,2\r\nreporter:counter:g,n,3\rdone", piece_bytes);
+            assert_eq!(stderr.log(), "50%\rdone");
+            assert_eq!(stderr.into_report().counters.values().sum::<i64>(), 5);
+        }
     }
 
     #[test]
