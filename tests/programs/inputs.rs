@@ -38,3 +38,17 @@ fn a_counter_counts_after_a_carriage_return() {
         assert!(told.contains("counter: g, n = 2"), "{told}");
     });
 }
+
+#[test]
+fn a_command_that_is_not_found_for_another_reason_than_its_absence_says_which() {
+    everywhere(|site| {
+        site.file("list", "echo a\n");
+        for shebang in ["#!/bin/sh", "#!/usr/bin/env sh"] {
+            site.file("dos.sh", format!("{shebang}\r\necho a\r\n"));
+            let (_, told) = site.fails(&["--each", "list", "./dos.sh"]);
+            assert!(told.contains("'dos.sh' has Windows line ends"), "{told}");
+        }
+        let (_, told) = site.fails(&["--each", "list", "{}"]);
+        assert!(told.contains("'sh -c {}'"), "{told}");
+    });
+}

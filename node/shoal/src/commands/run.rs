@@ -303,7 +303,7 @@ impl RunArgs {
                 let (message, mut logs) = (error.to_string(), ended.logs().await);
                 logs.retain(|log| !message.starts_with(&format!("{} ended", log.program)));
                 tell(&logs_text(&logs, 0));
-                return Err(self.with_recovery_hint(error).into());
+                return Err(self.with_better_hint(error).into());
             }
             received => received?,
         };
@@ -334,9 +334,19 @@ impl RunArgs {
         Err(Failure::request(format!("{failed} failed, whose output is missing"), hint).into())
     }
 
-    /// Points the user of `--each` to `--keep-going`, where a failed process has no better hint.
-    fn with_recovery_hint(&self, error: Error) -> Error {
+    /// Gives the error of a failed process the hints that only this side knows.
+    fn with_better_hint(&self, error: Error) -> Error {
         match error {
+            Error::Invalid { what, hint } if what.contains(" ended with exit code 127") => {
+                let hint = match files::failed_crlf_script(&what) {
+                    Some(script) => format!("'{script}' has Windows line ends, which break its #! line: dos2unix it"),
+                    None if self.each.is_some() && what.starts_with("map '{}' ") => {
+                        "to run each line as a command: 'sh -c {}'".to_owned()
+                    }
+                    None => return Error::Invalid { what, hint },
+                };
+                Error::invalid(what, hint)
+            }
             Error::Invalid { what, hint } if hint.is_empty() && self.each.is_some() && what.starts_with("map '") => {
                 Error::invalid(what, "--keep-going runs the other lines; with --output, --resume runs what is missing")
             }

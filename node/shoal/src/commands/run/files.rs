@@ -20,6 +20,9 @@ const PIECE_BYTES: usize = 256 << 10;
 /// More files than this are taken for a folder that was not meant.
 const FILES_MAX: usize = 10_000;
 
+/// Linux reads so much of a `#!` line.
+const SHEBANG_BYTES_MAX: usize = 256;
+
 /// A file of this machine, and what it is called in the working directory of processes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LocalFile {
@@ -76,6 +79,21 @@ pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<Lo
 fn has_shebang(path: &Path) -> bool {
     let mut start = [0; 2];
     fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"#!"
+}
+
+/// The script that a failure is about, if a carriage return has become part of its interpreter's name.
+pub(super) fn failed_crlf_script(failure: &str) -> Option<&str> {
+    let (_, stderr) = failure.split_once('\n')?;
+    // The shell names the script, and `env` the interpreter.
+    let suspects = if stderr.contains("\\r") { failure } else { stderr };
+    words(suspects).find(|name| Path::new(name).is_file() && has_crlf_shebang(Path::new(name)))
+}
+
+fn has_crlf_shebang(path: &Path) -> bool {
+    let mut start = [0; SHEBANG_BYTES_MAX];
+    let bytes = fs::File::open(path).and_then(|mut file| file.read(&mut start)).unwrap_or(0);
+    let line = start[..bytes].split(|byte| *byte == b'\n').next().unwrap_or_default();
+    line.starts_with(b"#!") && line.ends_with(b"\r")
 }
 
 /// Adds a file, or all that are in a folder.
