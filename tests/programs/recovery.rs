@@ -45,6 +45,21 @@ fn failed_lines_are_listed_add_no_output_and_are_all_that_is_resumed() {
 }
 
 #[test]
+fn a_longer_list_is_resumed_with_a_warning_and_a_shorter_one_is_refused() {
+    everywhere(|site| {
+        let job = ["--each", "list", "--resume", "--output", "out/", "echo"];
+        site.file("list", "a\nb\n");
+        assert!(!site.run(&job).1.contains("by their number"));
+        site.file("list", "a\nb\nc\n");
+        assert!(site.run(&job).1.contains("by their number"));
+        site.file("list", "d\n");
+        let (_, told) = site.fails(&job);
+        assert!(told.contains("output of line 3, and the list ends at line 1"), "{told}");
+        assert_eq!(site.output("out/"), ["1.txt=a", "2.txt=b", "3.txt=c"]);
+    });
+}
+
+#[test]
 fn files_are_resumed_after_the_bad_one_is_mended() {
     everywhere(|site| {
         site.file("bad-b", "");

@@ -134,6 +134,15 @@ impl InputPlanner<'_> {
     fn arguments(&mut self, lines: &[String]) -> Result<Mapping> {
         let (template, ending) = (Template::parse(&self.request.job.map)?, self.request.ending().to_owned());
         let (done, has_byte_lines) = (self.existing.line_numbers(&ending), self.request.options.has_byte_lines);
+        if let Some(last) = done.last().filter(|last| **last as usize > lines.len()) {
+            return Err(Error::invalid(
+                format!("the output folder has the output of line {last}, and the list ends at line {}", lines.len()),
+                "--resume knows a line by its number: give the whole list, or name another folder",
+            ));
+        }
+        if !done.is_empty() {
+            self.report.warn("lines are skipped by their number: if any has moved or changed, use --overwrite instead");
+        }
         let missing = (1..).zip(lines).filter(|(number, _)| !done.contains(number));
         let missing = missing.map(|(number, line)| Ok((number, argument(number, line, has_byte_lines)?)));
         let tasks = self.tasks_of(missing.collect::<Result<_>>()?, lines.len());
