@@ -137,6 +137,22 @@ fn files_in_the_collected_folder_become_output_and_dropped_ones_are_named() {
 }
 
 #[test]
+fn a_result_is_collected_or_named_although_an_older_one_went_along() {
+    everywhere(|site| {
+        site.file("list", "a\n");
+        site.file("result", "b\n");
+        site.file("script", "cat\n");
+        let command = "chmod +x script; echo {} | sh script >result";
+        site.run(&["--each", "list", "--output", "out/", "--collect", ".", command]);
+        let mut output = site.output("out/");
+        output.sort();
+        assert_eq!(output, ["1.txt=", "1/result=a"]);
+        let (_, told) = site.run(&["--each", "list", command]);
+        assert!(told.contains("directories: result\n"), "{told}");
+    });
+}
+
+#[test]
 fn the_options_the_report_and_the_bounds_hold_by_http() {
     let mesh = Mesh::with(2, &["--allow-exec"]);
     let post = |job: Value| {

@@ -80,6 +80,11 @@ impl PrivateCopy {
         &self.path
     }
 
+    /// Its stamp before the process began.
+    pub(crate) fn stamp(&self) -> Stamp {
+        self.stamp
+    }
+
     pub(crate) fn is_unchanged(&self) -> bool {
         Stamp::of(&self.path).is_ok_and(|stamp| stamp == self.stamp)
             && (self.spares.dates_all_writes || have_same_bytes(&self.path, &self.original).unwrap_or(false))
@@ -133,6 +138,11 @@ impl Stamp {
             modified: (file.mtime(), file.mtime_nsec()),
             changed: (file.ctime(), file.ctime_nsec()),
         })
+    }
+
+    /// Whether the file was neither written to nor replaced since. Permissions and links may differ.
+    pub(crate) fn is_unwritten(self, path: &Path) -> bool {
+        Self::of(path).is_ok_and(|now| (now.inode, now.bytes, now.modified) == (self.inode, self.bytes, self.modified))
     }
 }
 

@@ -1,5 +1,6 @@
 //! The working directory of a process, and its removal.
 
+use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use shoal_types::{Error, Result};
 
 use crate::census::Census;
-use crate::copies::PrivateCopy;
+use crate::copies::{PrivateCopy, Stamp};
 use crate::family::Family;
 use crate::mark::Marks;
 
@@ -75,6 +76,11 @@ impl Folder {
     pub(crate) fn add(&mut self, copy: PrivateCopy) {
         self.copies.retain(|former| former.path() != copy.path());
         self.copies.push(copy);
+    }
+
+    /// The files that went along, with the stamps that they came with.
+    pub(crate) fn sent_files(&self) -> BTreeMap<PathBuf, Stamp> {
+        self.copies.iter().map(|copy| (copy.path().to_owned(), copy.stamp())).collect()
     }
 
     /// Whether the files that went along are as they came. Blocks.

@@ -55,7 +55,7 @@ pub(crate) async fn launch<F: Future<Output = Result<Folder>>>(
         let Run { outcome, reported, has_log } = run(launch, folder, input, stdout, machine).await?;
         report.logs += u64::from(has_log);
         let left = match outcome {
-            Ok(process) => left_files(launch, process.folder().path()).await.map(|left| (process, left)),
+            Ok(process) => left_files(launch, process.folder()).await.map(|left| (process, left)),
             Err(failure) => Err(failure),
         };
         match left {
@@ -84,9 +84,9 @@ pub(crate) async fn send(events: &Events, event: ProgramEvent) -> Result<()> {
     events.send(Ok(event)).await.map_err(|_| Error::Cancelled)
 }
 
-async fn left_files(launch: &Launch, dir: &Path) -> Result<LeftFiles> {
-    let (launch, dir) = (launch.clone(), dir.to_owned());
-    tokio::task::spawn_blocking(move || LeftFiles::find(&launch, &dir)).await.map_err(|_| Error::Cancelled)?
+async fn left_files(launch: &Launch, folder: &Folder) -> Result<LeftFiles> {
+    let (launch, dir, sent) = (launch.clone(), folder.path().to_owned(), folder.sent_files());
+    tokio::task::spawn_blocking(move || LeftFiles::find(&launch, &dir, &sent)).await.map_err(|_| Error::Cancelled)?
 }
 
 async fn send_output(files: Vec<(String, PathBuf)>, stdout: Spool, events: &Events) -> Result<()> {

@@ -1,6 +1,6 @@
 //! Finds the files that a process has left in its working directory.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use shoal_ports::Launch;
 use shoal_types::{Error, ProgramFile, Result};
 
+use crate::copies::Stamp;
 use crate::messages::{describe, size};
 
 /// The most files that are collected from one process.
@@ -16,7 +17,7 @@ const COLLECTED_MAX: usize = 10_000;
 /// The most dropped files that are counted for one process.
 const DROPPED_MAX: usize = 1_000;
 
-/// The files that a process has made.
+/// The files that a process has made or written to.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct LeftFiles {
     /// Those in the folder to collect: the name below it, and the path.
@@ -30,17 +31,17 @@ impl LeftFiles {
     ///
     /// # Errors
     /// The files to collect cannot be read, or exceed a limit.
-    pub(crate) fn find(launch: &Launch, dir: &Path) -> Result<Self> {
-        let sent: BTreeSet<PathBuf> = launch.program.files.iter().map(|file| dir.join(&file.path)).collect();
+    pub(crate) fn find(launch: &Launch, dir: &Path, sent: &BTreeMap<PathBuf, Stamp>) -> Result<Self> {
+        let is_as_sent = |path: &Path| sent.get(path).is_some_and(|stamp| stamp.is_unwritten(path));
         let collect = launch.collect.as_ref().map(|folder| dir.join(folder));
         let mut left = Self::default();
         if let Some(root) = &collect {
             // The working directory is also HOME and TMPDIR; a folder in it is the user's alone.
-            let is_skipped = |path: &Path| sent.contains(path) || root == dir && is_scratch(path);
+            let is_skipped = |path: &Path| is_as_sent(path) || root == dir && is_scratch(path);
             left.collected = collected(launch, root, &is_skipped)?;
         }
         if collect.as_deref() != Some(dir) {
-            let is_skipped = |path: &Path| sent.contains(path) || is_scratch(path) || collect.as_deref() == Some(path);
+            let is_skipped = |path: &Path| is_as_sent(path) || is_scratch(path) || collect.as_deref() == Some(path);
             let files = files_below(dir, &is_skipped).take(DROPPED_MAX).flatten();
             left.dropped = files.map(|path| name_below(dir, &path).to_string_lossy().into_owned()).collect();
         }
