@@ -149,6 +149,8 @@ fn a_result_is_collected_or_named_although_an_older_one_went_along() {
         assert_eq!(output, ["1.txt=", "1/result=a"]);
         let (_, told) = site.run(&["--each", "list", command]);
         assert!(told.contains("directories: result\n"), "{told}");
+        let (_, told) = site.run(&["--each", "list", "echo {} >>result"]);
+        assert!(!told.contains("result"), "{told}");
     });
 }
 

@@ -80,9 +80,9 @@ impl PrivateCopy {
         &self.path
     }
 
-    /// Its stamp before the process began.
-    pub(crate) fn stamp(&self) -> Stamp {
-        self.stamp
+    /// What it was before the process began.
+    pub(crate) fn as_sent(&self) -> SentFile {
+        SentFile { stamp: self.stamp, original: self.original.clone() }
     }
 
     pub(crate) fn is_unchanged(&self) -> bool {
@@ -139,10 +139,24 @@ impl Stamp {
             changed: (file.ctime(), file.ctime_nsec()),
         })
     }
+}
 
-    /// Whether the file was neither written to nor replaced since. Permissions and links may differ.
-    pub(crate) fn is_unwritten(self, path: &Path) -> bool {
-        Self::of(path).is_ok_and(|now| (now.inode, now.bytes, now.modified) == (self.inode, self.bytes, self.modified))
+/// A file that went along, as its process got it.
+pub(crate) struct SentFile {
+    stamp: Stamp,
+    original: PathBuf,
+}
+
+impl SentFile {
+    /// Whether the copy was neither written to nor replaced. Permissions and links may differ.
+    pub(crate) fn is_unwritten(&self, copy: &Path) -> bool {
+        let Stamp { inode, bytes, modified, .. } = self.stamp;
+        Stamp::of(copy).is_ok_and(|now| (now.inode, now.bytes, now.modified) == (inode, bytes, modified))
+    }
+
+    /// Whether the copy has other content than it came with, and not only more.
+    pub(crate) fn is_overwritten(&self, copy: &Path) -> bool {
+        !self.is_unwritten(copy) && !begins_with(copy, &self.original).unwrap_or(false)
     }
 }
 
@@ -162,13 +176,18 @@ fn dates_all_writes(_: &Path) -> bool {
 }
 
 fn have_same_bytes(one: &Path, other: &Path) -> io::Result<bool> {
-    let (mut one, mut other) = (BufReader::with_capacity(PIECE_BYTES, File::open(one)?), File::open(other)?);
+    Ok(fs::metadata(one)?.len() == fs::metadata(other)?.len() && begins_with(one, other)?)
+}
+
+/// Whether `file` begins with the bytes of `prefix`. A shorter file is an error.
+fn begins_with(file: &Path, prefix: &Path) -> io::Result<bool> {
+    let (mut one, mut other) = (BufReader::with_capacity(PIECE_BYTES, File::open(prefix)?), File::open(file)?);
     let mut theirs = vec![0; PIECE_BYTES];
     loop {
         let ours = one.fill_buf()?;
         let bytes = ours.len();
         if bytes == 0 {
-            return Ok(other.read(&mut theirs)? == 0);
+            return Ok(true);
         }
         other.read_exact(&mut theirs[..bytes])?;
         if *ours != theirs[..bytes] {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use shoal_types::{Error, Result};
 
 use crate::census::Census;
-use crate::copies::{PrivateCopy, Stamp};
+use crate::copies::{PrivateCopy, SentFile};
 use crate::family::Family;
 use crate::mark::Marks;
 
@@ -78,9 +78,9 @@ impl Folder {
         self.copies.push(copy);
     }
 
-    /// The files that went along, with the stamps that they came with.
-    pub(crate) fn sent_files(&self) -> BTreeMap<PathBuf, Stamp> {
-        self.copies.iter().map(|copy| (copy.path().to_owned(), copy.stamp())).collect()
+    /// The files that went along, as they came.
+    pub(crate) fn sent_files(&self) -> BTreeMap<PathBuf, SentFile> {
+        self.copies.iter().map(|copy| (copy.path().to_owned(), copy.as_sent())).collect()
     }
 
     /// Whether the files that went along are as they came. Blocks.

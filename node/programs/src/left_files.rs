@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use shoal_ports::Launch;
 use shoal_types::{Error, ProgramFile, Result};
 
-use crate::copies::Stamp;
+use crate::copies::SentFile;
 use crate::messages::{describe, size};
 
 /// The most files that are collected from one process.
@@ -31,8 +31,8 @@ impl LeftFiles {
     ///
     /// # Errors
     /// The files to collect cannot be read, or exceed a limit.
-    pub(crate) fn find(launch: &Launch, dir: &Path, sent: &BTreeMap<PathBuf, Stamp>) -> Result<Self> {
-        let is_as_sent = |path: &Path| sent.get(path).is_some_and(|stamp| stamp.is_unwritten(path));
+    pub(crate) fn find(launch: &Launch, dir: &Path, sent: &BTreeMap<PathBuf, SentFile>) -> Result<Self> {
+        let is_as_sent = |path: &Path| sent.get(path).is_some_and(|file| file.is_unwritten(path));
         let collect = launch.collect.as_ref().map(|folder| dir.join(folder));
         let mut left = Self::default();
         if let Some(root) = &collect {
@@ -41,7 +41,9 @@ impl LeftFiles {
             left.collected = collected(launch, root, &is_skipped)?;
         }
         if collect.as_deref() != Some(dir) {
-            let is_skipped = |path: &Path| is_as_sent(path) || is_scratch(path) || collect.as_deref() == Some(path);
+            // A file that went along is a result only if it was overwritten.
+            let is_input = |path: &Path| sent.get(path).is_some_and(|file| !file.is_overwritten(path));
+            let is_skipped = |path: &Path| is_input(path) || is_scratch(path) || collect.as_deref() == Some(path);
             let files = files_below(dir, &is_skipped).take(DROPPED_MAX).flatten();
             left.dropped = files.map(|path| name_below(dir, &path).to_string_lossy().into_owned()).collect();
         }
