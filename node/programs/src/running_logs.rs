@@ -10,7 +10,7 @@ use shoal_types::{JobId, ProgramLog};
 use crate::messages::describe;
 use crate::process::Tail;
 
-/// The most bytes that are told of one job. They are sent as one answer, with its finished logs.
+/// The limit for the running logs of one job, which share one answer with its finished logs.
 const JOB_BYTES_MAX: usize = 256 << 10;
 
 /// One entry for each program that is answering, so at most one for each slot.

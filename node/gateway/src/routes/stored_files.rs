@@ -24,7 +24,7 @@ struct StoredFile {
 
 /// Splits the first line of a request into the rest of it, and the files that the key names.
 pub(super) async fn split_off(line: Bytes, peer: &Peer) -> Result<(Bytes, Vec<ProgramFile>)> {
-    // What else is wrong with the line is told by the parser of the rest.
+    // The parser of the rest reports any other fault of the line.
     let mut keys: Map<String, Value> = serde_json::from_slice(&line).unwrap_or_default();
     let Some(named) = keys.remove(KEY) else { return Ok((line, Vec::new())) };
     let named: Vec<StoredFile> = serde_json::from_value(named).map_err(|error| {
