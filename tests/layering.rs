@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 28] = [
+const ALLOWED: [(&str, &[&str]); 29] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -22,10 +22,20 @@ const ALLOWED: [(&str, &[&str]); 28] = [
     ("shoal-sql", &["shoal-types", "shoal-arrow"]),
     ("shoal-optimizer", &["shoal-types", "shoal-arrow"]),
     ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow"]),
+    ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-exec", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     (
         "shoal-engine",
-        &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-sql", "shoal-optimizer", "shoal-tables", "shoal-exec"],
+        &[
+            "shoal-types",
+            "shoal-ports",
+            "shoal-arrow",
+            "shoal-sql",
+            "shoal-optimizer",
+            "shoal-tables",
+            "shoal-delta",
+            "shoal-exec",
+        ],
     ),
     ("shoal-programs", &["shoal-types", "shoal-ports"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),

@@ -81,7 +81,7 @@ impl Collector {
     }
 
     async fn send_all(self, peer: Peer, mut jobs: mpsc::Receiver<JobId>) {
-        let client = reqwest::Client::builder().no_proxy().timeout(SEND_TIME_MAX).build();
+        let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(SEND_TIME_MAX).build();
         let client = match client {
             Ok(client) => client,
             Err(error) => return tracing::error!(%error, "there will be no traces"),

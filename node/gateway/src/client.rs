@@ -56,6 +56,8 @@ impl Client {
         // Never through a proxy: the gateway is on this machine.
         let http = reqwest::Client::builder()
             .no_proxy()
+            // It speaks plain HTTP. Loading the system's certificates would slow every command.
+            .tls_certs_only([])
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIME_MAX)
             .tcp_nodelay(true);
