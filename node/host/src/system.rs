@@ -7,6 +7,7 @@ mod machine;
 mod parent;
 mod rng;
 mod spawner;
+mod table_store;
 
 use shoal_types::{PeerId, PeerInfo};
 

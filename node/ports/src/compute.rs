@@ -9,7 +9,7 @@ use shoal_types::{
     ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, Result, TaskReport, TaskSpec,
 };
 
-use crate::ByteStream;
+use crate::{ByteStream, TableStore};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -141,6 +141,22 @@ pub trait Planning: Send + Sync {
     /// The answer of a query inside the query (an uncorrelated scalar
     /// subquery), run as a job of its own.
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>>;
+
+    /// Where tables and views are kept; `None` where there are none.
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        None
+    }
+
+    /// What a table's name stands for in this query alone; see [`Query::tables`].
+    fn alias_target(&self, _table: &str) -> Option<String> {
+        None
+    }
+
+    /// Keeps files of the [`TableStore`] readable for the query, even if they are
+    /// removed. [`Planning::resolve`] does that for the files that it returns.
+    fn retain(&self, _: Vec<TableFile>) -> BoxFuture<'static, Result<()>> {
+        futures::future::ready(Ok(())).boxed()
+    }
 }
 
 /// One file of a table, with everything fixed that a task needs to read it.
@@ -222,6 +238,11 @@ pub trait TaskIo: Send + Sync {
         futures::future::ready(Err(Error::bug(format!("a task cannot write to '{folder}' here")))).boxed()
     }
 
+    /// Where tables are kept; `None` where there are none.
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        None
+    }
+
     /// Sends what the task's programs of one role have reported along with its result.
     /// A later report for the same role replaces it.
     fn report_programs(&self, _role: &'static str, _: ProgramReport) {}
@@ -282,4 +303,9 @@ pub trait LocalFiles: Send + Sync {
 
     /// Removes what a job has created for `folder` and not published. Blocks.
     fn discard(&self, _: JobId, _folder: &str) {}
+
+    /// These files as the store of tables; `None` if they cannot hold any.
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        None
+    }
 }

@@ -11,6 +11,7 @@ mod programs;
 mod rng;
 mod spawner;
 mod store;
+mod table_store;
 mod transport;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Program
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
 pub use store::{RegisterPut, Store, StoreUsage};
+pub use table_store::{StoredFile, TableStore};
 pub use transport::{Flow, FlowReader, FlowWriter, Inbound, Reply, Transport, TransportStats};
 
 /// Everything that a peer's actors may touch.

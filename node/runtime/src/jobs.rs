@@ -12,6 +12,7 @@ pub(crate) mod program_peers;
 mod program_reports;
 pub(crate) mod publication;
 pub(crate) mod serve;
+mod table_store;
 pub(crate) mod tables;
 pub(crate) mod worker;
 

@@ -4,10 +4,13 @@ use std::ffi::OsStr;
 use std::fs;
 use std::io::{ErrorKind, Write};
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 use globset::GlobBuilder;
-use shoal_ports::{LocalFiles, TableFile, TableSource};
+use shoal_ports::{LocalFiles, TableFile, TableSource, TableStore};
 use shoal_types::{Error, JobId, ProgramFile, Result};
+
+use super::table_store::LocalTableStore;
 
 /// Files that one pattern may stand for.
 const FILES_MAX: usize = 100_000;
@@ -94,10 +97,14 @@ impl LocalFiles for SystemFiles {
             let _ = fs::remove_dir_all(partial);
         }
     }
+
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        Some(Arc::new(LocalTableStore))
+    }
 }
 
 /// Where the output of a job is until it is whole: beside its folder, on the same disk.
-fn partial(job: JobId, folder: &str) -> Result<PathBuf> {
+pub(super) fn partial(job: JobId, folder: &str) -> Result<PathBuf> {
     let path = Path::new(folder);
     let Some(name) = path.file_name() else {
         return Err(Error::invalid(format!("'{folder}' is no folder for output"), "name one, for example out/"));

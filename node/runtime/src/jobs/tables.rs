@@ -8,7 +8,7 @@ use futures::{FutureExt, StreamExt};
 use globset::{GlobBuilder, GlobMatcher};
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
-use shoal_ports::{BoxFuture, Planning, TableFile, TableSource};
+use shoal_ports::{BoxFuture, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{ChunkId, Error, JobPlan, ObjectName, Query, ReplicationFactor, Result};
 
 use crate::jobs::{self, Jobs};
@@ -51,10 +51,7 @@ impl Tables {
                 return jobs.blocking(move || files.resolve(&table)).await;
             }
             let found = jobs.resolve_table(&table).await?;
-            let chunks = found.iter().filter_map(TableFile::manifest).flat_map(|manifest| &manifest.chunks);
-            let hold = jobs.gc.holds.hold(chunks.map(|chunk| chunk.id).collect());
-            lock(&known).holds.push(hold);
-            jobs.note_copies(&found, &known).await?;
+            jobs.retain_files(&found, &known).await?;
             Ok(found)
         }
         .boxed()
@@ -102,6 +99,19 @@ impl Planning for Tables {
         }
         .boxed()
     }
+
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        self.jobs.table_store()
+    }
+
+    fn alias_target(&self, table: &str) -> Option<String> {
+        self.query.tables.get(table).cloned()
+    }
+
+    fn retain(&self, files: Vec<TableFile>) -> BoxFuture<'static, Result<()>> {
+        let (jobs, known) = (self.jobs.clone(), self.known.clone());
+        async move { jobs.retain_files(&files, &known).await }.boxed()
+    }
 }
 
 /// A single file under the name that the query has for it, with its ending,
@@ -115,7 +125,11 @@ fn named(table: &str, mut files: Vec<TableFile>) -> Vec<TableFile> {
 }
 
 impl Jobs {
-    async fn note_copies(&self, files: &[TableFile], known: &Mutex<Known>) -> Result<()> {
+    /// Holds the chunks of files, and notes how many copies they have.
+    async fn retain_files(&self, files: &[TableFile], known: &Mutex<Known>) -> Result<()> {
+        let chunks = files.iter().filter_map(TableFile::manifest).flat_map(|manifest| &manifest.chunks);
+        let hold = self.gc.holds.hold(chunks.map(|chunk| chunk.id).collect());
+        lock(known).holds.push(hold);
         for file in files {
             if let TableSource::Object(name, manifest) = &file.source {
                 let copies = self.metadata.bucket_settings(&name.bucket_name()).await?.copies();

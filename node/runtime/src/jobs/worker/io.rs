@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::lock;
-use shoal_ports::{BoxFuture, ByteStream, FrameStream, TaskIo};
+use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
 use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, Result};
 
 use crate::jobs::Jobs;
@@ -89,6 +89,10 @@ impl TaskIo for Io {
     ) -> BoxFuture<'static, Result<()>> {
         let jobs = self.jobs.clone();
         async move { jobs.publish_one(job, folder, name, manifest).await }.boxed()
+    }
+
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        self.jobs.table_store()
     }
 
     fn report_programs(&self, role: &'static str, report: ProgramReport) {

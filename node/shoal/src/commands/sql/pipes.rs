@@ -7,13 +7,13 @@ use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clap::ValueEnum;
 use shoal_cli::compression::{HEAD_BYTES, decompress_head, detect_format};
 use shoal_host::SystemFiles;
-use shoal_ports::{LocalFiles, TableFile, TableSource};
-use shoal_types::{Error, Format, Result};
+use shoal_ports::{LocalFiles, TableFile, TableSource, TableStore};
+use shoal_types::{Error, Format, JobId, Result};
 use tempfile::TempDir;
 
 /// Names of standard input in a query.
@@ -135,6 +135,22 @@ impl LocalFiles for Pipes {
         // The extension selects the reader.
         let ending = path.rsplit('/').next().and_then(|name| name.split_once('.')).map_or("", |(_, ending)| ending);
         Ok(vec![TableFile { name: format!("stdin.{ending}"), source: TableSource::Local { path, bytes } }])
+    }
+
+    fn create(&self, job: JobId, folder: &str, name: &str) -> Result<Box<dyn Write + Send>> {
+        SystemFiles.create(job, folder, name)
+    }
+
+    fn publish(&self, job: JobId, folder: &str, overwrites: bool) -> Result<()> {
+        SystemFiles.publish(job, folder, overwrites)
+    }
+
+    fn discard(&self, job: JobId, folder: &str) {
+        SystemFiles.discard(job, folder);
+    }
+
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        SystemFiles.table_store()
     }
 }
 

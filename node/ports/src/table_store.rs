@@ -1,0 +1,52 @@
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use shoal_types::{JobId, Manifest, Result};
+
+use crate::TableFile;
+
+/// Where tables and their logs are kept: the mesh's objects, or local files.
+///
+/// Names are literal and never globs. Hidden files count like any other.
+pub trait TableStore: Send + Sync {
+    /// The files below `folder` at any depth, sorted by name; none if it does not exist.
+    /// With `after`, only those whose whole name is greater.
+    fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>>;
+
+    /// The last parts of the names of the folders directly in `folder`, sorted. The empty
+    /// name stands for the top: the mesh's buckets, or the working directory.
+    fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>>;
+
+    /// The file of this name. It sees every write that has returned.
+    fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>>;
+
+    /// All bytes of a file.
+    fn read(&self, file: &StoredFile) -> BoxFuture<'static, Result<Bytes>>;
+
+    /// Writes a file durably and whole, unless the name is taken. Returns whether it did.
+    /// Of several callers at most one gets `true`.
+    ///
+    /// After an error the file may exist. After `false` it may be the caller's own,
+    /// from an earlier attempt.
+    fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>>;
+
+    /// Writes a file durably and whole, whatever had the name.
+    fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>>;
+
+    /// Removes a file, unless it is gone or has been replaced since it was found.
+    fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>>;
+
+    /// Gives its name, durably, to a file that [`TaskIo::store`](crate::TaskIo::store) took.
+    fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>>;
+}
+
+/// One version of a file in a [`TableStore`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredFile {
+    /// Its whole name, and where a scan reads it.
+    pub file: TableFile,
+    pub bytes: u64,
+    /// When it was written, in ms since the epoch.
+    pub modified_ms: u64,
+    /// Differs between two files of one name that have other content.
+    pub etag: String,
+}
