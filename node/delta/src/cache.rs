@@ -1,0 +1,101 @@
+//! Finds a table's latest version, starting from the one that was seen last.
+
+use std::sync::Arc;
+
+use quick_cache::Weighter;
+use quick_cache::sync::Cache;
+use shoal_types::Result;
+
+use crate::{DataFile, DeltaLog, Snapshot};
+
+/// The memory that snapshots may take in all.
+const CACHE_BYTES: u64 = 256 << 20;
+
+/// The memory that a file takes in a snapshot beside its texts, with its place in the store.
+const FILE_BYTES: usize = 768;
+
+/// With more new entries than this, a checkpoint is the shorter way.
+const CATCH_UP_ENTRIES_MAX: usize = 100;
+
+/// How often a log is replayed while it changes under the reader.
+const REPLAY_TRIES: u32 = 5;
+
+/// Recent snapshots, by folder and version (`None` for the latest). Each use checks the log first.
+pub struct SnapshotCache(pub(crate) Cache<(String, Option<u64>), Arc<Snapshot>, SnapshotBytes>);
+
+#[derive(Clone)]
+pub(crate) struct SnapshotBytes;
+
+impl Default for SnapshotCache {
+    fn default() -> Self {
+        // Few expected items mean one shard, so that one large table may take most of the room.
+        Self(Cache::with_weighter(32, CACHE_BYTES, SnapshotBytes))
+    }
+}
+
+impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
+    fn weight(&self, _: &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
+        let texts = |file: &DataFile| 4 * file.path.len() + file.statistics.as_deref().map_or(0, str::len);
+        let files: usize = snapshot.files.iter().map(|file| FILE_BYTES + texts(file)).sum();
+        (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64
+    }
+}
+
+impl DeltaLog {
+    /// The table as it is now, or `None` if the folder has no log or the table was dropped.
+    ///
+    /// An unchanged table costs two look-ups, and a folder without a log one empty listing.
+    pub async fn latest(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
+        let key = (self.folder().to_owned(), None);
+        let known = cache.0.get(&key);
+        let mut latest = None;
+        if let Some(known) = &known {
+            latest = self.catch_up(known).await?;
+        }
+        if latest.is_none() {
+            latest = self.replay_latest().await?.map(Arc::new);
+        }
+        match &latest {
+            Some(latest) if known.is_some_and(|known| Arc::ptr_eq(&known, latest)) => {}
+            Some(latest) => cache.0.insert(key, latest.clone()),
+            None => drop(cache.0.remove(&key)),
+        }
+        Ok(latest)
+    }
+
+    /// Applies the entries after `known`. Returns `None` if the log has to be replayed instead.
+    async fn catch_up(&self, known: &Arc<Snapshot>) -> Result<Option<Arc<Snapshot>>> {
+        let mut entries = Vec::new();
+        while let Some(entry) = self.find_entry(known.version + 1 + entries.len() as u64).await? {
+            // Only the kernel tells whether new metadata or features can be read.
+            if entry.actions.changes_metadata
+                || entry.actions.protocol.is_some()
+                || entries.len() == CATCH_UP_ENTRIES_MAX
+            {
+                return Ok(None);
+            }
+            entries.push(entry);
+        }
+        if !self.exists(&known.anchor).await? {
+            return Ok(None);
+        }
+        Ok(Some(if entries.is_empty() { known.clone() } else { Arc::new(known.advance(self, entries)?) }))
+    }
+
+    pub(crate) async fn replay_latest(&self) -> Result<Option<Snapshot>> {
+        let (mut listing, mut tries) = (self.list().await?, 1);
+        loop {
+            let Some(version) = listing.latest_version() else { return Ok(None) };
+            let error = match self.replay(&listing, version).await {
+                Ok(snapshot) => return Ok(snapshot),
+                Err(error) => error,
+            };
+            // A listing may have gaps while others commit, and its files vanish during a drop.
+            let again = self.list().await?;
+            if again == listing || tries == REPLAY_TRIES {
+                return Err(error);
+            }
+            (listing, tries) = (again, tries + 1);
+        }
+    }
+}

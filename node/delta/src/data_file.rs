@@ -1,0 +1,185 @@
+//! The data files of a table: their paths, their places in the store and their deleted rows.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
+use std::sync::{Arc, PoisonError};
+
+use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
+use delta_kernel::{Engine, KernelResult};
+use futures::future::try_join_all;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde::{Deserialize, Serialize};
+use shoal_ports::StoredFile;
+use shoal_types::{Error, Result};
+use url::Url;
+
+use crate::actions::{DeletionVector, FileAction};
+use crate::kernel::ROOT;
+use crate::log::CONCURRENT_CALLS;
+use crate::{DeltaLog, Snapshot};
+
+const ESCAPED_IN_URI: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'=').remove(b'-').remove(b'_').remove(b'.');
+
+/// A Parquet file that is part of a table.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct DataFile {
+    /// Decoded, and relative to the table's folder.
+    pub path: String,
+    pub bytes: u64,
+    /// By physical column name.
+    pub partition_values: BTreeMap<String, Option<String>>,
+    /// The rows that are not deleted, if the log has a count.
+    pub live_rows: Option<u64>,
+    /// Delta's statistics, as JSON. They are not serialised: a commit does not need them.
+    #[serde(skip)]
+    pub statistics: Option<Arc<str>>,
+    /// The path as the log spells it. A `remove` must repeat it exactly.
+    pub(crate) uri: String,
+    pub(crate) modified_ms: i64,
+    pub(crate) deletion_vector: Option<DeletionVector>,
+}
+
+/// A Parquet file that was written for a commit.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct NewFile {
+    /// Relative to the table's folder.
+    pub path: String,
+    pub bytes: u64,
+    pub partition_values: BTreeMap<String, Option<String>>,
+    /// From [`file_statistics`](crate::file_statistics).
+    pub statistics: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RowCount {
+    num_records: u64,
+}
+
+impl DataFile {
+    /// How many rows of the file a deletion vector hides.
+    pub fn deleted_row_count(&self) -> u64 {
+        self.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality)
+    }
+}
+
+impl NewFile {
+    pub(crate) fn uri(&self) -> String {
+        utf8_percent_encode(&self.path, ESCAPED_IN_URI).to_string()
+    }
+}
+
+impl DeltaLog {
+    /// Finds files of a snapshot in the store, in their order. It costs one listing at most.
+    pub async fn locate(&self, snapshot: &Snapshot, files: &[DataFile]) -> Result<Vec<StoredFile>> {
+        let located = snapshot.located.clone().unwrap_or_default();
+        let known: Vec<_> = {
+            let located = located.lock().unwrap_or_else(PoisonError::into_inner);
+            files.iter().map(|file| located.get(&file.path).cloned()).collect()
+        };
+        let unknown = files.iter().zip(&known).filter(|(_, known)| known.is_none());
+        let names: Vec<_> = unknown.map(|(file, _)| self.name_of(&file.path)).collect();
+        let found = if names.len() <= CONCURRENT_CALLS {
+            let finds: Vec<_> = names.iter().map(|name| self.store.find(name)).collect();
+            try_join_all(finds).await?.into_iter().flatten().collect()
+        } else {
+            self.store.list(self.folder(), None).await?
+        };
+        let found: HashMap<_, _> = found.iter().map(|file| (self.path_of(file), file)).collect();
+        let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
+        let choose = |(file, known): (&DataFile, Option<StoredFile>)| match (known, found.get(file.path.as_str())) {
+            (Some(known), _) => Ok(known),
+            (None, Some(&found)) => {
+                located.insert(file.path.clone(), found.clone());
+                Ok(found.clone())
+            }
+            (None, None) => Err(Error::BadData {
+                object: self.name_of(&file.path),
+                what: format!("this file of version {} of the table does not exist", snapshot.version),
+                hint: "VACUUM deletes the files of old versions; read a later version, or restore the file".into(),
+            }),
+        };
+        files.iter().zip(known).map(choose).collect()
+    }
+
+    /// For each file, the positions of the rows that its deletion vector hides, in ascending runs.
+    pub async fn deleted_rows(&self, files: &[DataFile]) -> Result<Vec<Vec<Range<u64>>>> {
+        let vectors: Vec<_> = files.iter().map(|file| file.deletion_vector.clone()).collect();
+        if vectors.iter().all(Option::is_none) {
+            return Ok(vec![Vec::new(); files.len()]);
+        }
+        self.with_kernel(Arc::default(), move |kernel| {
+            let root = Url::parse(ROOT)?;
+            let vectors = vectors.iter().map(|vector| vector.as_ref().map(DeletionVector::descriptor).transpose());
+            let vectors = vectors.collect::<KernelResult<Vec<_>>>()?;
+            let urls = vectors.iter().flatten().filter_map(|vector| vector.absolute_path(&root).transpose());
+            kernel.read_all(&urls.collect::<KernelResult<std::collections::BTreeSet<_>>>()?)?;
+            let read = |vector: Option<DeletionVectorDescriptor>| match vector {
+                Some(vector) => Ok(runs(vector.read(kernel.storage_handler(), &root)?)),
+                None => Ok(Vec::new()),
+            };
+            vectors.into_iter().map(read).collect()
+        })
+        .await
+    }
+
+    pub(crate) fn data_file(&self, add: FileAction) -> Result<DataFile> {
+        let rows = add.stats.as_deref().and_then(|json| serde_json::from_str::<RowCount>(json).ok());
+        let deleted = add.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality);
+        Ok(DataFile {
+            path: self.decode_path(&add.path)?,
+            bytes: add.size.unwrap_or_default(),
+            partition_values: add.partition_values.unwrap_or_default(),
+            live_rows: rows.and_then(|rows| rows.num_records.checked_sub(deleted)),
+            statistics: add.stats.map(Arc::from),
+            uri: add.path,
+            modified_ms: add.modification_time.unwrap_or_default(),
+            deletion_vector: add.deletion_vector,
+        })
+    }
+
+    /// Turns a URI of the log into a path within the table's folder.
+    pub(crate) fn decode_path(&self, uri: &str) -> Result<String> {
+        let decode = |text| percent_decode_str(text).decode_utf8_lossy();
+        let absolute = match uri.split_once(":/") {
+            Some((scheme, rest)) if scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()) => decode(rest),
+            _ if uri.starts_with('/') => decode(uri),
+            _ => return Ok(decode(uri).into_owned()),
+        };
+        let on_disk = std::path::absolute(self.folder()).unwrap_or_default();
+        let within = |folder: &str| {
+            let path = absolute.trim_start_matches('/').strip_prefix(folder.trim_start_matches('/'))?;
+            path.strip_prefix('/').map(str::to_owned)
+        };
+        within(self.folder()).or_else(|| within(on_disk.to_str()?)).ok_or_else(|| {
+            Error::invalid(
+                format!("the Delta table '{}' has a file at an absolute path outside its folder: {uri}", self.folder()),
+                "Shoal does not read shallow clones; make a deep copy of the table",
+            )
+        })
+    }
+}
+
+impl DeletionVector {
+    fn descriptor(&self) -> KernelResult<DeletionVectorDescriptor> {
+        let (storage, rows) = (self.storage_type.parse()?, self.cardinality as i64);
+        DeletionVectorDescriptor::try_new(storage, &self.path_or_inline_dv, self.offset, self.size_in_bytes, rows)
+    }
+
+    /// The URI of the file that holds it, unless it is inline.
+    pub(crate) fn uri(&self) -> Option<String> {
+        let url = self.descriptor().ok()?.absolute_path(&Url::parse(ROOT).ok()?).ok()??;
+        Some(url.as_str().strip_prefix(ROOT).unwrap_or(url.as_str()).to_owned())
+    }
+}
+
+fn runs(positions: impl IntoIterator<Item = u64>) -> Vec<Range<u64>> {
+    let mut runs: Vec<Range<u64>> = Vec::new();
+    for position in positions {
+        match runs.last_mut() {
+            Some(run) if run.end == position => run.end += 1,
+            _ => runs.push(position..position.saturating_add(1)),
+        }
+    }
+    runs
+}

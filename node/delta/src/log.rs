@@ -1,0 +1,152 @@
+//! Names, lists and reads the entries of a table's log.
+
+use std::sync::Arc;
+
+use futures::{Stream, StreamExt, stream};
+use serde::{Deserialize, Serialize};
+use shoal_ports::{StoredFile, TableStore};
+use shoal_types::{Error, Result};
+
+use crate::actions::Actions;
+
+/// The folder of the log, within the table's.
+pub(crate) const LOG_FOLDER: &str = "_delta_log";
+
+/// How many calls to the store one operation has under way at most.
+pub(crate) const CONCURRENT_CALLS: usize = 16;
+
+/// The log of the Delta table in one folder. The table need not exist.
+#[derive(Clone)]
+pub struct DeltaLog {
+    pub(crate) store: Arc<dyn TableStore>,
+    folder: String,
+}
+
+/// One committed version.
+pub(crate) struct Entry {
+    pub version: u64,
+    pub file: StoredFile,
+    pub actions: Actions,
+}
+
+/// Identifies the file of the log that a version was read from.
+///
+/// A drop deletes entries oldest first. So while the anchor exists, every later entry
+/// belongs to the same table, and none of them has been deleted.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub(crate) struct Anchor {
+    name: String,
+    etag: String,
+}
+
+/// The files of a log at one time, sorted by name.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Listing {
+    pub files: Arc<[StoredFile]>,
+    /// The length of the names up to and including `_delta_log/`.
+    prefix_bytes: usize,
+}
+
+impl DeltaLog {
+    pub fn new(store: Arc<dyn TableStore>, folder: &str) -> Self {
+        Self { store, folder: folder.trim_end_matches('/').to_owned() }
+    }
+
+    /// The table's folder, without a trailing slash.
+    pub fn folder(&self) -> &str {
+        &self.folder
+    }
+
+    /// The whole name of a file in the table's folder.
+    pub(crate) fn name_of(&self, path: &str) -> String {
+        format!("{}/{path}", self.folder)
+    }
+
+    /// The path within the table's folder of a file that was listed there.
+    pub(crate) fn path_of<'a>(&self, file: &'a StoredFile) -> &'a str {
+        file.file.name.get(self.folder.len() + 1..).unwrap_or_default()
+    }
+
+    pub(crate) fn entry_name(&self, version: u64) -> String {
+        self.name_of(&format!("{LOG_FOLDER}/{version:020}.json"))
+    }
+
+    pub(crate) async fn list(&self) -> Result<Listing> {
+        let folder = self.name_of(LOG_FOLDER);
+        Ok(Listing { files: self.store.list(&folder, None).await?.into(), prefix_bytes: folder.len() + 1 })
+    }
+
+    pub(crate) async fn find_entry(&self, version: u64) -> Result<Option<Entry>> {
+        let Some(file) = self.store.find(&self.entry_name(version)).await? else { return Ok(None) };
+        self.read_entry_unless_deleted(version, file).await
+    }
+
+    /// Reads an entry that a drop may have deleted since it was found.
+    pub(crate) async fn read_entry_unless_deleted(&self, version: u64, file: StoredFile) -> Result<Option<Entry>> {
+        let anchor = Anchor::of(&file);
+        match self.read_entry(version, file).await {
+            Err(_) if !self.exists(&anchor).await? => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    pub(crate) async fn read_entry(&self, version: u64, file: StoredFile) -> Result<Entry> {
+        let json = self.store.read(&file).await?;
+        let actions = Actions::parse(&json).map_err(|error| self.damaged(format!("version {version}: {error}")))?;
+        Ok(Entry { version, file, actions })
+    }
+
+    /// Reads all listed entries, oldest first.
+    pub(crate) fn read_entries(&self, listing: &Listing) -> impl Stream<Item = Result<Entry>> + Send + '_ {
+        let reads: Vec<_> = listing.entries().map(|(version, file)| self.read_entry(version, file.clone())).collect();
+        stream::iter(reads).buffered(CONCURRENT_CALLS)
+    }
+
+    pub(crate) async fn exists(&self, anchor: &Anchor) -> Result<bool> {
+        Ok(self.store.find(&anchor.name).await?.is_some_and(|file| file.etag == anchor.etag))
+    }
+
+    pub(crate) fn damaged(&self, why: impl std::fmt::Display) -> Error {
+        Error::BadData {
+            object: self.folder.clone(),
+            what: format!("the log of this Delta table cannot be read: {why}"),
+            hint: format!("check that {LOG_FOLDER}/ is complete, and as its writer left it"),
+        }
+    }
+}
+
+impl Entry {
+    /// When it was committed. The file's own time is the last resort, since copying changes it.
+    pub(crate) fn timestamp_ms(&self) -> i64 {
+        self.actions.info.timestamp_ms().unwrap_or(self.file.modified_ms as i64)
+    }
+}
+
+impl Anchor {
+    pub(crate) fn of(file: &StoredFile) -> Self {
+        Self { name: file.file.name.clone(), etag: file.etag.clone() }
+    }
+}
+
+impl Listing {
+    /// The commits with their versions, oldest first.
+    pub(crate) fn entries(&self) -> impl DoubleEndedIterator<Item = (u64, &StoredFile)> {
+        self.versioned(|kind| kind == "json")
+    }
+
+    /// The files of checkpoints with their versions, oldest first.
+    pub(crate) fn checkpoints(&self) -> impl DoubleEndedIterator<Item = (u64, &StoredFile)> {
+        self.versioned(|kind| kind.starts_with("checkpoint."))
+    }
+
+    pub(crate) fn latest_version(&self) -> Option<u64> {
+        self.entries().chain(self.checkpoints()).map(|(version, _)| version).max()
+    }
+
+    fn versioned(&self, is_wanted: fn(&str) -> bool) -> impl DoubleEndedIterator<Item = (u64, &StoredFile)> {
+        self.files.iter().filter_map(move |file| {
+            let (version, kind) = file.file.name.get(self.prefix_bytes..)?.split_once('.')?;
+            (version.len() == 20 && is_wanted(kind)).then_some((version.parse().ok()?, file))
+        })
+    }
+}

@@ -1,0 +1,172 @@
+//! The features that a table asks of its readers and writers.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use shoal_types::Result;
+
+use crate::TableMetadata;
+use crate::schema::{DeltaType, TIMESTAMP_WITHOUT_ZONE};
+
+/// Marks a dropped table. No engine knows this feature, so none reads or writes on.
+const DROPPED: &str = "droppedByShoal";
+
+const TIMESTAMP_NTZ: &str = "timestampNtz";
+
+/// The features that writer versions below 7 imply, each with the first version that does.
+const LEGACY_FEATURES: [(u32, &str); 7] = [
+    (2, "appendOnly"),
+    (2, "invariants"),
+    (3, "checkConstraints"),
+    (4, "changeDataFeed"),
+    (4, "generatedColumns"),
+    (5, "columnMapping"),
+    (6, "identityColumns"),
+];
+
+/// Further features that ask nothing of our writer, or only once the metadata uses them.
+const TOLERATED_FEATURES: [&str; 14] = [
+    "allowColumnDefaults",
+    "checkpointProtection",
+    "deletionVectors",
+    "domainMetadata",
+    "inCommitTimestamp",
+    TIMESTAMP_NTZ,
+    "typeWidening",
+    "typeWidening-preview",
+    "v2Checkpoint",
+    "vacuumProtocolCheck",
+    "variantShredding",
+    "variantShredding-preview",
+    "variantType",
+    "variantType-preview",
+];
+
+/// Keys of field metadata that bind writers, with what they declare.
+const COLUMN_RULES: [(&str, &str); 4] = [
+    ("delta.invariants", "has an invariant"),
+    ("delta.generationExpression", "is a generated column"),
+    ("delta.identity.start", "is an identity column"),
+    ("CURRENT_DEFAULT", "has a default value"),
+];
+
+/// Delta's `protocol` action.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Protocol {
+    min_reader_version: u32,
+    min_writer_version: u32,
+    reader_features: Option<Vec<String>>,
+    writer_features: Option<Vec<String>>,
+}
+
+/// How a table's columns are found in its data files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnMapping {
+    /// By their own names.
+    None,
+    /// By their physical names.
+    Name,
+    /// By their Parquet field ids.
+    Id,
+}
+
+impl Protocol {
+    /// What every engine reads and writes.
+    pub(crate) const BASIC: Self =
+        Self { min_reader_version: 1, min_writer_version: 2, reader_features: None, writer_features: None };
+
+    pub(crate) fn tombstone() -> Self {
+        Self::BASIC.with_feature(DROPPED)
+    }
+
+    pub(crate) fn is_tombstone(&self) -> bool {
+        self.supports(DROPPED)
+    }
+
+    /// Raises the protocol as far as the table's columns need.
+    pub(crate) fn raised_for(&self, metadata: &TableMetadata) -> Result<Self> {
+        let mut is_needed = false;
+        metadata.row_type()?.walk(&mut |within| {
+            is_needed |= matches!(within, DeltaType::Primitive(name) if name == TIMESTAMP_WITHOUT_ZONE);
+        });
+        Ok(if is_needed && !self.supports(TIMESTAMP_NTZ) { self.with_feature(TIMESTAMP_NTZ) } else { self.clone() })
+    }
+
+    pub(crate) fn column_mapping(&self, metadata: &TableMetadata) -> ColumnMapping {
+        let is_supported = self.min_reader_version == 2 || self.supports("columnMapping");
+        match metadata.properties.get("delta.columnMapping.mode").map(String::as_str) {
+            Some("name") if is_supported => ColumnMapping::Name,
+            Some("id") if is_supported => ColumnMapping::Id,
+            _ => ColumnMapping::None,
+        }
+    }
+
+    pub(crate) fn has_in_commit_timestamps(&self, metadata: &TableMetadata) -> bool {
+        self.supports("inCommitTimestamp") && metadata.is_enabled("delta.enableInCommitTimestamps")
+    }
+
+    /// Names a rule of the table that our writer would break.
+    pub(crate) fn obstacle_to_writing(&self, metadata: &TableMetadata, removes_rows: bool) -> Result<Option<String>> {
+        let is_tolerated = |feature: &str| {
+            TOLERATED_FEATURES.contains(&feature)
+                || LEGACY_FEATURES.iter().any(|(_, legacy)| *legacy == feature)
+                || feature == "rowTracking" && metadata.is_enabled("delta.rowTrackingSuspended")
+        };
+        let mut column_rule = None;
+        let row = metadata.row_type()?;
+        row.walk(&mut |within| {
+            for field in within.fields() {
+                if let Some((_, rule)) = COLUMN_RULES.iter().find(|(key, _)| field.metadata.contains_key(*key)) {
+                    column_rule.get_or_insert_with(|| format!("its column '{}' {rule}", field.name));
+                }
+            }
+        });
+        let constraint = metadata.properties.keys().find_map(|key| key.strip_prefix("delta.constraints."));
+        Ok(if self.min_writer_version > 7 {
+            Some(format!("it needs writer version {}", self.min_writer_version))
+        } else if let Some(feature) = self.features().into_iter().find(|feature| !is_tolerated(feature)) {
+            Some(format!("it uses the feature {feature}"))
+        } else if self.column_mapping(metadata) != ColumnMapping::None {
+            Some("it uses column mapping (columnMapping)".into())
+        } else if let Some(name) = constraint {
+            Some(format!("it has the CHECK constraint '{name}'"))
+        } else if removes_rows && metadata.is_enabled("delta.appendOnly") {
+            Some("it is append-only (delta.appendOnly)".into())
+        } else if removes_rows && metadata.is_enabled("delta.enableChangeDataFeed") {
+            Some("it has a change data feed (delta.enableChangeDataFeed), so rows can only be added".into())
+        } else {
+            column_rule
+        })
+    }
+
+    pub(crate) fn to_action(&self) -> Value {
+        let mut action = json!(self);
+        if let Some(fields) = action.as_object_mut() {
+            fields.retain(|_, value| !value.is_null());
+        }
+        action
+    }
+
+    fn features(&self) -> Vec<&str> {
+        match &self.writer_features {
+            Some(listed) => listed.iter().map(String::as_str).collect(),
+            None => {
+                let implied = LEGACY_FEATURES.iter().filter(|(since, _)| *since <= self.min_writer_version);
+                implied.map(|(_, feature)| *feature).collect()
+            }
+        }
+    }
+
+    fn supports(&self, feature: &str) -> bool {
+        self.features().contains(&feature)
+    }
+
+    /// Adds a feature for readers and writers, and lists those that the old versions implied.
+    fn with_feature(&self, feature: &str) -> Self {
+        let implied = self.supports("columnMapping").then(|| "columnMapping".to_owned());
+        let mut reader_features = self.reader_features.clone().unwrap_or_else(|| implied.into_iter().collect());
+        reader_features.push(feature.to_owned());
+        let writer_features = Some(self.features().into_iter().chain([feature]).map(str::to_owned).collect());
+        Self { min_reader_version: 3, min_writer_version: 7, reader_features: Some(reader_features), writer_features }
+    }
+}

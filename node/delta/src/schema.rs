@@ -1,0 +1,209 @@
+//! Delta's types, and the Arrow types that stand for them.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use parquet::arrow::PARQUET_FIELD_ID_META_KEY;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_types::{Error, Result};
+
+/// The key of a column's comment, in Arrow's and in Delta's field metadata.
+pub(crate) const COMMENT: &str = "comment";
+
+pub(crate) const TIMESTAMP_WITHOUT_ZONE: &str = "timestamp_ntz";
+
+#[derive(Serialize, Deserialize, Clone, Debug)]
+#[serde(untagged)]
+pub(crate) enum DeltaType {
+    Primitive(String),
+    Nested(Box<NestedType>),
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug)]
+#[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub(crate) enum NestedType {
+    Struct { fields: Vec<DeltaField> },
+    Array { element_type: DeltaType, contains_null: bool },
+    Map { key_type: DeltaType, value_type: DeltaType, value_contains_null: bool },
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug)]
+pub(crate) struct DeltaField {
+    pub name: String,
+    #[serde(rename = "type")]
+    pub data_type: DeltaType,
+    pub nullable: bool,
+    #[serde(default)]
+    pub metadata: Map<String, Value>,
+}
+
+/// Which names fields get in Arrow.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Names {
+    Logical,
+    /// Those of column mapping, with the fields' ids.
+    Physical,
+}
+
+/// The Arrow type in which a table keeps values of `data_type`, if it can.
+pub fn storable_type(data_type: &DataType) -> Option<DataType> {
+    DeltaType::from_arrow(data_type)?.to_arrow(Names::Logical).ok()
+}
+
+impl DeltaType {
+    fn from_arrow(data_type: &DataType) -> Option<Self> {
+        use DataType::*;
+        let nested = |nested| Some(Self::Nested(Box::new(nested)));
+        let name = match data_type {
+            Null | Utf8 | LargeUtf8 | Utf8View => "string",
+            Binary | LargeBinary | BinaryView | FixedSizeBinary(_) => "binary",
+            Boolean => "boolean",
+            Int8 => "byte",
+            Int16 | UInt8 => "short",
+            Int32 | UInt16 => "integer",
+            Int64 | UInt32 | UInt64 => "long",
+            Float16 | Float32 => "float",
+            Float64 => "double",
+            Date32 | Date64 => "date",
+            Timestamp(_, Some(_)) => "timestamp",
+            Timestamp(_, None) => TIMESTAMP_WITHOUT_ZONE,
+            Decimal32(digits, scale)
+            | Decimal64(digits, scale)
+            | Decimal128(digits, scale)
+            | Decimal256(digits, scale) => {
+                let fits = *digits <= 38 && (0..=*digits as i8).contains(scale);
+                return fits.then(|| Self::Primitive(format!("decimal({digits},{scale})")));
+            }
+            Dictionary(_, values) => return Self::from_arrow(values),
+            RunEndEncoded(_, values) => return Self::from_arrow(values.data_type()),
+            List(item) | LargeList(item) | ListView(item) | LargeListView(item) | FixedSizeList(item, _) => {
+                let element_type = Self::from_arrow(item.data_type())?;
+                return nested(NestedType::Array { element_type, contains_null: true });
+            }
+            Struct(fields) if !fields.is_empty() => {
+                let field =
+                    |field| DeltaField::from_arrow(field).ok().map(|field| DeltaField { nullable: true, ..field });
+                let fields = fields.iter().map(Arc::as_ref).map(field).collect::<Option<_>>()?;
+                return nested(NestedType::Struct { fields });
+            }
+            Map(entries, _) => {
+                let Struct(pair) = entries.data_type() else { return None };
+                let part = |at: usize| Self::from_arrow(pair.get(at)?.data_type());
+                return nested(NestedType::Map { key_type: part(0)?, value_type: part(1)?, value_contains_null: true });
+            }
+            _ => return None,
+        };
+        Some(Self::Primitive(name.to_owned()))
+    }
+
+    /// The error is the name of a type that Arrow has no match for.
+    fn to_arrow(&self, names: Names) -> Result<DataType, String> {
+        let nested = match self {
+            Self::Primitive(name) => return primitive_type(name).ok_or_else(|| name.clone()),
+            Self::Nested(nested) => nested.as_ref(),
+        };
+        Ok(match nested {
+            NestedType::Struct { fields } => {
+                DataType::Struct(fields.iter().map(|field| field.to_arrow(names)).collect::<Result<Fields, _>>()?)
+            }
+            NestedType::Array { element_type, contains_null } => {
+                DataType::new_list(element_type.to_arrow(names)?, *contains_null)
+            }
+            NestedType::Map { key_type, value_type, value_contains_null } => {
+                let key = Field::new("key", key_type.to_arrow(names)?, false);
+                let value = Field::new("value", value_type.to_arrow(names)?, *value_contains_null);
+                DataType::Map(Arc::new(Field::new_struct("entries", vec![key, value], false)), false)
+            }
+        })
+    }
+
+    /// Calls `visit` with this type and every type within it.
+    pub(crate) fn walk<'a>(&'a self, visit: &mut impl FnMut(&'a Self)) {
+        visit(self);
+        let Self::Nested(nested) = self else { return };
+        match nested.as_ref() {
+            NestedType::Struct { fields } => fields.iter().for_each(|field| field.data_type.walk(visit)),
+            NestedType::Array { element_type, .. } => element_type.walk(visit),
+            NestedType::Map { key_type, value_type, .. } => {
+                key_type.walk(visit);
+                value_type.walk(visit);
+            }
+        }
+    }
+
+    /// The fields of a struct; other types have none.
+    pub(crate) fn fields(&self) -> &[DeltaField] {
+        match self {
+            Self::Nested(nested) => match nested.as_ref() {
+                NestedType::Struct { fields } => fields,
+                _ => &[],
+            },
+            Self::Primitive(_) => &[],
+        }
+    }
+
+    /// Fails if two fields of a struct differ only in case, which Delta forbids.
+    pub(crate) fn check_names(&self) -> Result<()> {
+        let mut repeated = None;
+        self.walk(&mut |within| {
+            let mut seen = HashSet::new();
+            repeated = repeated.or(within.fields().iter().find(|field| !seen.insert(field.name.to_lowercase())));
+        });
+        repeated.map_or(Ok(()), |field| {
+            let what = format!("the column name '{}' is used twice; a table does not tell names by case", field.name);
+            Err(Error::invalid(what, "give one of them another name with AS"))
+        })
+    }
+}
+
+impl DeltaField {
+    pub(crate) fn from_arrow(field: &Field) -> Result<Self> {
+        let data_type = DeltaType::from_arrow(field.data_type()).ok_or_else(|| {
+            let (name, data_type) = (field.name(), sql_type_name(field.data_type()));
+            let what = format!("the column '{name}' has the type {data_type}, which a Delta table cannot hold");
+            Error::invalid(what, "cast it to another type, such as VARCHAR")
+        })?;
+        let comment = field.metadata().get(COMMENT).map(|comment| (COMMENT.to_owned(), comment.as_str().into()));
+        let metadata = comment.into_iter().collect();
+        Ok(Self { name: field.name().clone(), data_type, nullable: field.is_nullable(), metadata })
+    }
+
+    pub(crate) fn to_arrow(&self, names: Names) -> Result<Field, String> {
+        let text = |key: &str| self.metadata.get(key).and_then(Value::as_str);
+        let (name, metadata) = match names {
+            Names::Logical => (None, text(COMMENT).map(|comment| (COMMENT.to_owned(), comment.to_owned()))),
+            Names::Physical => {
+                let id = self.metadata.get("delta.columnMapping.id");
+                let id = id.map(|id| (PARQUET_FIELD_ID_META_KEY.to_owned(), id.to_string()));
+                (text("delta.columnMapping.physicalName"), id)
+            }
+        };
+        let field = Field::new(name.unwrap_or(&self.name), self.data_type.to_arrow(names)?, self.nullable);
+        Ok(field.with_metadata(metadata.into_iter().collect::<HashMap<_, _>>()))
+    }
+}
+
+fn primitive_type(name: &str) -> Option<DataType> {
+    Some(match name {
+        "string" => DataType::Utf8,
+        "binary" => DataType::Binary,
+        "boolean" => DataType::Boolean,
+        "byte" => DataType::Int8,
+        "short" => DataType::Int16,
+        "integer" => DataType::Int32,
+        "long" => DataType::Int64,
+        "float" => DataType::Float32,
+        "double" => DataType::Float64,
+        "date" => DataType::Date32,
+        "timestamp" => DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into())),
+        TIMESTAMP_WITHOUT_ZONE => DataType::Timestamp(TimeUnit::Microsecond, None),
+        "void" => DataType::Null,
+        _ => {
+            let (digits, scale) = name.strip_prefix("decimal(")?.strip_suffix(')')?.split_once(',')?;
+            DataType::Decimal128(digits.trim().parse().ok()?, scale.trim().parse().ok()?)
+        }
+    })
+}

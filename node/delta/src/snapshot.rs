@@ -1,0 +1,94 @@
+//! A table at one version.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use shoal_ports::StoredFile;
+use shoal_types::{Error, Result};
+
+use crate::log::{Anchor, Entry};
+use crate::protocol::Protocol;
+use crate::{ColumnMapping, DataFile, DeltaLog, TableMetadata};
+
+/// A table at one version: its columns and its data files.
+#[derive(Debug, Clone)]
+pub struct Snapshot {
+    pub version: u64,
+    pub metadata: TableMetadata,
+    /// Sorted by modification time and path, which is the order of insertion.
+    pub files: Vec<DataFile>,
+    /// When this version was committed, in ms since the epoch.
+    pub timestamp_ms: i64,
+    pub(crate) protocol: Protocol,
+    pub(crate) anchor: Anchor,
+    /// The data files found in the store so far, by path; later versions share them. `None` for
+    /// an old version, whose files `VACUUM` may delete at any time.
+    pub(crate) located: Option<Arc<Mutex<HashMap<String, StoredFile>>>>,
+    folder: String,
+}
+
+impl Snapshot {
+    pub(crate) fn new(
+        folder: &str,
+        (version, anchor, timestamp_ms): (u64, Anchor, i64),
+        protocol: Protocol,
+        metadata: TableMetadata,
+        files: Vec<DataFile>,
+    ) -> Self {
+        let (located, folder) = (Some(Arc::default()), folder.to_owned());
+        let mut snapshot = Self { version, metadata, files, timestamp_ms, protocol, anchor, located, folder };
+        snapshot.sort_files();
+        snapshot
+    }
+
+    /// Fails, with the feature's name, if a write would break a rule of the table.
+    pub fn check_writable(&self, removes_rows: bool) -> Result<()> {
+        match self.protocol.obstacle_to_writing(&self.metadata, removes_rows)? {
+            None => Ok(()),
+            Some(why) => Err(Error::invalid(
+                format!("Shoal cannot make this change to the Delta table '{}': {why}", self.folder),
+                "change it with the engine that made it, or copy it: CREATE TABLE … AS SELECT",
+            )),
+        }
+    }
+
+    /// How the table's columns are found in its data files.
+    pub fn column_mapping(&self) -> ColumnMapping {
+        self.protocol.column_mapping(&self.metadata)
+    }
+
+    /// Applies the entries that follow this version. They change neither metadata nor protocol.
+    pub(crate) fn advance(&self, log: &DeltaLog, entries: Vec<Entry>) -> Result<Self> {
+        let mut next = self.clone();
+        // The last action on a file decides.
+        let (mut added, mut replaced) = (HashMap::new(), HashSet::new());
+        for entry in entries {
+            (next.version, next.timestamp_ms) = (entry.version, entry.timestamp_ms());
+            next.anchor = Anchor::of(&entry.file);
+            for remove in entry.actions.removed {
+                let key = (log.decode_path(&remove.path)?, remove.deletion_vector);
+                added.remove(&key);
+                replaced.insert(key);
+            }
+            for add in entry.actions.added {
+                let file = log.data_file(add)?;
+                added.insert((file.path.clone(), file.deletion_vector.clone()), file);
+            }
+        }
+        if let Some(located) = &next.located {
+            let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
+            for (path, _) in &replaced {
+                located.remove(path);
+            }
+        }
+        replaced.extend(added.keys().cloned());
+        next.files.retain(|file| !replaced.contains(&(file.path.clone(), file.deletion_vector.clone())));
+        next.files.extend(added.into_values());
+        next.sort_files();
+        Ok(next)
+    }
+
+    fn sort_files(&mut self) {
+        self.files.sort_by(|one, other| (one.modified_ms, &one.path).cmp(&(other.modified_ms, &other.path)));
+    }
+}

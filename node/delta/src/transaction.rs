@@ -1,0 +1,166 @@
+//! A planned change of a table: its log entry, and the commits that it conflicts with.
+
+use std::collections::{BTreeMap, HashSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use shoal_types::Result;
+
+use crate::actions::Actions;
+use crate::log::Anchor;
+use crate::protocol::Protocol;
+use crate::{DataFile, DeltaLog, NewFile, Snapshot, TableMetadata};
+
+/// All of a commit that is known before its files are written.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct Transaction {
+    /// The same for all attempts at one statement, and for no other.
+    pub id: String,
+    pub operation: String,
+    pub parameters: BTreeMap<String, String>,
+    /// The metadata of a new table, or the changed metadata.
+    pub metadata: Option<TableMetadata>,
+    pub removed: Vec<DataFile>,
+    pub isolation: Isolation,
+    /// `None` if it creates the table.
+    pub(crate) read: Option<ReadVersion>,
+}
+
+/// What a transaction relies on. A change of metadata or protocol conflicts with all of them.
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Isolation {
+    /// It adds rows, whatever the table holds.
+    BlindAppend,
+    /// It depends on the rows that it read. Blind appends count as later.
+    ReadsTable,
+    /// It replaces all rows.
+    Replaces,
+    /// It moves rows to other files, and changes none.
+    Rearranges,
+}
+
+/// What a commit needs of the snapshot that its transaction read.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub(crate) struct ReadVersion {
+    pub version: u64,
+    pub anchor: Anchor,
+    /// The latest time of its commit and of its files.
+    pub latest_ms: i64,
+    pub checkpoint_interval: u64,
+    table_id: String,
+    protocol: Protocol,
+    has_in_commit_timestamps: bool,
+}
+
+impl Transaction {
+    /// Begins a change of the version `read`, or with `None` the creation of a table.
+    pub fn new(id: String, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Self {
+        let read = read.map(|snapshot| ReadVersion {
+            version: snapshot.version,
+            anchor: snapshot.anchor.clone(),
+            latest_ms: snapshot.files.last().map_or(0, |file| file.modified_ms).max(snapshot.timestamp_ms),
+            checkpoint_interval: snapshot.metadata.checkpoint_interval(),
+            table_id: snapshot.metadata.id.clone(),
+            protocol: snapshot.protocol.clone(),
+            has_in_commit_timestamps: snapshot.protocol.has_in_commit_timestamps(&snapshot.metadata),
+        });
+        let (parameters, removed) = Default::default();
+        Self { id, operation: operation.to_owned(), parameters, metadata: None, removed, isolation, read }
+    }
+
+    pub(crate) fn first_version(&self) -> u64 {
+        self.read.as_ref().map_or(0, |read| read.version + 1)
+    }
+
+    /// Says what `winner`, which this transaction did not see, did to rule it out.
+    ///
+    /// The answer does not depend on the attempt, so all attempts stop at the same winner.
+    pub(crate) fn conflict_with(&self, log: &DeltaLog, winner: &Actions) -> Option<&'static str> {
+        let removes_ours = || {
+            let gone: HashSet<_> = winner.removed.iter().filter_map(|file| log.decode_path(&file.path).ok()).collect();
+            self.removed.iter().any(|file| gone.contains(&file.path))
+        };
+        let changes_what_was_read = match self.isolation {
+            Isolation::BlindAppend | Isolation::Rearranges => false,
+            Isolation::ReadsTable => winner.changes_rows() && !winner.is_blind_append(),
+            Isolation::Replaces => winner.files().next().is_some(),
+        };
+        if winner.drops_table() {
+            Some("dropped the table")
+        } else if self.read.is_none() {
+            Some("created the table")
+        } else if winner.changes_metadata || winner.protocol.is_some() {
+            Some("changed the table's definition")
+        } else if changes_what_was_read {
+            Some("changed the table's rows")
+        } else {
+            removes_ours().then_some("rewrote the same files")
+        }
+    }
+
+    /// Writes the log entry, as JSON lines.
+    pub(crate) fn entry(&self, added: &[NewFile], metrics: &[(&str, u64)], timestamp_ms: i64) -> Result<Bytes> {
+        let data_change = self.isolation != Isolation::Rearranges;
+        let mut lines = vec![self.commit_info(metrics, timestamp_ms)];
+        if let Some(metadata) = &self.metadata {
+            let old = self.read.as_ref().map(|read| &read.protocol);
+            let protocol = old.unwrap_or(&Protocol::BASIC).raised_for(metadata)?;
+            if old != Some(&protocol) {
+                lines.push(json!({ "protocol": protocol.to_action() }));
+            }
+            let mut action = metadata.to_action(timestamp_ms);
+            // A table that is replaced stays the same table.
+            action["id"] = json!(self.read.as_ref().map_or(&metadata.id, |read| &read.table_id));
+            lines.push(json!({ "metaData": action }));
+        }
+        let removes = self.removed.iter().map(|file| {
+            let mut remove = json!({
+                "path": file.uri,
+                "deletionTimestamp": timestamp_ms,
+                "dataChange": data_change,
+                "extendedFileMetadata": true,
+                "partitionValues": file.partition_values,
+                "size": file.bytes,
+            });
+            if let Some(vector) = &file.deletion_vector {
+                remove["deletionVector"] = json!(vector);
+            }
+            json!({ "remove": remove })
+        });
+        let adds = added.iter().map(|file| {
+            json!({ "add": {
+                "path": file.uri(),
+                "partitionValues": file.partition_values,
+                "size": file.bytes,
+                "modificationTime": timestamp_ms,
+                "dataChange": data_change,
+                "stats": file.statistics,
+            }})
+        });
+        Ok(json_lines(lines.into_iter().chain(removes).chain(adds)))
+    }
+
+    pub(crate) fn commit_info(&self, metrics: &[(&str, u64)], timestamp_ms: i64) -> Value {
+        let mut info = json!({
+            "timestamp": timestamp_ms,
+            "operation": self.operation,
+            "operationParameters": self.parameters,
+            "operationMetrics": metrics.iter().copied().collect::<BTreeMap<_, _>>(),
+            "isBlindAppend": self.isolation == Isolation::BlindAppend && self.removed.is_empty(),
+            "engineInfo": concat!("Shoal/", env!("CARGO_PKG_VERSION")),
+            "txnId": self.id,
+        });
+        if let Some(read) = &self.read {
+            info["readVersion"] = json!(read.version);
+            if read.has_in_commit_timestamps {
+                info["inCommitTimestamp"] = json!(timestamp_ms);
+            }
+        }
+        json!({ "commitInfo": info })
+    }
+}
+
+pub(crate) fn json_lines(actions: impl IntoIterator<Item = Value>) -> Bytes {
+    actions.into_iter().map(|action| action.to_string() + "\n").collect::<String>().into()
+}
