@@ -90,3 +90,18 @@ def test_names_that_do_not_fit_are_told(folder: Path) -> None:
         shoal.sql("SELECT 1", params={"fare": 1})
     with pytest.raises(shoal.Error, match=r"\$x is a dict"):
         shoal.sql("SELECT $x", params={"x": {}})
+
+
+def test_a_text_names_a_table_or_a_frame(folder: Path) -> None:
+    (folder / "it's.csv").write_text("n\n1\n2\n")
+    days = pandas.DataFrame({"n": [2, 3]})
+    query = "SELECT n FROM $file JOIN $frame USING (n) WHERE n IN $some LIMIT $most"
+    params = {"file": "it's.csv", "frame": "days", "some": days["n"], "most": 5}
+    assert shoal.sql(query, params=params).rows() == [(2,)]
+    assert shoal.sql("SELECT count(*) FROM read_csv($1)", params=[["it's.csv"]]).rows() == [(2,)]
+
+
+def test_every_kind_of_statement_takes_values(folder: Path) -> None:
+    assert shoal.sql("DESCRIBE SELECT $1 AS x", params=[float("nan")]).rows()[0][:2] == ("x", "DOUBLE")
+    assert shoal.sql("SUMMARIZE SELECT $1 AS x", params=["it\\'s"]).rows()[0][2] == "it\\'s"
+    assert "Oslo" in str(shoal.sql("EXPLAIN SELECT ? AS x", params=["Oslo"]).rows())

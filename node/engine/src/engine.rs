@@ -26,7 +26,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use crate::config::EngineConfig;
-use crate::front_end::{FrontEnd, FrontEnds};
+use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::planner::{Fragment, PlanCache, Planner, Sessions, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::plan_statement;
@@ -210,8 +210,7 @@ impl Compute for Engine {
     }
 
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        let worker = Arc::clone(&self.worker);
-        self.spawn(async move { plan_statement(&worker.planner, query, &planning).await })
+        self.plan_source(QuerySource::sql(&query.sql), query.task_memory_bytes, planning)
     }
 
     fn plan_source(
@@ -221,7 +220,12 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { worker.planner.plan_source(source, task_memory_bytes, &planning).await })
+        self.spawn(async move {
+            match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
+                true => plan_statement(&worker.planner, source, task_memory_bytes, &planning).await,
+                false => worker.planner.plan_source(source, task_memory_bytes, &planning).await,
+            }
+        })
     }
 
     fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {

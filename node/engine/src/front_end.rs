@@ -74,7 +74,7 @@ pub(crate) struct FrontEnds(Vec<Arc<dyn FrontEnd>>);
 
 impl FrontEnds {
     pub(crate) fn new(others: Vec<Arc<dyn FrontEnd>>) -> Self {
-        Self([Arc::new(SqlFrontEnd) as _].into_iter().chain(others).collect())
+        Self(SqlQuery::FRONT_ENDS.map(|name| Arc::new(SqlFrontEnd(name)) as _).into_iter().chain(others).collect())
     }
 
     pub(crate) fn parse(&self, source: &QuerySource) -> Result<Box<dyn ParsedQuery>> {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, RecordBatch};
 use shoal_ports::Planning;
 use shoal_sql::StatementKind;
-use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
+use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use crate::front_end::SqlQuery;
 use crate::planner::Planner;
@@ -18,12 +18,12 @@ use crate::planner::Planner;
 /// Plans the job that answers a statement.
 pub(crate) async fn plan_statement(
     planner: &Planner,
-    statement: Query,
+    source: QuerySource,
+    task_memory_bytes: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
-    let Query { sql, task_memory_bytes, .. } = statement;
-    let (parsed, kind) = SqlQuery::parse(&sql)?;
-    let query = planner.prepare(QuerySource::sql(&sql), parsed, planning).await?;
+    let (parsed, kind) = SqlQuery::parse_source(&source)?;
+    let query = planner.prepare(source, parsed, planning).await?;
     match kind {
         StatementKind::Query => planner.plan_cached(&query, task_memory_bytes, planning).await,
         StatementKind::Explain => explain::plan(planner, &query, task_memory_bytes, planning).await,
@@ -32,7 +32,8 @@ pub(crate) async fn plan_statement(
             summarize::plan(planner, &query, &subquery, task_memory_bytes, planning).await
         }
         StatementKind::ShowTables { below, like } => {
-            planner.constant_job(&sql, &show_tables::rows(below.as_deref(), like.as_deref(), planning).await?, planning)
+            let rows = show_tables::rows(below.as_deref(), like.as_deref(), planning).await?;
+            planner.constant_job(query.parsed.text(), &rows, planning)
         }
     }
 }

@@ -118,6 +118,7 @@ impl Client {
     pub async fn sql(&self, query: &Query) -> Result<Rows> {
         let body = SqlRequest {
             sql: query.sql.clone(),
+            params: None,
             task_memory: Some(query.task_memory_bytes),
             tables: query.tables.clone(),
         };

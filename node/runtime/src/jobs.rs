@@ -53,10 +53,10 @@ const FRAMES_MAX: usize = 8;
 /// The work of a job.
 pub(crate) enum Work {
     Query(Query),
-    /// A query of another front end than SQL.
+    /// A query of another front end than plain SQL. `query` gives its title, memory and tables.
     Source {
         source: QuerySource,
-        task_memory_bytes: u64,
+        query: Query,
     },
     Program(Arc<ProgramJob>, ProgramOptions),
     /// A part of a query with its plan.

@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `script` | splits a script into [`statements`]; handles `COPY` and named queries |
 //! | `statement` | parses one statement into a [`ParsedStatement`] |
+//! | `parameters` | binds [`Parameters`], the values that come apart from the text |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
@@ -24,6 +25,7 @@
 mod binder;
 mod desugar;
 mod dialect;
+mod parameters;
 mod script;
 mod shorthand;
 mod statement;
@@ -34,6 +36,7 @@ mod walk;
 pub use binder::{ColumnsByTable, bind_names};
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
+pub use parameters::Parameters;
 pub use script::{Copied, Named, NamedQueries, ScriptStatement, is_ended, statements};
-pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, tables_of};
+pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with, tables_of};
 pub use table_refs::{TableRef, table_refs};

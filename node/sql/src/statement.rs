@@ -2,10 +2,13 @@
 
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use datafusion::sql::sqlparser::parser::ParserError;
+use datafusion::sql::sqlparser::tokenizer::Tokenizer;
 use shoal_arrow::error::syntax_error;
 use shoal_types::{Error, Result};
 
 use crate::dialect::ShoalDialect;
+use crate::parameters::Parameters;
 use crate::script::{blank, leading_words, statements};
 use crate::table_refs::table_refs;
 use crate::{shorthand, unsupported};
@@ -46,6 +49,11 @@ pub enum StatementKind {
 
 /// Parses `sql`, which must hold exactly one statement.
 pub fn parse(sql: &str) -> Result<ParsedStatement> {
+    parse_with(sql, &Parameters::default())
+}
+
+/// Like [`parse`], with a literal in the place of each parameter.
+pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement> {
     if sql.len() > QUERY_BYTES_MAX {
         return Err(Error::invalid(
             format!("the query has {} bytes", sql.len()),
@@ -56,7 +64,7 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
     let words: Vec<(&str, usize)> = words.iter().map(|(word, end)| (word.as_str(), *end)).collect();
     let of = |end: usize, kind: fn(String) -> StatementKind| {
         let query = query_after(sql, end);
-        Ok(ParsedStatement { statement: parse_query(&query)?.0, kind: kind(query) })
+        Ok(ParsedStatement { statement: parse_query(&query, parameters)?.0, kind: kind(query) })
     };
     match &words[..] {
         [("SUMMARIZE", end), ..] => of(*end, |query| {
@@ -67,12 +75,14 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
             of(*end, |_| StatementKind::Describe)
         }
         [("SHOW", _), ("COLUMNS" | "FIELDS", _), ("FROM" | "IN", end), ..] => of(*end, |_| StatementKind::Describe),
-        [("SHOW", _), ("TABLES", end), ..] | [("SHOW", _), ("ALL", _), ("TABLES", end), ..] => tables(&sql[*end..]),
+        [("SHOW", _), ("TABLES", end), ..] | [("SHOW", _), ("ALL", _), ("TABLES", end), ..] => {
+            tables(&sql[*end..], parameters)
+        }
         [("SHOW", _), (what, _), ..] => {
             Err(Error::invalid(format!("SHOW {what} is not there"), "there are SHOW TABLES, DESCRIBE and SUMMARIZE"))
         }
         _ => {
-            let (statement, is_explained) = parse_query(sql)?;
+            let (statement, is_explained) = parse_query(sql, parameters)?;
             Ok(ParsedStatement {
                 statement,
                 kind: if is_explained { StatementKind::Explain } else { StatementKind::Query },
@@ -83,7 +93,7 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
 
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
 pub fn tables_of(sql: &str) -> Vec<String> {
-    let found = parse(sql).and_then(|mut parsed| table_refs(&mut parsed.statement));
+    let found = parse_with(sql, &Parameters::unknown()).and_then(|mut parsed| table_refs(&mut parsed.statement));
     found.map(|found| found.into_iter().flat_map(|table| table.patterns).collect()).unwrap_or_default()
 }
 
@@ -105,7 +115,7 @@ fn query_after(sql: &str, end: usize) -> String {
 }
 
 /// Parses the options of SHOW TABLES: `FROM prefix`, `LIKE 'pattern'`.
-fn tables(options: &str) -> Result<ParsedStatement> {
+fn tables(options: &str, parameters: &Parameters) -> Result<ParsedStatement> {
     let (mut below, mut like) = (None, None);
     let mut rest = options.trim().trim_end_matches(';').trim();
     while !rest.is_empty() {
@@ -118,7 +128,10 @@ fn tables(options: &str) -> Result<ParsedStatement> {
         };
         let (value, behind) = match value.strip_prefix(['\'', '"']) {
             Some(quoted) => quoted.split_once(['\'', '"']).unwrap_or((quoted, "")),
-            None => value.split_once(char::is_whitespace).unwrap_or((value, "")),
+            None => {
+                let (name, behind) = value.split_once(char::is_whitespace).unwrap_or((value, ""));
+                (parameters.text(name).unwrap_or(name), behind)
+            }
         };
         if value.is_empty() {
             return Err(Error::invalid(format!("SHOW TABLES {word} wants a name"), SHOW_TABLES));
@@ -126,16 +139,18 @@ fn tables(options: &str) -> Result<ParsedStatement> {
         *place = Some(value.to_owned());
         rest = behind.trim_start();
     }
-    let (statement, _) = parse_query("SELECT 1")?;
+    let (statement, _) = parse_query("SELECT 1", parameters)?;
     Ok(ParsedStatement { statement, kind: StatementKind::ShowTables { below, like } })
 }
 
 const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; SHOW TABLES LIKE '%2026%'";
 
 /// Parses the one query in `sql`. The flag is true for EXPLAIN.
-fn parse_query(sql: &str) -> Result<(Statement, bool)> {
+fn parse_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> {
     let parse = |sql: &str| {
-        let parser = DFParserBuilder::new(sql).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
+        let tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location().map_err(ParserError::from)?;
+        let parser =
+            DFParserBuilder::new(parameters.bind(tokens)).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
         parser.build()?.parse_statements()
     };
     let mut statements =

@@ -20,7 +20,7 @@ from ._error import Error
 from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost
 from ._listing import Listing, Object, Status
-from ._params import Params, bind
+from ._params import Params, encode_params
 from ._python import Python
 from ._records import Batches, Records
 
@@ -171,16 +171,19 @@ class Session(ABC):
         tables: Mapping[str, Any] | None,
         task_memory: int | None,
     ) -> Answer:
-        if params is not None:
-            query = bind(query, params)
+        values = encode_params(params)
+        # A text may name a table, and so a frame.
+        texts = {f"${name}": value for name, value in values.items() if isinstance(value, str)}
+        words = " ".join([query, *texts.values()])
         gateway = self._gateway()
         given = dict(tables or {})
-        seen = visible_frames(caller, query)
+        seen = visible_frames(caller, words)
 
         def tables_read() -> list[str]:
-            return self._with_failover(lambda now: _tables_of(now, query, given), gateway)
+            named = self._with_failover(lambda now: _tables_of(now, query), gateway)
+            return [table for table in (texts.get(its, its) for its in named) if table not in given]
 
-        found = referenced_frames(query, seen, tables_read, self._exists)
+        found = referenced_frames(words, seen, tables_read, self._exists)
         # Taken as they are now: the program may change them before the query runs again.
         frames = {name: to_arrow(frame, name) for name, frame in {**found, **given}.items()}
 
@@ -188,6 +191,8 @@ class Session(ABC):
             cleanup = ExitStack()
             try:
                 request: dict[str, Any] = {"sql": query}
+                if values:
+                    request["params"] = values
                 if task_memory is not None:
                     request["task_memory"] = task_memory
                 if frames:
@@ -196,7 +201,7 @@ class Session(ABC):
             except BaseException:
                 cleanup.close()
                 raise
-            return Batches(Records(now, "sql", json.dumps(request).encode(), cleanup, query=query))
+            return _start(now, request, cleanup)
 
         def run() -> Batches:
             # No row has been given out yet, so another peer can answer instead.
@@ -205,8 +210,19 @@ class Session(ABC):
         return Answer(run)
 
 
-def _tables_of(gateway: Gateway, query: str, given: Mapping[str, Any]) -> list[str]:
-    """The tables that a query names and that are not given, as the engine reads it."""
+def _start(gateway: Gateway, request: Mapping[str, Any], cleanup: ExitStack) -> Batches:
+    """Sends a query, and waits for its columns."""
+    body = json.dumps(request, separators=(",", ":")).encode()
+    try:
+        return Batches(Records(gateway, "sql", body, cleanup, query=request["sql"]))
+    except Error as error:
+        if "unknown field `params`" not in error.message:
+            raise
+        raise Error("the peer is older than this package, and takes no params", "update the peer") from None
+
+
+def _tables_of(gateway: Gateway, query: str) -> list[str]:
+    """The tables that a query names, as the engine reads it. One that a parameter names is `$name`."""
     try:
         tables: list[str] = gateway.json("POST", "sql/tables", send={"sql": query})["tables"]
     except Error as error:
@@ -214,4 +230,4 @@ def _tables_of(gateway: Gateway, query: str, given: Mapping[str, Any]) -> list[s
             raise
         hint = "update the peer; or rename the variable, if the query does not mean it"
         raise Error("the peer is older than this package, and takes no frames", hint) from None
-    return [table for table in tables if table not in given]
+    return tables

@@ -11,22 +11,24 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement;
 use shoal_arrow::error::external;
 use shoal_optimizer::analyze;
-use shoal_sql::{ColumnsByTable, ParsedStatement, StatementKind, TableRef, bind_names, desugar, parse, table_refs};
+use shoal_sql::{
+    ColumnsByTable, Parameters, ParsedStatement, StatementKind, TableRef, bind_names, desugar, parse_with, table_refs,
+};
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, ParsedQuery, TableRequest};
 
-pub(super) struct SqlFrontEnd;
+/// SQL under one of [`SqlQuery::FRONT_ENDS`].
+pub(super) struct SqlFrontEnd(pub &'static str);
 
 impl FrontEnd for SqlFrontEnd {
     fn name(&self) -> &str {
-        QuerySource::SQL
+        self.0
     }
 
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
-        let sql = str::from_utf8(bytes).map_err(|_| Error::invalid("the query is not UTF-8", "send it as UTF-8"))?;
-        match SqlQuery::parse(sql)? {
+        match SqlQuery::parse_source(&QuerySource { front_end: self.0.into(), bytes: bytes.to_vec().into() })? {
             (query, StatementKind::Query) => Ok(query),
             _ => Err(Error::invalid("the statement is not a query", "for example SELECT * FROM 'trips/*.csv'")),
         }
@@ -41,12 +43,16 @@ pub(crate) struct SqlQuery {
 }
 
 impl SqlQuery {
-    /// Parses a statement. Returns the query inside it, and the kind of statement.
-    pub(crate) fn parse(sql: &str) -> Result<(Box<Self>, StatementKind)> {
-        let ParsedStatement { mut statement, kind } = parse(sql)?;
+    /// The names of the front ends for SQL: plain text, and text with parameters.
+    pub(crate) const FRONT_ENDS: [&str; 2] = [QuerySource::SQL, Parameters::FRONT_END];
+
+    /// Parses a statement and binds its parameters. Returns the query inside it, and the kind of statement.
+    pub(crate) fn parse_source(source: &QuerySource) -> Result<(Box<Self>, StatementKind)> {
+        let (text, parameters) = Parameters::decode(source)?;
+        let ParsedStatement { mut statement, kind } = parse_with(&text, &parameters)?;
         desugar(&mut statement)?;
         let tables = table_refs(&mut statement)?.into_iter().map(table_request).collect::<Result<_>>()?;
-        Ok((Box::new(Self { text: sql.to_owned(), statement, tables }), kind))
+        Ok((Box::new(Self { text, statement, tables }), kind))
     }
 
     async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {

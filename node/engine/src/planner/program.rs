@@ -70,7 +70,7 @@ impl Planner {
     }
 
     async fn over_query(&self, request: Request<'_>, sql: &str, planning: Arc<dyn Planning>) -> Result<Planned> {
-        let (parsed, StatementKind::Query) = SqlQuery::parse(sql)? else {
+        let (parsed, StatementKind::Query) = SqlQuery::parse_source(&QuerySource::sql(sql))? else {
             return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
         };
         let query = self.prepare(QuerySource::sql(sql), parsed, &planning).await?;

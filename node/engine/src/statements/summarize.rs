@@ -5,7 +5,8 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, SchemaRef};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_ports::Planning;
-use shoal_types::{JobPlan, QuerySource, Result};
+use shoal_sql::Parameters;
+use shoal_types::{JobPlan, Result};
 
 use super::describe::schema_of_query;
 use crate::planner::{Planner, PreparedQuery, title_of};
@@ -24,7 +25,7 @@ pub(super) async fn plan(
     let schema = schema_of_query(planner, query, planning).await?;
     let bytes: u64 = query.snapshots().map(|snapshot| snapshot.bytes).sum();
     let quantile = if bytes <= EXACT_BYTES_MAX { "percentile_cont" } else { "approx_percentile_cont" };
-    let figures = QuerySource::sql(&summary(subquery, &schema, quantile));
+    let figures = Parameters::with_text(&query.source, &summary(subquery, &schema, quantile))?;
     planner.corrections.share(&query.source, &figures);
     let job = Box::pin(planner.plan_source(figures, task_memory_bytes, planning)).await?;
     Ok(JobPlan { title: title_of(query.parsed.text()), ..job })

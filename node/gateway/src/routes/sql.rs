@@ -14,8 +14,9 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use shoal_runtime::{Answer, Peer, Update};
-use shoal_types::{Error, Query, Result};
+use shoal_types::{Error, Query, QuerySource, Result};
 
 use crate::JOB_HEADER;
 use crate::query::{Asked, Nothing};
@@ -24,11 +25,17 @@ use crate::reply::Failure;
 use crate::routes::{SQL_BYTES_MAX, rows};
 use crate::view::{ErrorView, EventView, JobView, TimedEvent};
 
+/// The engine's front end for SQL with parameters. It reads `sql` and `params` of a request's body.
+const WITH_PARAMETERS: &str = "sql-with-parameters";
+
 /// The body of the request.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SqlRequest {
     pub(crate) sql: String,
+    /// The values of the placeholders, as they were written: a number keeps all of its digits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) params: Option<Box<RawValue>>,
     /// The memory that one task may use, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) task_memory: Option<u64>,
@@ -63,11 +70,21 @@ pub(crate) async fn sql(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, Failure> {
     let request = parse(body)?;
+    let source = request.params.as_ref().map(|_| source_with_parameters(&request)).transpose()?;
     let mut query = Query { tables: request.tables, ..Query::new(request.sql) };
     if let Some(bytes) = request.task_memory {
         query.task_memory_bytes = bytes;
     }
-    respond(&headers, peer.query(query).await?).await
+    let answer = match source {
+        Some(source) => peer.query_source_with(source, query).await?,
+        None => peer.query(query).await?,
+    };
+    respond(&headers, answer).await
+}
+
+fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {
+    let json = serde_json::to_vec(request).map_err(|error| Error::bug(format!("writing a query as JSON: {error}")))?;
+    Ok(QuerySource { front_end: WITH_PARAMETERS.into(), bytes: json.into() })
 }
 
 /// The answer of a job, as the client asks for it.

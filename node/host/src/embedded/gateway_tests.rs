@@ -297,6 +297,15 @@ async fn a_querys_answer_comes_with_its_events_and_its_summary() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parameters_come_apart_from_the_text() {
+    let served = serve().await;
+    let body = r#"{"sql": "SELECT $text AS t WHERE 2 IN $some", "params": {"text": "it\\'s", "some": [1, 2]}}"#;
+    let request = reqwest::Client::new().post(served.url("sql")).header("x-shoal", "1").body(body);
+    let answer = request.header("accept", "application/json").send().await.unwrap().text().await.unwrap();
+    assert!(answer.contains(r#"[["it\\'s"]]"#), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wrong_query_is_the_users_error_and_stays_typed() {
     let served = serve().await;
     let outcome = match served.client.sql(&Query::new("SELEC 1")).await {

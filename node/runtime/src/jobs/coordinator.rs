@@ -125,10 +125,9 @@ impl Actor for Coordinator {
         let (mut program_options, mut source) = (ProgramOptions::default(), None);
         let (title, query, planned, program) = match work {
             Work::Query(query) => (query.sql.clone(), query, None, None),
-            Work::Source { source: given, task_memory_bytes } => {
-                let title = format!("a query of the front end {}", given.front_end);
+            Work::Source { source: given, query } => {
                 source = Some(given);
-                (title, Query { task_memory_bytes, ..Query::new("") }, None, None)
+                (query.sql.clone(), query, None, None)
             }
             Work::Plan(plan, query) => (plan.title.clone(), query, Some(plan), None),
             Work::Program(job, options) => {

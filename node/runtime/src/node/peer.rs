@@ -286,8 +286,14 @@ impl Peer {
 
     /// Runs a query of any front end that the engine has. This peer coordinates it.
     pub async fn query_source(&self, source: QuerySource, task_memory_bytes: u64) -> Result<Answer> {
+        let title = format!("a query of the front end {}", source.front_end);
+        self.query_source_with(source, Query { task_memory_bytes, ..Query::new(title) }).await
+    }
+
+    /// Like [`Peer::query_source`], with the memory and the tables of `query`. Its text is only the job's title.
+    pub async fn query_source_with(&self, source: QuerySource, query: Query) -> Result<Answer> {
         self.services.require_layout()?;
-        self.services.jobs.start(Work::Source { source, task_memory_bytes })
+        self.services.jobs.start(Work::Source { source, query })
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.

@@ -1,0 +1,217 @@
+//! Binds the parameters of a statement: values that travel apart from its text.
+//!
+//! ```text
+//! text:    SELECT * FROM $table WHERE day IN $days
+//! values:  {"table": "trips/", "days": [{"date": "2026-01-31"}]}
+//! tree:    SELECT * FROM 'trips/' WHERE day IN (DATE '2026-01-31')
+//! ```
+//!
+//! The parser gets the tokens of a literal in the place of each placeholder. A text is one token
+//! that no tokenizer has read, so it cannot end early. Every kind of statement takes parameters,
+//! wherever its grammar takes a literal.
+
+mod literal;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use shoal_types::{Error, QuerySource, Result};
+
+use self::literal::Literal;
+use crate::dialect::ShoalDialect;
+
+/// The most bytes of values in a statement. A value counts each time that it is used.
+const BOUND_BYTES_MAX: usize = 4 << 20;
+
+/// The values of a statement's placeholders.
+#[derive(Debug, Default)]
+pub struct Parameters(Values);
+
+#[derive(Debug, Default)]
+enum Values {
+    /// The statement came without any; it is parsed as it is.
+    #[default]
+    None,
+    /// They are not known: each placeholder is a text that holds its own name.
+    Unknown,
+    /// By name or by position from 1, each with its size in bytes.
+    Given(BTreeMap<String, (Literal, usize)>),
+}
+
+/// The bytes of a source of [`Parameters::FRONT_END`].
+#[derive(Serialize, Deserialize)]
+struct Request<'a> {
+    sql: String,
+    #[serde(borrow)]
+    params: &'a RawValue,
+}
+
+impl Parameters {
+    /// The name of the front end whose sources are JSON: `{"sql": …, "params": …}`.
+    pub const FRONT_END: &str = "sql-with-parameters";
+
+    /// Returns the text and the parameters of a source of either SQL front end.
+    ///
+    /// # Errors
+    /// A value is malformed, a placeholder has no value, or a value has no placeholder.
+    pub fn decode(source: &QuerySource) -> Result<(String, Self)> {
+        if source.front_end != Self::FRONT_END {
+            let sql = str::from_utf8(&source.bytes);
+            let sql = sql.map_err(|_| Error::invalid("the query is not UTF-8", "send it as UTF-8"))?;
+            return Ok((sql.to_owned(), Self::default()));
+        }
+        let Request { sql, params } = request(source)?;
+        let values = values(params)?;
+        // The parser reports a text that has no tokens.
+        if let Ok(tokens) = Tokenizer::new(&ShoalDialect, &sql).tokenize_with_location() {
+            check_names(&placeholders(&tokens), &values)?;
+        }
+        Ok((sql, Self(Values::Given(values))))
+    }
+
+    /// Returns a source with the parameters of `source` and another text.
+    pub fn with_text(source: &QuerySource, sql: &str) -> Result<QuerySource> {
+        if source.front_end != Self::FRONT_END {
+            return Ok(QuerySource::sql(sql));
+        }
+        let bytes = serde_json::to_vec(&Request { sql: sql.to_owned(), ..request(source)? });
+        let bytes = bytes.map_err(|error| Error::bug(format!("writing a query as JSON: {error}")))?;
+        Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: bytes.into() })
+    }
+
+    /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`.
+    pub(crate) fn unknown() -> Self {
+        Self(Values::Unknown)
+    }
+
+    /// Returns the text that a placeholder such as `$name` stands for.
+    pub(crate) fn text(&self, placeholder: &str) -> Option<&str> {
+        let Values::Given(values) = &self.0 else { return None };
+        match values.get(placeholder.strip_prefix('$')?)? {
+            (Literal::Text(text), _) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Replaces each placeholder that has a value. The literal has the placeholder's position.
+    pub(crate) fn bind(&self, tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+        if matches!(self.0, Values::None) {
+            return tokens;
+        }
+        let mut placeholders = placeholders(&tokens).into_iter().peekable();
+        let mut bound = Vec::with_capacity(tokens.len());
+        for (at, token) in tokens.iter().enumerate() {
+            let mut literal = Vec::new();
+            match (placeholders.next_if(|(place, _)| *place == at), &self.0) {
+                (Some((_, name)), Values::Given(values)) if values.contains_key(&name) => {
+                    values[&name].0.write(Place::of(&tokens, at), &mut literal);
+                }
+                (Some((_, name)), Values::Unknown) => {
+                    let (text, place) = (Literal::Text(format!("${name}")), Place::of(&tokens, at));
+                    let stand_in = if place == Place::AfterIn { Literal::List(vec![text]) } else { text };
+                    stand_in.write(place, &mut literal);
+                }
+                _ => literal.push(token.token.clone()),
+            }
+            bound.extend(literal.into_iter().map(|part| TokenWithSpan::new(part, token.span)));
+        }
+        bound
+    }
+}
+
+/// The syntax around a placeholder, which decides how a list is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Place {
+    /// `IN $x`, `VALUES $x`: the values in parentheses.
+    AfterIn,
+    /// `IN ($x)`: the bare values.
+    WithinIn,
+    /// `ANY($x)`, `unnest($x)`: a list, also for a row.
+    ListArgument,
+    Other,
+}
+
+impl Place {
+    fn of(tokens: &[TokenWithSpan], at: usize) -> Self {
+        let is_syntax = |token: &&Token| !matches!(token, Token::Whitespace(_));
+        let mut before = tokens[..at].iter().rev().map(|token| &token.token).filter(is_syntax);
+        let after = tokens[at + 1..].iter().map(|token| &token.token).find(is_syntax);
+        let keyword = |token: Option<&Token>| match token {
+            Some(Token::Word(word)) => word.keyword,
+            _ => Keyword::NoKeyword,
+        };
+        let last = before.next();
+        match (keyword(before.next()), last) {
+            _ if matches!(keyword(last), Keyword::IN | Keyword::VALUES) => Self::AfterIn,
+            (Keyword::IN, Some(Token::LParen)) if after == Some(&Token::RParen) => Self::WithinIn,
+            (Keyword::ANY | Keyword::ALL | Keyword::SOME | Keyword::UNNEST, Some(Token::LParen)) => Self::ListArgument,
+            _ => Self::Other,
+        }
+    }
+}
+
+fn request(source: &QuerySource) -> Result<Request<'_>> {
+    serde_json::from_slice(&source.bytes).map_err(|error| {
+        Error::invalid(format!("the query is malformed: {error}"), r#"send {"sql": "SELECT $1", "params": [7]}"#)
+    })
+}
+
+fn values(params: &RawValue) -> Result<BTreeMap<String, (Literal, usize)>> {
+    let named: BTreeMap<String, &RawValue> = match serde_json::from_str::<Vec<&RawValue>>(params.get()) {
+        Ok(list) => (1..).map(|position: usize| position.to_string()).zip(list).collect(),
+        Err(_) => serde_json::from_str(params.get()).map_err(|_| {
+            Error::invalid("params is neither an array nor an object", "an array gives $1, $2, …; an object, $name")
+        })?,
+    };
+    let decode = |(name, json): (String, &RawValue)| {
+        let literal = Literal::decode(json, &name)?;
+        Ok((name, (literal, json.get().len())))
+    };
+    named.into_iter().map(decode).collect()
+}
+
+/// Returns the index and the name of each placeholder. The n-th `?` has the name n.
+fn placeholders(tokens: &[TokenWithSpan]) -> Vec<(usize, String)> {
+    let mut marks = 0;
+    let named = tokens.iter().enumerate().filter_map(|(at, token)| match &token.token {
+        Token::Placeholder(mark) if mark == "?" => {
+            marks += 1;
+            Some((at, marks.to_string()))
+        }
+        Token::Placeholder(name) if name.len() > 1 => Some((at, name.get(1..)?.to_owned())),
+        _ => None,
+    });
+    named.collect()
+}
+
+fn check_names(placeholders: &[(usize, String)], values: &BTreeMap<String, (Literal, usize)>) -> Result<()> {
+    let mut bytes = 0;
+    for (_, name) in placeholders {
+        let Some((_, size)) = values.get(name) else {
+            let known: Vec<&str> = values.keys().map(String::as_str).collect();
+            let hint = if known.is_empty() { String::new() } else { format!("there are: {}", known.join(", ")) };
+            return Err(Error::invalid(format!("the query has ${name}, which is not in params"), hint));
+        };
+        bytes += size;
+        if bytes > BOUND_BYTES_MAX {
+            return Err(Error::invalid(
+                format!("the values of the query have more than {BOUND_BYTES_MAX} bytes, counting each use"),
+                "put long lists into a table and join it",
+            ));
+        }
+    }
+    let used: BTreeSet<&String> = placeholders.iter().map(|(_, name)| name).collect();
+    let unused: Vec<&str> = values.keys().filter(|name| !used.contains(name)).map(String::as_str).collect();
+    match unused.first() {
+        Some(first) => {
+            Err(Error::invalid(format!("params has {}, and the query has no ${first}", unused.join(", ")), ""))
+        }
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests;
