@@ -1,7 +1,9 @@
-//! Conditional requests: `If-Match` and `If-None-Match`.
+//! Conditional requests: `If-Match`, `If-None-Match`, and for reads the conditions on dates.
+
+use std::time::UNIX_EPOCH;
 
 use axum::http::HeaderMap;
-use axum::http::header::{IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
+use axum::http::header::{IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
 use data_encoding::BASE64;
 use shoal_runtime::{ContentMd5, PutCondition, Terms};
 use shoal_types::{Error, Etag, ParseIdError, RequestId, Result};
@@ -101,6 +103,26 @@ pub(crate) fn is_unwanted(headers: &HeaderMap, etag: &Etag) -> bool {
     is_asked && !tags.any(|tag| tag == "*" || strong_tag(tag) == Some(etag.0.as_str()))
 }
 
+/// Whether the client of a GET wants only a version from before this one's time. `If-Match` takes
+/// precedence (RFC 9110, section 13.1.4).
+pub(crate) fn is_too_new(headers: &HeaderMap, modified_ms: u64) -> bool {
+    let date = seconds(headers, IF_UNMODIFIED_SINCE.as_str());
+    !headers.contains_key(IF_MATCH) && date.is_some_and(|date| modified_ms / 1000 > date)
+}
+
+/// Whether the client of a GET has a version from this one's time or later. `If-None-Match` takes
+/// precedence (RFC 9110, section 13.1.3).
+pub(crate) fn is_known_by_date(headers: &HeaderMap, modified_ms: u64) -> bool {
+    let date = seconds(headers, IF_MODIFIED_SINCE.as_str());
+    !headers.contains_key(IF_NONE_MATCH) && date.is_some_and(|date| modified_ms / 1000 <= date)
+}
+
+/// The date in a header, in seconds since the epoch. One that is no date is ignored.
+fn seconds(headers: &HeaderMap, name: &str) -> Option<u64> {
+    let date = httpdate::parse_http_date(text(headers, name).ok()??).ok()?;
+    Some(date.duration_since(UNIX_EPOCH).ok()?.as_secs())
+}
+
 /// The tag in `"tag"`, also without the quotes. A weak tag, a list and `*`
 /// are none.
 pub(crate) fn strong_tag(text: &str) -> Option<&str> {
@@ -125,6 +147,17 @@ mod tests {
             map.append(*name, axum::http::HeaderValue::from_static(value));
         }
         map
+    }
+
+    #[test]
+    fn a_read_heeds_dates_unless_it_names_a_tag() {
+        let date = "Thu, 01 Jan 1970 00:00:10 GMT";
+        let unmodified = headers(&[("if-unmodified-since", date)]);
+        assert_eq!([10_999, 11_000].map(|ms| is_too_new(&unmodified, ms)), [false, true]);
+        assert!(!is_too_new(&headers(&[("if-unmodified-since", date), ("if-match", "*")]), 11_000));
+        assert!(!is_too_new(&headers(&[("if-unmodified-since", "yesterday")]), 11_000));
+        let modified = headers(&[("if-modified-since", date)]);
+        assert_eq!([10_999, 11_000].map(|ms| is_known_by_date(&modified, ms)), [true, false]);
     }
 
     #[test]

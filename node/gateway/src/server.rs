@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::listener::BoundedListener;
+use crate::listener::{BoundedListener, Limits, tracked};
 use crate::routes;
 
 /// A gateway that listens and does not serve yet: the peer wants to know its
@@ -56,8 +56,8 @@ impl Gateway {
     /// Serves `peer` until stopped.
     pub fn serve(self, peer: Peer) -> Serving {
         let (stop, stopped) = oneshot::channel::<()>();
-        let app = routes::router(peer);
-        let listener = BoundedListener::new(self.listener);
+        let app = tracked(routes::router(peer));
+        let listener = BoundedListener::new(self.listener, Limits::default());
         let task = tokio::spawn(async move {
             let wait = async move {
                 // Both a word and a dropped sender mean: stop.

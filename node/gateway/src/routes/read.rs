@@ -14,7 +14,7 @@ use serde::Deserialize;
 use shoal_runtime::Peer;
 use shoal_types::{Error, Format, Manifest, ObjectName, Result};
 
-use crate::condition::{is_known, is_unwanted, strong_tag};
+use crate::condition::{is_known, is_known_by_date, is_too_new, is_unwanted, strong_tag};
 use crate::query::{Asked, Parameters};
 use crate::range::{Part, Wanted};
 use crate::reply::Failure;
@@ -66,7 +66,7 @@ impl Source {
 
     /// That the client has asked for this version, if for any.
     fn is_wanted(&self, manifest: &Manifest, headers: &HeaderMap) -> Result<()> {
-        match is_unwanted(headers, &manifest.etag) {
+        match is_unwanted(headers, &manifest.etag) || is_too_new(headers, manifest.modified_ms) {
             true => {
                 Err(Error::Conflict { name: self.name.to_string(), found: format!("it has ETag {}", manifest.etag) })
             }
@@ -89,7 +89,7 @@ pub(crate) async fn head(
     let source = Source::new(peer, name, query.version)?;
     let manifest = source.stat().await?;
     source.is_wanted(&manifest, &headers)?;
-    if is_known(&headers, &manifest.etag) {
+    if is_cached(&headers, &manifest) {
         return not_modified(&manifest);
     }
     let mut response = Body::empty().into_response();
@@ -109,10 +109,10 @@ pub(crate) async fn get(
     if let Some(wanted) = wanted {
         return get_part(&source, wanted, &headers).await;
     }
-    if headers.contains_key(header::IF_NONE_MATCH) {
+    if headers.contains_key(header::IF_NONE_MATCH) || headers.contains_key(header::IF_MODIFIED_SINCE) {
         let manifest = source.stat().await?;
         source.is_wanted(&manifest, &headers)?;
-        if is_known(&headers, &manifest.etag) {
+        if is_cached(&headers, &manifest) {
             return not_modified(&manifest);
         }
     }
@@ -125,7 +125,7 @@ async fn get_part(source: &Source, wanted: Wanted, headers: &HeaderMap) -> Resul
     for _ in 0..REPLACED_RETRIES_MAX {
         let seen = source.stat().await?;
         source.is_wanted(&seen, headers)?;
-        if is_known(headers, &seen.etag) {
+        if is_cached(headers, &seen) {
             return not_modified(&seen);
         }
         // If-Range: the part of this version, or else the whole of the present one.
@@ -164,6 +164,10 @@ async fn answer(
         response.headers_mut().insert(header::CONTENT_RANGE, value(range)?);
     }
     Ok(response)
+}
+
+fn is_cached(headers: &HeaderMap, manifest: &Manifest) -> bool {
+    is_known(headers, &manifest.etag) || is_known_by_date(headers, manifest.modified_ms)
 }
 
 fn not_modified(manifest: &Manifest) -> Result<Response, Failure> {

@@ -1,5 +1,6 @@
 //! `POST /v1/sql`: a query, and its answer as it comes.
 
+mod accept;
 mod arrow;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use serde_json::value::RawValue;
 use shoal_runtime::{Answer, Peer, Update};
 use shoal_types::{Error, Query, QuerySource, Result};
 
+use self::accept::{AnswerForm, RECORDS_TYPE};
 use crate::JOB_HEADER;
 use crate::query::{Asked, Nothing};
 use crate::record::Record;
@@ -89,14 +91,12 @@ fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {
 
 /// The answer of a job, as the client asks for it.
 pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Response, Failure> {
-    if headers.get(header::ACCEPT).is_some_and(|kind| kind == "application/json") {
-        return Ok(Json(rows::gather(answer.updates).await?).into_response());
-    }
     let job = HeaderValue::try_from(answer.job.to_string())
         .map_err(|error| Error::bug(format!("a job id that is no header: {error}")))?;
-    let (body, content_type) = match arrow::is_wanted(headers) {
-        true => (arrow::body(answer.updates).await?, arrow::CONTENT_TYPE),
-        false => (Body::from_stream(records(answer.updates)), "application/vnd.shoal.records"),
+    let (body, content_type) = match AnswerForm::accepted(headers) {
+        AnswerForm::Json => return Ok(Json(rows::gather(answer.updates).await?).into_response()),
+        AnswerForm::Arrow => (arrow::body(answer.updates).await?, arrow::CONTENT_TYPE),
+        AnswerForm::Records => (Body::from_stream(records(answer.updates)), RECORDS_TYPE),
     };
     let mut response = body.into_response();
     response.headers_mut().insert(JOB_HEADER, job);

@@ -5,7 +5,6 @@
 //! report, and the end mark is sent only once the job is done.
 
 use axum::body::Body;
-use axum::http::{HeaderMap, header};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt};
@@ -16,13 +15,6 @@ pub(super) const CONTENT_TYPE: &str = "application/vnd.apache.arrow.stream";
 
 /// The end mark of an Arrow IPC stream.
 const END: &[u8] = &[0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0];
-
-/// Whether a request names this type in its `Accept`.
-pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
-    let accepted = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let mut types = accepted.flat_map(|value| value.split(','));
-    types.any(|one| one.split(';').next().is_some_and(|name| name.trim().eq_ignore_ascii_case(CONTENT_TYPE)))
-}
 
 /// The body, once there is a first message.
 ///
@@ -61,18 +53,7 @@ fn messages(updates: impl Stream<Item = Result<Update>>) -> impl Stream<Item = R
 
 #[cfg(test)]
 mod tests {
-    use axum::http::HeaderValue;
-
     use super::*;
-
-    #[test]
-    fn arrow_is_sent_to_those_who_name_it() {
-        let wanted = |accept: &'static str| {
-            is_wanted(&HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static(accept))]))
-        };
-        assert!(wanted(CONTENT_TYPE) && wanted("text/html, Application/vnd.apache.arrow.stream;q=0.9"));
-        assert!(!wanted("*/*") && !wanted("application/vnd.apache.arrow.file") && !is_wanted(&HeaderMap::new()));
-    }
 
     #[tokio::test]
     async fn an_answer_that_fails_has_no_end_mark() {
