@@ -7,6 +7,7 @@ mod otlp;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use percent_encoding::percent_decode_str;
 use reqwest::Url;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use shoal_runtime::Peer;
@@ -19,7 +20,7 @@ use crate::interrupt::say;
 const ENDPOINT_VAR: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 /// Names the full URL for traces.
 const TRACES_VAR: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
-/// Names extra request headers: `NAME=VALUE,NAME=VALUE`.
+/// Names extra request headers: `NAME=VALUE,NAME=VALUE`, with percent escapes in the values.
 const HEADERS_VAR: &str = "OTEL_EXPORTER_OTLP_HEADERS";
 
 /// The most jobs that wait for export. Further ones are dropped, so that a slow collector cannot
@@ -58,7 +59,8 @@ impl Collector {
         let mut headers = HeaderMap::new();
         for pair in var(HEADERS_VAR).unwrap_or_default().split(',').filter(|pair| !pair.trim().is_empty()) {
             let header = pair.split_once('=').and_then(|(name, value)| {
-                Some((HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value.trim()).ok()?))
+                let value: Vec<u8> = percent_decode_str(value.trim()).collect();
+                Some((HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value).ok()?))
             });
             let Some((name, value)) = header else {
                 // Do not print the value: it may be a password.
@@ -114,8 +116,9 @@ mod tests {
         let url = |vars: &[(&str, &str)]| collector(vars).unwrap().unwrap().url.to_string();
         assert_eq!(url(&[(ENDPOINT_VAR, "http://c:4318/")]), "http://c:4318/v1/traces");
         assert_eq!(url(&[(ENDPOINT_VAR, "http://c:4318"), (TRACES_VAR, "http://t/x")]), "http://t/x");
-        let headers = collector(&[(ENDPOINT_VAR, "http://c"), (HEADERS_VAR, "a=b=c, d=e")]).unwrap().unwrap().headers;
-        assert_eq!((&headers["a"], &headers["d"]), (&"b=c".parse().unwrap(), &"e".parse().unwrap()));
+        let headers =
+            collector(&[(ENDPOINT_VAR, "http://c"), (HEADERS_VAR, "a=b=c, d=e%20f")]).unwrap().unwrap().headers;
+        assert_eq!((&headers["a"], &headers["d"]), (&"b=c".parse().unwrap(), &"e f".parse().unwrap()));
         for wrong in [
             &[(ENDPOINT_VAR, "https://c")][..],
             &[(ENDPOINT_VAR, "c:4318")],
