@@ -107,7 +107,7 @@ fn a_files_ending_says_how_it_is_written_and_it_reads_back_the_same() {
     }
     sql(dir.path(), &[rows, "-o", "x.txt"], None);
     assert!(std::fs::read_to_string(dir.path().join("x.txt")).unwrap().contains("| 12000 |"), "all rows");
-    for unknown in ["x.xlsx", "x", "x.csv.zip"] {
+    for unknown in ["x.xls", "x", "x.csv.zip"] {
         let args = ["sql", "SELECT 1", "-o", unknown];
         assert!(complained(2, &args, alone(dir.path(), &args, None)).contains(".parquet"), "{unknown}");
         assert!(!dir.path().join(unknown).exists());

@@ -9,9 +9,14 @@ mod json;
 mod markdown;
 mod output;
 mod output_format;
+mod partitions;
+mod plain_types;
 mod progress;
 mod table;
 mod unique_names;
+mod write_options;
+mod writer;
+mod xlsx;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -19,123 +24,36 @@ use std::path::PathBuf;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, SchemaRef};
 use arrow::error::ArrowError;
-use parquet::arrow::ArrowWriter;
-use parquet::basic::{Compression, ZstdLevel};
-use parquet::errors::ParquetError;
-use parquet::file::properties::WriterProperties;
 
-use self::csv::CsvWriter;
-use self::json::JsonWriter;
 use self::output::Output;
-use self::table::Table;
+use self::partitions::PartitionWriter;
+use self::writer::Writer;
 use crate::failure::Failure;
 use crate::stdout;
 
 pub use output_format::{OutputFormat, RowFormat};
 pub use progress::Progress;
+pub use write_options::WriteOptions;
 
 /// Receives the rows of an answer, batch by batch, and writes them out.
 pub struct Sink {
     shape: OutputFormat,
     file: Option<PathBuf>,
+    options: WriteOptions,
     writer: Option<Writer>,
-}
-
-/// The writer of one format, with its schema.
-struct Writer {
-    /// The columns, under the names that are written.
-    schema: SchemaRef,
-    to: FormatWriter,
-}
-
-enum FormatWriter {
-    Table(Table, Output),
-    Markdown(Output),
-    Csv(CsvWriter, Output),
-    Json(JsonWriter, Output),
-    ArrowStream(Box<arrow::ipc::writer::StreamWriter<Output>>),
-    ArrowFile(Box<arrow::ipc::writer::FileWriter<Output>>),
-    Parquet(Box<ArrowWriter<Output>>),
-}
-
-impl Writer {
-    /// Writes the header. An answer without rows has one too.
-    fn begin(format: RowFormat, schema: &SchemaRef, is_file: bool, mut out: Output) -> Result<Self, ArrowError> {
-        // Tables and CSV allow duplicate column names. The other formats would lose a column.
-        let schema = match format {
-            RowFormat::Table | RowFormat::Markdown | RowFormat::Csv | RowFormat::Tsv => SchemaRef::clone(schema),
-            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names::unique_names(schema),
-        };
-        let to = match format {
-            RowFormat::Table => {
-                let terminal = console::Term::stdout().size_checked().filter(|_| !is_file);
-                let terminal = terminal.map(|(_, columns)| usize::from(columns)).filter(|columns| *columns > 0);
-                FormatWriter::Table(Table::new(SchemaRef::clone(&schema), is_file, terminal), out)
-            }
-            RowFormat::Markdown => {
-                markdown::header(&schema, &mut out)?;
-                FormatWriter::Markdown(out)
-            }
-            RowFormat::Csv | RowFormat::Tsv => {
-                let mut separated = CsvWriter::new(if format == RowFormat::Csv { ',' } else { '\t' });
-                separated.header(&schema, &mut out)?;
-                FormatWriter::Csv(separated, out)
-            }
-            RowFormat::Json => FormatWriter::Json(JsonWriter::default(), out),
-            RowFormat::Arrow if is_file => {
-                FormatWriter::ArrowFile(Box::new(arrow::ipc::writer::FileWriter::try_new(out, &schema)?))
-            }
-            RowFormat::Arrow => {
-                FormatWriter::ArrowStream(Box::new(arrow::ipc::writer::StreamWriter::try_new(out, &schema)?))
-            }
-            RowFormat::Parquet => {
-                let properties = WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default()));
-                let writer = ArrowWriter::try_new(out, SchemaRef::clone(&schema), Some(properties.build()));
-                FormatWriter::Parquet(Box::new(writer.map_err(from_parquet)?))
-            }
-        };
-        Ok(Self { schema, to })
-    }
-
-    fn write(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {
-        let batch = unique_names::rename_columns(batch, &self.schema)?;
-        match &mut self.to {
-            FormatWriter::Table(table, _) => table.push(&batch),
-            FormatWriter::Markdown(out) => markdown::rows(&batch, out),
-            FormatWriter::Csv(separated, out) => separated.rows(&batch, out),
-            FormatWriter::Json(objects, out) => objects.rows(&batch, out),
-            FormatWriter::ArrowStream(writer) => writer.write(&batch),
-            FormatWriter::ArrowFile(writer) => writer.write(&batch),
-            FormatWriter::Parquet(writer) => writer.write(&batch).map_err(from_parquet),
-        }
-    }
-
-    /// Finishes the format. Returns the output, and a note for the user if anything was omitted or changed.
-    fn finish(self) -> Result<(Output, Option<String>), ArrowError> {
-        Ok(match self.to {
-            FormatWriter::Table(table, mut out) => {
-                let note = table.print(&mut out)?;
-                (out, note)
-            }
-            FormatWriter::Markdown(out) | FormatWriter::Csv(_, out) => (out, None),
-            FormatWriter::Json(objects, out) => (out, objects.note()),
-            FormatWriter::ArrowStream(mut writer) => {
-                writer.finish()?;
-                (writer.into_inner()?, None)
-            }
-            FormatWriter::ArrowFile(mut writer) => {
-                writer.finish()?;
-                (writer.into_inner()?, None)
-            }
-            FormatWriter::Parquet(writer) => (writer.into_inner().map_err(from_parquet)?, None),
-        })
-    }
+    /// Takes the rows in the place of `writer`, if they go to a folder of partitions.
+    partitions: Option<PartitionWriter>,
 }
 
 impl Sink {
     /// Creates a sink for `file`, or for stdout if there is none. Opens nothing yet.
     pub fn new(shape: OutputFormat, file: Option<PathBuf>) -> Self {
-        Self { shape, file, writer: None }
+        Self { shape, file, options: WriteOptions::default(), writer: None, partitions: None }
+    }
+
+    /// Sets how the format is written.
+    pub fn with_options(self, options: WriteOptions) -> Self {
+        Self { options, ..self }
     }
 
     /// Opens the output and writes the header. Call it once, before any rows.
@@ -149,14 +67,21 @@ impl Sink {
                 format!("make it a text: CAST(\"{name}\" AS VARCHAR) AS \"{name}\"; or write CSV, JSON or Arrow"),
             ));
         }
+        if let Some(folder) = self.file.as_deref().filter(|_| !self.options.partition_by.is_empty()) {
+            self.partitions = Some(PartitionWriter::begin(folder, schema, self.shape, &self.options)?);
+            return Ok(());
+        }
         let out = Output::open(self.file.as_deref(), self.shape.compression)?;
-        let writer = Writer::begin(self.shape.format, schema, self.file.is_some(), out);
+        let writer = Writer::begin(self.shape.format, &self.options, schema, self.file.is_some(), out);
         self.writer = Some(writer.map_err(|error| self.failure(error))?);
         Ok(())
     }
 
     /// Writes a batch of rows.
     pub fn write(&mut self, batch: &RecordBatch) -> Result<(), Failure> {
+        if let Some(partitions) = &mut self.partitions {
+            return partitions.write(batch);
+        }
         let Some(writer) = &mut self.writer else {
             return Err(Failure::request("rows came before their columns", ""));
         };
@@ -165,6 +90,9 @@ impl Sink {
 
     /// Finishes the output. A file gets its final name here.
     pub fn finish(mut self) -> Result<(), Failure> {
+        if let Some(partitions) = self.partitions.take() {
+            return partitions.finish();
+        }
         let Some(writer) = self.writer.take() else { return Ok(()) };
         let closed = writer.finish().and_then(|(mut out, note)| {
             out.flush()?;
@@ -181,10 +109,9 @@ impl Sink {
     ///
     /// An unfinished file and a table not yet drawn can be discarded. Rows sent to a pipe cannot.
     pub fn restart(&mut self) -> bool {
-        let is_undone =
-            self.file.is_some() || matches!(&self.writer, None | Some(Writer { to: FormatWriter::Table(..), .. }));
+        let is_undone = self.file.is_some() || self.writer.as_ref().is_none_or(Writer::is_buffered);
         if is_undone {
-            self.writer = None;
+            (self.writer, self.partitions) = (None, None);
         }
         is_undone
     }
@@ -226,12 +153,7 @@ fn io_error(error: ArrowError) -> Result<std::io::Error, ArrowError> {
     }
 }
 
-fn from_parquet(error: ParquetError) -> ArrowError {
-    match error {
-        ParquetError::External(error) => ArrowError::ExternalError(error),
-        error => ArrowError::ParquetError(error.to_string()),
-    }
-}
-
+#[cfg(test)]
+mod copy_tests;
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,8 @@ use std::process::ExitCode;
 use shoal_gateway::ClientError;
 use shoal_types::{Error, ErrorClass};
 
+use crate::terminal::printable;
+
 /// The request failed.
 const REQUEST: u8 = 1;
 /// The command was called wrongly. Clap's own errors have this code too.
@@ -93,9 +95,9 @@ impl Failure {
         match self {
             Self::Message { code, message, hint } => {
                 // A closed stderr must not change the exit code.
-                let _ = writeln!(std::io::stderr(), "error: {message}");
+                let _ = writeln!(std::io::stderr(), "error: {}", printable(message));
                 if !hint.is_empty() {
-                    let _ = writeln!(std::io::stderr(), "hint: {hint}");
+                    let _ = writeln!(std::io::stderr(), "hint: {}", printable(hint));
                 }
                 ExitCode::from(*code)
             }

@@ -33,6 +33,7 @@ mod selection;
 pub mod stdout;
 pub mod target;
 pub mod telemetry;
+pub mod terminal;
 pub mod threads;
 mod timestamps;
 pub mod traces;

@@ -5,10 +5,11 @@ use std::io::{self, Write};
 use serde::Serialize;
 
 use crate::failure::Failure;
+use crate::terminal::{escape_controls, printable};
 
-/// Prints `text` and a newline.
+/// Prints `text` and a newline, with its control characters escaped.
 pub fn line(text: impl std::fmt::Display) -> Result<(), Failure> {
-    check_write(writeln!(io::stdout().lock(), "{text}"))
+    check_write(writeln!(io::stdout().lock(), "{}", printable(&text.to_string())))
 }
 
 /// Prints a value as indented JSON.
@@ -56,6 +57,8 @@ pub fn table(header: &[&str], rows: &[Vec<String>]) -> Result<(), Failure> {
 
 fn columns(header: &[&str], rows: &[Vec<String>]) -> String {
     let header: Vec<String> = header.iter().map(ToString::to_string).collect();
+    let escaped = |row: &Vec<String>| row.iter().map(|cell| escape_controls(cell, &[]).into_owned()).collect();
+    let rows: &Vec<Vec<String>> = &rows.iter().map(escaped).collect();
     let width = |column: usize| {
         let cells = std::iter::once(&header).chain(rows).filter_map(|row| row.get(column));
         cells.map(|cell| cell.chars().count()).max().unwrap_or(0)

@@ -57,6 +57,6 @@ pub use planner::lines_above_rows;
 pub use session::{PlainSession, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
-pub use shoal_sql::{Copied, Named, NamedQueries, ScriptStatement, is_ended, statements};
+pub use shoal_sql::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
 pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use tpch::{TPCH_TABLES, tpch_query};

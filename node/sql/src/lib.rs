@@ -37,6 +37,6 @@ pub use binder::{ColumnsByTable, bind_names};
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
 pub use parameters::Parameters;
-pub use script::{Copied, Named, NamedQueries, ScriptStatement, is_ended, statements};
+pub use script::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with, tables_of};
 pub use table_refs::{TableRef, table_refs};

@@ -2,6 +2,7 @@
 
 mod copy;
 mod named_queries;
+mod read_only;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
@@ -9,7 +10,7 @@ use shoal_types::Result;
 
 use crate::statement::tables_of;
 
-pub use copy::Copied;
+pub use copy::{Copied, Export};
 pub use named_queries::{Named, NamedQueries};
 
 /// One statement of a script.
@@ -46,12 +47,25 @@ impl ScriptStatement {
         Some(Self { sql: blank(&self.sql[..end]) + &self.sql[end..], line: self.line })
     }
 
-    /// Parses `COPY query TO 'file'`; returns `None` for other statements.
+    /// Parses `COPY query TO 'file' (options)`; returns `None` for other statements.
+    ///
+    /// # Errors
+    /// The COPY is malformed.
+    pub fn export(&self) -> Result<Option<Export>> {
+        copy::export(self)
+    }
+
+    /// Like [`Self::export`], for a caller that knows no option but the format. Returns `None` for other statements.
     ///
     /// # Errors
     /// The COPY is malformed or has an unknown option.
     pub fn copied(&self) -> Result<Option<Copied>> {
-        copy::copied(self)
+        self.export()?.map(Copied::try_from).transpose()
+    }
+
+    /// Whether the statement is known to only read, so that it may be sent a second time.
+    pub fn only_reads(&self) -> bool {
+        read_only::only_reads(&self.sql)
     }
 
     /// Whether the statement creates or drops a named query; see [`NamedQueries`].
@@ -149,6 +163,10 @@ pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
         words.push((rest[..length].to_uppercase(), at));
     }
     words
+}
+
+fn is_word(token: &Token, expected: &str) -> bool {
+    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(expected))
 }
 
 /// Counts the bytes of leading white space and comments.

@@ -6,71 +6,96 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use arrow::error::ArrowError;
 
+use super::WriteOptions;
 use super::cells::{CellFormatter, NestedFormat};
+use crate::terminal::escape_controls;
+
+/// A spreadsheet takes a field that begins with one of these for a formula.
+const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 /// Writes CSV or TSV.
 ///
-/// NULL is an empty field and an empty string is `""`, as in Postgres. In a table of one column
-/// both are `""`, because most readers skip blank lines.
+/// By default NULL is an empty field and an empty string is `""`, as in Postgres. In a table of one
+/// column both are `""`, because most readers skip blank lines.
 pub(crate) struct CsvWriter {
     separator: char,
+    options: WriteOptions,
+    /// Whether a terminal shows the rows, and must not get control characters.
+    is_shown: bool,
     line: String,
-    cell: String,
 }
 
 impl CsvWriter {
-    pub(crate) fn new(separator: char) -> Self {
-        Self { separator, line: String::new(), cell: String::new() }
+    pub(crate) fn new(separator: char, options: &WriteOptions, is_shown: bool) -> Self {
+        Self { separator, options: options.clone(), is_shown, line: String::new() }
     }
 
     pub(crate) fn header(&mut self, schema: &Schema, out: &mut impl Write) -> Result<(), ArrowError> {
-        self.line.clear();
+        if !self.options.has_header {
+            return Ok(());
+        }
         for (at, field) in schema.fields().iter().enumerate() {
             if at > 0 {
                 self.line.push(self.separator);
             }
-            push_text(&mut self.line, field.name());
+            self.push_text(field.name());
         }
-        self.line.push('\n');
-        Ok(out.write_all(self.line.as_bytes())?)
+        self.end_line(out)
     }
 
     pub(crate) fn rows(&mut self, batch: &RecordBatch, out: &mut impl Write) -> Result<(), ArrowError> {
         let nested = NestedFormat::as_json();
         let mut columns = CellFormatter::for_columns(batch, &nested)?;
-        let is_single = columns.len() == 1;
+        let is_null_blank_line = columns.len() == 1 && self.options.null.is_empty();
+        let mut cell = String::new();
         for row in 0..batch.num_rows() {
-            self.line.clear();
-            for (at, cells) in columns.iter_mut().enumerate() {
+            for (at, (cells, field)) in columns.iter_mut().zip(batch.schema_ref().fields()).enumerate() {
                 if at > 0 {
                     self.line.push(self.separator);
                 }
-                self.cell.clear();
-                if cells.write(row, &mut self.cell)? || is_single {
-                    push_text(&mut self.line, &self.cell);
+                cell.clear();
+                match cells.write(row, &mut cell)? || is_null_blank_line {
+                    true if field.data_type().is_numeric() => self.push_field(&cell),
+                    true => self.push_text(&cell),
+                    false => self.line.push_str(&self.options.null),
                 }
             }
-            self.line.push('\n');
-            out.write_all(self.line.as_bytes())?;
+            self.end_line(out)?;
         }
         Ok(())
     }
-}
 
-/// Appends a value, quoted if a reader could misread it.
-fn push_text(line: &mut String, text: &str) {
-    if !needs_quotes(text) {
-        line.push_str(text);
-        return;
+    fn end_line(&mut self, out: &mut impl Write) -> Result<(), ArrowError> {
+        self.line.push('\n');
+        let line = if self.is_shown { escape_controls(&self.line, &['\n', '\t']) } else { self.line.as_str().into() };
+        out.write_all(line.as_bytes())?;
+        self.line.clear();
+        Ok(())
     }
-    line.push('"');
-    let mut pieces = text.split('"');
-    line.push_str(pieces.next().unwrap_or_default());
-    for piece in pieces {
-        line.push_str("\"\"");
-        line.push_str(piece);
+
+    fn push_text(&mut self, text: &str) {
+        match self.options.escapes_formulas && text.trim_start_matches([' ', '\n']).starts_with(FORMULA_STARTS) {
+            true => self.push_field(&format!("'{text}")),
+            false => self.push_field(text),
+        }
     }
-    line.push('"');
+
+    /// Appends a value, quoted if a reader could misread it.
+    fn push_field(&mut self, text: &str) {
+        let quote = self.options.quote;
+        let is_usual = matches!(self.separator, ',' | '\t') && quote == '"';
+        if !(needs_quotes(text) || text == self.options.null || !is_usual && text.contains([self.separator, quote])) {
+            return self.line.push_str(text);
+        }
+        self.line.push(quote);
+        for (at, piece) in text.split(quote).enumerate() {
+            if at > 0 {
+                self.line.extend([quote, quote]);
+            }
+            self.line.push_str(piece);
+        }
+        self.line.push(quote);
+    }
 }
 
 /// Every common separator needs quotes, because readers guess the separator by counting.
@@ -88,9 +113,9 @@ mod tests {
     #[test]
     fn what_a_reader_might_take_for_something_else_is_quoted() {
         let written = |text: &str| {
-            let mut line = String::new();
-            push_text(&mut line, text);
-            line
+            let mut writer = CsvWriter::new(',', &WriteOptions::default(), false);
+            writer.push_text(text);
+            writer.line
         };
         for plain in ["a", "1.5", "two words", "it's", "ü", "a#b", "\u{feff}x"] {
             assert_eq!(written(plain), plain);

@@ -1,5 +1,6 @@
 //! Chooses the row format and the compression, from `--format` or the file's extension.
 
+use std::fmt;
 use std::path::Path;
 
 use clap::ValueEnum;
@@ -24,6 +25,8 @@ pub enum RowFormat {
     /// Arrow IPC: a stream on stdout, a file with -o.
     Arrow,
     Parquet,
+    /// An Excel workbook of one sheet.
+    Xlsx,
 }
 
 /// The file extensions of each format.
@@ -33,6 +36,7 @@ const EXTENSIONS: &[(RowFormat, &[&str])] = &[
     (RowFormat::Json, &["json", "jsonl", "ndjson"]),
     (RowFormat::Parquet, &["parquet", "pq"]),
     (RowFormat::Arrow, &["arrow", "arrows", "feather", "ipc"]),
+    (RowFormat::Xlsx, &["xlsx"]),
     (RowFormat::Markdown, &["md", "markdown"]),
     (RowFormat::Table, &["txt", "text"]),
 ];
@@ -40,13 +44,13 @@ const EXTENSIONS: &[(RowFormat, &[&str])] = &[
 /// Extensions of compression formats that cannot be written.
 const OTHER_COMPRESSIONS: &[&str] = &["bz2", "xz", "lz4", "lzma", "br", "sz", "z", "zip", "7z", "rar", "tar", "tgz"];
 
-const EXTENSIONS_HINT: &str = "known endings: .csv, .tsv, .json, .jsonl, .ndjson, .parquet, .arrow, .md, .txt; all but .parquet \
-                     and .arrow also with .gz or .zst behind them. Or say it: --format csv";
+const EXTENSIONS_HINT: &str = "known endings: .csv, .tsv, .json, .jsonl, .ndjson, .parquet, .arrow, .xlsx, .md, .txt; those \
+                     of text also with .gz or .zst behind them. Or say it: --format csv";
 
 impl RowFormat {
     /// Whether the format is binary, and so would garble a terminal.
     pub const fn is_binary(self) -> bool {
-        matches!(self, Self::Arrow | Self::Parquet)
+        matches!(self, Self::Arrow | Self::Parquet | Self::Xlsx)
     }
 
     /// Whether the format is text, so that several answers can follow each other.
@@ -54,8 +58,19 @@ impl RowFormat {
         !self.is_binary()
     }
 
+    /// Whether the format is CSV or TSV.
+    pub const fn is_separated(self) -> bool {
+        matches!(self, Self::Csv | Self::Tsv)
+    }
+
     fn from_extension(ending: &str) -> Option<Self> {
         EXTENSIONS.iter().find(|(_, endings)| endings.contains(&ending)).map(|(format, _)| *format)
+    }
+}
+
+impl fmt::Display for RowFormat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_possible_value().map_or(Ok(()), |value| f.write_str(value.get_name()))
     }
 }
 
@@ -68,7 +83,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    fn from_extension(ending: &str) -> Option<Self> {
+    pub(super) fn from_extension(ending: &str) -> Option<Self> {
         match ending {
             "gz" | "gzip" => Some(Self::Gzip),
             "zst" | "zstd" => Some(Self::Zstd),
@@ -112,9 +127,27 @@ impl OutputFormat {
             None => return Err(refused(format!(".{inner} is no format that is known"))),
         };
         if format.is_binary() && compression != Compression::None {
-            return Err(refused("Parquet and Arrow files are compressed within, not as a whole".into()));
+            return Err(refused(
+                "Parquet files, Arrow files and workbooks are compressed within, not as a whole".into(),
+            ));
         }
         Ok(Self { format, compression })
+    }
+
+    /// Whether the extension of `file` names a format. `.txt` may hold any text.
+    pub(super) fn is_named_by(file: &Path) -> bool {
+        Self::choose(None, Some(file)).is_ok_and(|shape| shape.format != RowFormat::Table)
+    }
+
+    /// The extension of a file of this format, such as `.csv.gz`.
+    pub(super) fn extension(self) -> String {
+        let format = EXTENSIONS.iter().find(|(format, _)| *format == self.format).map_or("", |(_, endings)| endings[0]);
+        let compression = match self.compression {
+            Compression::None => "",
+            Compression::Gzip => ".gz",
+            Compression::Zstd => ".zst",
+        };
+        format!(".{format}{compression}")
     }
 }
 
@@ -150,7 +183,7 @@ mod tests {
     // Regression: each of these got the first 10,000 rows as a drawn table.
     #[test]
     fn an_ending_that_says_nothing_is_refused_with_those_that_do() {
-        for name in ["x", "x.xlsx", "x.gz", "x.csv.bz2", "x.zip", ".csv", "x.parquet.gz"] {
+        for name in ["x", "x.xls", "x.gz", "x.csv.bz2", "x.zip", ".csv", "x.parquet.gz"] {
             let Err(Failure::Message { code: 2, message, hint }) = OutputFormat::choose(None, Some(Path::new(name)))
             else {
                 panic!("{name} is taken")

@@ -84,6 +84,7 @@ impl Progress {
     }
 
     fn say(&self, line: &str) {
+        let line = crate::terminal::printable(line);
         match &self.bar {
             Some(bar) => bar.println(line),
             None if self.on_terminal => eprintln!("{line}"),

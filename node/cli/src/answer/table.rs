@@ -9,6 +9,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::cells::{CellFormatter, NestedFormat};
 use super::column_widths::{ColumnWidths, fit_columns};
+use crate::terminal::escape_controls;
 
 /// The most rows shown on stdout. For more, the user chooses --format csv.
 const SHOWN_ROWS_MAX: usize = 10_000;
@@ -51,7 +52,7 @@ impl Table {
 
     /// Draws the table. Returns a note for the user if rows, columns or text were omitted.
     pub(crate) fn print(&self, out: &mut impl Write) -> Result<Option<String>, ArrowError> {
-        let header: Vec<String> = self.schema.fields().iter().map(|field| escape_controls(field.name())).collect();
+        let header: Vec<String> = self.schema.fields().iter().map(|field| escape_cell(field.name())).collect();
         let mut widths: Vec<usize> = header.iter().map(|name| width(name)).collect();
         self.each_row(|row| {
             row.iter().zip(&mut widths).for_each(|(cell, widest)| *widest = width(cell).max(*widest));
@@ -87,7 +88,7 @@ impl Table {
             for at in 0..batch.num_rows() {
                 for (cells, text) in columns.iter_mut().zip(&mut row) {
                     raw.clear();
-                    *text = if cells.write(at, &mut raw)? { escape_controls(&raw) } else { "NULL".into() };
+                    *text = if cells.write(at, &mut raw)? { escape_cell(&raw) } else { "NULL".into() };
                 }
                 take(&row)?;
             }
@@ -96,17 +97,9 @@ impl Table {
     }
 }
 
-/// Escapes control characters that would move the cursor or change colours. Line breaks stay.
-fn escape_controls(text: &str) -> String {
-    if !text.contains(|c: char| c.is_control() && c != '\n') {
-        return text.to_owned();
-    }
-    let escaped = text.chars().map(|c| match c {
-        '\n' => "\n".to_owned(),
-        c if c.is_control() => c.escape_default().to_string(),
-        c => c.to_string(),
-    });
-    escaped.collect()
+/// Escapes control characters, which would break the box. Line breaks stay.
+fn escape_cell(text: &str) -> String {
+    escape_controls(text, &['\n']).into_owned()
 }
 
 /// The display width of the longest line of `text`.

@@ -3,9 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use arrow::array::RecordBatch;
 use arrow::datatypes::{Schema, SchemaRef};
-use arrow::error::ArrowError;
 
 /// Gives each column a unique name: the second `id` becomes `id_1`.
 pub(crate) fn unique_names(schema: &SchemaRef) -> SchemaRef {
@@ -24,14 +22,6 @@ pub(crate) fn unique_names(schema: &SchemaRef) -> SchemaRef {
     });
     let fields: Vec<_> = fields.collect();
     Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
-}
-
-/// Returns the batch with the column names of `schema`.
-pub(crate) fn rename_columns(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
-    if batch.schema_ref() == schema {
-        return Ok(batch.clone());
-    }
-    RecordBatch::try_new(Arc::clone(schema), batch.columns().to_vec())
 }
 
 #[cfg(test)]

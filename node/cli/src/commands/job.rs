@@ -10,6 +10,7 @@ use crate::failure::Failure;
 use crate::interrupt::interruptible;
 use crate::program_report::report_text;
 use crate::target::Target;
+use crate::terminal::printable;
 use crate::{stdout, units};
 
 /// The interval between polls of a watched job.
@@ -107,7 +108,7 @@ impl JobArgs {
                 if report.is_empty() || !logs.is_empty() {
                     print_logs(&logs, &Names::of(&client).await)?;
                 }
-                stdout::text(&report)
+                stdout::text(&printable(&report))
             }
             JobCommand::Cancel { id, target } => {
                 target.client()?.cancel(&id).await?;

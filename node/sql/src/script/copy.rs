@@ -1,14 +1,24 @@
-//! Parses `COPY query TO 'file'`, which writes a query's result to a file on the client.
+//! Parses `COPY query TO 'file' (options)`, which writes a query's result to a file on the client.
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use shoal_types::{Error, Result};
 
-use super::{Cursor, ScriptStatement, blank, leading_words};
+use super::{Cursor, ScriptStatement, blank, is_word, leading_words};
 
 const USAGE: &str = "for example: COPY (SELECT * FROM 'a.csv') TO 'b.parquet'; COPY 'a.csv' TO 'b' (FORMAT parquet)";
 
-/// The query and destination of a COPY statement.
+/// A COPY statement with all of its options.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Export {
+    pub query: ScriptStatement,
+    pub file: String,
+    /// Each option's name in uppercase, with its values. The caller interprets them.
+    pub options: Vec<(String, Vec<String>)>,
+}
+
+/// The query and destination of a COPY statement that has no option but its format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Copied {
     pub query: ScriptStatement,
@@ -17,21 +27,35 @@ pub struct Copied {
     pub format: Option<String>,
 }
 
+impl TryFrom<Export> for Copied {
+    type Error = Error;
+
+    fn try_from(Export { query, file, options }: Export) -> Result<Self> {
+        let mut format = None;
+        for (name, values) in options {
+            match (name.as_str(), values.concat().to_ascii_lowercase()) {
+                ("FORMAT", value) => format = Some(value),
+                ("HEADER", value) if value.is_empty() || value == "true" => {}
+                _ => return Err(wrong(format!("COPY does not know {}", name.to_ascii_lowercase()))),
+            }
+        }
+        Ok(Self { query, file, format })
+    }
+}
+
 /// Parses a COPY statement; returns `None` for other statements.
-pub(super) fn copied(statement: &ScriptStatement) -> Result<Option<Copied>> {
+pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
     let sql = &statement.sql;
     let begin = match &leading_words(sql, 1)[..] {
         [(word, end)] if word == "COPY" => *end,
         _ => return Ok(None),
     };
-    let wrong = |what: &str| Error::invalid(what, USAGE);
     let tokens = Tokenizer::new(&GenericDialect {}, sql).tokenize_with_location();
-    let tokens: Vec<TokenWithSpan> = tokens.map_err(|error| wrong(&error.to_string()))?;
-    let tokens: Vec<&TokenWithSpan> =
-        tokens.iter().filter(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF)).collect();
+    let mut tokens: Vec<TokenWithSpan> = tokens.map_err(|error| wrong(error.to_string()))?;
+    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF));
     // The last TO before a string belongs to COPY; earlier ones belong to the query.
     let to = tokens.windows(2).rposition(|pair| is_word(&pair[0].token, "TO") && text_of(&pair[1].token).is_some());
-    let Some(to) = to else { return Err(wrong("COPY wants TO and a file's name in quotes")) };
+    let Some(to) = to else { return Err(wrong("COPY wants TO and a file's name in quotes".into())) };
     let end = Cursor { text: sql, at: 0, line: 1, column: 1 }.find(tokens[to].span.start);
     let source = &sql[begin..end];
     let mut query = blank(&sql[..begin]);
@@ -40,50 +64,77 @@ pub(super) fn copied(statement: &ScriptStatement) -> Result<Option<Copied>> {
         query.truncate(query.len().saturating_sub(4));
         query.push_str("FROM");
     }
-    let format = format(&tokens[to + 2..]).map_err(|option| wrong(&format!("COPY does not know {option}")))?;
-    Ok(Some(Copied {
+    let after_file: Vec<&Token> = tokens[to + 2..].iter().map(|token| &token.token).collect();
+    Ok(Some(Export {
         query: ScriptStatement { sql: query + source, line: statement.line },
         file: text_of(&tokens[to + 1].token).unwrap_or_default().to_owned(),
-        format,
+        options: options(&after_file)?,
     }))
 }
 
-/// Reads the format from `STORED AS x` or `[WITH] (FORMAT x, HEADER)`.
-///
-/// # Errors
-/// Returns the name of an unknown option.
-fn format(options: &[&TokenWithSpan]) -> std::result::Result<Option<String>, String> {
-    let mut words = options.iter().map(|token| &token.token).filter(|token| {
-        !matches!(token, Token::LParen | Token::RParen | Token::Comma | Token::Eq) && !is_word(token, "WITH")
-    });
-    let mut format = None;
-    while let Some(option) = words.next() {
-        if is_word(option, "STORED") || is_word(option, "AS") {
-            if is_word(option, "AS") {
-                format = words.next().map(lowercase_text);
-            }
-        } else if is_word(option, "FORMAT") {
-            format = words.next().map(lowercase_text);
-        } else if !is_word(option, "HEADER") && !is_word(option, "TRUE") {
-            return Err(lowercase_text(option));
+/// Reads `[WITH] (NAME value, NAME (value, …), NAME)`, PostgreSQL's older `CSV HEADER DELIMITER AS ';'`, and
+/// DataFusion's `STORED AS x PARTITIONED BY (…)`.
+fn options(mut tokens: &[&Token]) -> Result<Vec<(String, Vec<String>)>> {
+    let mut options: Vec<(String, Vec<String>)> = Vec::new();
+    while let [first, rest @ ..] = tokens {
+        tokens = rest;
+        let name = match first {
+            Token::LParen | Token::RParen | Token::Comma => continue,
+            Token::Word(word) => word.value.to_ascii_uppercase(),
+            other => return Err(wrong(format!("COPY has {other} where the name of an option belongs"))),
+        };
+        let option = match name.as_str() {
+            "WITH" => continue,
+            "CSV" => ("FORMAT".into(), vec![name]),
+            "STORED" => ("FORMAT".into(), values(&name, &mut tokens)?),
+            "PARTITIONED" => ("PARTITION_BY".into(), values(&name, &mut tokens)?),
+            _ => (name.clone(), values(&name, &mut tokens)?),
+        };
+        if options.iter().any(|(known, _)| *known == option.0) {
+            return Err(wrong(format!("COPY has the option {} twice", option.0)));
         }
+        options.push(option);
     }
-    Ok(format)
+    Ok(options)
 }
 
-fn is_word(token: &Token, expected: &str) -> bool {
-    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(expected))
+/// Takes the values of the option `name` from the start of `tokens`.
+fn values(name: &str, tokens: &mut &[&Token]) -> Result<Vec<String>> {
+    if let [first, rest @ ..] = *tokens
+        && (**first == Token::Eq || is_word(first, "AS") || is_word(first, "BY"))
+    {
+        *tokens = rest;
+    }
+    let is_flag = |token: &Token| ["TRUE", "FALSE", "ON", "OFF"].iter().any(|flag| is_word(token, flag));
+    let (values, taken) = match *tokens {
+        [] | [Token::Comma | Token::RParen, ..] => return Ok(Vec::new()),
+        // Without commas, the next option may follow at once.
+        [word @ Token::Word(_), ..] if name == "HEADER" && !is_flag(word) => return Ok(Vec::new()),
+        [Token::LParen | Token::LBracket, list @ ..] => {
+            let end = list.iter().position(|token| matches!(token, Token::RParen | Token::RBracket));
+            let end = end.ok_or_else(|| wrong(format!("the list behind {name} has no end")))?;
+            (&list[..end], end + 2)
+        }
+        all => (&all[..1], 1),
+    };
+    *tokens = &tokens[taken..];
+    let value = |token: &&Token| match token {
+        Token::Word(word) => Ok(word.value.clone()),
+        Token::Number(number, _) => Ok(number.clone()),
+        other => text_of(other).map(str::to_owned).ok_or_else(|| wrong(format!("{other} is no value for {name}"))),
+    };
+    values.iter().filter(|token| !matches!(token, Token::Comma)).map(value).collect()
 }
 
 fn text_of(token: &Token) -> Option<&str> {
     match token {
-        Token::SingleQuotedString(text) => Some(text),
+        Token::SingleQuotedString(text) | Token::EscapedStringLiteral(text) => Some(text),
         _ => None,
     }
 }
 
-fn lowercase_text(token: &Token) -> String {
-    text_of(token).map_or_else(|| token.to_string(), str::to_owned).to_ascii_lowercase()
+fn wrong(what: String) -> Error {
+    Error::invalid(what, USAGE)
 }
 
 #[cfg(test)]
@@ -105,6 +156,36 @@ mod tests {
         check("COPY t TO 'y' STORED AS JSON", Some(("FROM t", "y", Some("json"))));
         for wrong in ["COPY t FROM 'x'", "COPY t TO y", "COPY t TO 'y' (DELIMITER ';')"] {
             assert!(statements(wrong)[0].copied().is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn options_come_with_their_values_in_each_spelling() {
+        let options = |text: &str| {
+            let export = statements(&format!("COPY t TO 'y' {text}"))[0].export().ok()??;
+            let all: Vec<_> =
+                export.options.iter().map(|(name, values)| format!("{name}={}", values.join("+"))).collect();
+            Some(all.join(" "))
+        };
+        for (text, expected) in [
+            ("(header, Delimiter ';', NULL '')", "HEADER= DELIMITER=; NULL="),
+            ("(PARTITION_BY (a, \"B c\"), HEADER false)", "PARTITION_BY=a+B c HEADER=false"),
+            ("WITH CSV HEADER DELIMITER AS E'\\t'", "FORMAT=CSV HEADER= DELIMITER=\t"),
+            ("STORED AS parquet PARTITIONED BY (a)", "FORMAT=parquet PARTITION_BY=a"),
+        ] {
+            assert_eq!(options(text).as_deref(), Some(expected));
+        }
+        for wrong in ["(HEADER, HEADER false)", "(PARTITION_BY (a", "('x')", "(QUOTE *)"] {
+            assert_eq!(options(wrong), None, "{wrong}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_text_is_the_value_of_its_option(text in "[a,;()=' \t]{0,6}") {
+            let sql = format!("COPY t TO 'y' (NULL '{}', HEADER)", text.replace('\'', "''"));
+            let options = statements(&sql)[0].export().unwrap().unwrap().options;
+            proptest::prop_assert_eq!(options, [("NULL".to_owned(), vec![text]), ("HEADER".to_owned(), vec![])]);
         }
     }
 }

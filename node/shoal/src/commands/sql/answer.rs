@@ -2,8 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::ValueEnum;
-use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
+use shoal_cli::answer::{OutputFormat, Sink, WriteOptions};
 use shoal_cli::failure::Failure;
 use shoal_engine::{Named, NamedQueries, ScriptStatement};
 use shoal_gateway::view::JobView;
@@ -44,26 +43,23 @@ pub(super) async fn write(
     shape: OutputFormat,
     file: Option<PathBuf>,
 ) -> Result<AnswerSummary, Failure> {
-    if let Some(copied) = statement.copied()? {
-        let path = PathBuf::from(copied.file);
-        let format = copied.format.as_deref().map(|format| {
-            RowFormat::from_str(format, true).map_err(|_| {
-                Failure::usage(format!("COPY does not write {format}"), "it writes csv, tsv, json, parquet and arrow")
-            })
-        });
-        let shape = OutputFormat::choose(format.transpose()?, Some(&path))?;
-        return rows(session, &named.within(&copied.query), shape, Some(path)).await;
+    let options = WriteOptions::new(session.escapes_formulas());
+    if let Some(export) = statement.export()? {
+        let path = PathBuf::from(export.file);
+        let (shape, options) = options.of_copy(&path, &export.options)?;
+        return rows(session, &named.within(&export.query), shape, options, Some(path)).await;
     }
-    rows(session, &named.within(statement), shape, file).await
+    rows(session, &named.within(statement), shape, options, file).await
 }
 
 async fn rows(
     session: &Session,
     statement: &ScriptStatement,
     shape: OutputFormat,
+    options: WriteOptions,
     file: Option<PathBuf>,
 ) -> Result<AnswerSummary, Failure> {
-    let mut sink = Sink::new(shape, file.clone());
+    let mut sink = Sink::new(shape, file.clone()).with_options(options);
     let job = match statement.analyzed() {
         Some(query) => analyze::run(session, &query, &mut sink).await?,
         None => session.answer(statement, Some(&mut sink)).await?.job,

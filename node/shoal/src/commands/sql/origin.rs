@@ -1,6 +1,7 @@
 //! Says whether a statement read the mesh or local files, since one name may exist in both.
 
 use shoal_cli::failure::Failure;
+use shoal_cli::terminal::printable;
 use shoal_gateway::Client;
 use shoal_host::SystemFiles;
 use shoal_ports::LocalFiles;
@@ -24,6 +25,7 @@ impl Origin {
             return None;
         }
         let tables = self.tables.join(", ");
+        let tables = printable(&tables);
         Some(match &self.peer {
             Some(_) if self.tables.iter().any(|table| is_file(table)) => {
                 format!("{tables}: read from the mesh; here are files of that name, which --local reads")
