@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 _PLACE = re.compile(r"\(line (\d+), column (\d+)\)$")
+_CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
 class Error(Exception):
@@ -40,7 +41,8 @@ class Error(Exception):
             parts.append(excerpt)
         if self.hint:
             parts.append(f"hint: {self.hint}")
-        return "\n".join(parts)
+        # Names and values in a message must not drive the terminal.
+        return _CONTROL.sub(lambda control: repr(control[0])[1:-1], "\n".join(parts).replace("\r\n", "\n"))
 
 
 def error_of(view: Mapping[str, Any], query: str | None = None) -> Error:

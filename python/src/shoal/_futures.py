@@ -30,6 +30,8 @@ class Call(Future[Any]):
         self._arguments = arguments
         self._attempts = 0
         self._retries = 0
+        #: How peers were lost while they had this call.
+        self._losses: list[str] = []
         #: Told of its end before those who wait for it, who might change the result. ``None`` once they are told.
         self._followers: list[Callable[[Input], None]] | None = []
 

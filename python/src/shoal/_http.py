@@ -30,6 +30,15 @@ Tick = Callable[[], None]
 class PeerLost(Error):
     """The peer that was asked does not answer, or no more."""
 
+    @property
+    def was_refused(self) -> bool:
+        """Whether the peer took no connection, and so never heard of the request."""
+        return isinstance(self.__cause__, (ConnectionRefusedError, FileNotFoundError))
+
+
+class PeersLost(Error):
+    """Two peers were lost under one request. It may be what ends them, so it goes to no other."""
+
 
 class Gateway:
     """Where requests go: ``HOST:PORT``, or the path of a Unix socket."""

@@ -18,10 +18,11 @@ from ._answer import Answer
 from ._blobs import BlobStore
 from ._error import Error
 from ._frames import referenced_frames, to_arrow, visible_frames
-from ._http import Gateway, PeerLost
+from ._http import Gateway, PeerLost, PeersLost
 from ._listing import Listing, Object, Status
 from ._params import Params, encode_params
 from ._python import Python
+from ._read_only import only_reads
 from ._records import Batches, Records
 
 if TYPE_CHECKING:
@@ -126,20 +127,34 @@ class Session(ABC):
         return None
 
     def _with_failover(
-        self, ask: Callable[[Gateway], _Answered], before: Gateway | None = None, *, is_repeatable: bool = True
+        self,
+        ask: Callable[[Gateway], _Answered],
+        before: Gateway | None = None,
+        *,
+        is_repeatable: bool = True,
+        losses: list[str] | None = None,
     ) -> _Answered:
-        """Asks, and asks another peer if the first is lost. What must not be
-        done twice is repeated only if the first never heard of it."""
+        """Asks, and asks one more peer if the first is lost under the request.
+
+        Peers that refuse the connection do not count. What must not be done twice goes on only after those.
+        ``losses`` has the losses of earlier tries of this request, and gets those of this one.
+        """
         now = self._gateway(before)
-        try:
-            return ask(now)
-        except PeerLost as lost:
-            other = None
-            if is_repeatable or isinstance(lost.__cause__, ConnectionRefusedError):
-                other = self._failover(now)
-            if other is None:
-                raise
-            return ask(other)
+        losses = [] if losses is None else losses
+        while True:
+            try:
+                return ask(now)
+            except PeerLost as lost:
+                if not lost.was_refused:
+                    losses.append(lost.message)
+                if len(losses) > 1:
+                    what = f"two peers were lost under this request, so no other is asked: {'; '.join(losses)}"
+                    hint = "the request may be what ends them: read their logs before you repeat it"
+                    raise PeersLost(what, hint, lost.kind) from None
+                other = self._failover(now) if is_repeatable or lost.was_refused else None
+                if other is None:
+                    raise
+                now = other
 
     @abstractmethod
     def _exists(self, table: str) -> bool:
@@ -203,11 +218,20 @@ class Session(ABC):
                 raise
             return _start(now, request, cleanup)
 
-        def run() -> Batches:
+        if only_reads(query):
             # No row has been given out yet, so another peer can answer instead.
-            return self._with_failover(ask, gateway)
-
-        return Answer(run)
+            return Answer(lambda: self._with_failover(ask, gateway))
+        try:
+            answer = Answer(lambda: self._with_failover(ask, gateway, is_repeatable=False))
+            # An answer that keeps its rows never runs its statement again.
+            answer.arrow()
+        except PeerLost as lost:
+            if lost.was_refused:
+                raise
+            what = f"the outcome of the statement is unknown: {lost.message}"
+            hint = "it was not sent again; before you repeat it, see whether it took effect: DESCRIBE HISTORY 'TABLE'"
+            raise Error(what, hint, lost.kind, query) from None
+        return answer
 
 
 def _start(gateway: Gateway, request: Mapping[str, Any], cleanup: ExitStack) -> Batches:

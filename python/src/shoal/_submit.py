@@ -17,7 +17,7 @@ from ._blobs import Blob
 from ._error import Error
 from ._function import Function, pack, pack_arguments
 from ._futures import Call, await_inputs
-from ._http import Gateway
+from ._http import Gateway, PeersLost
 from ._printed import Printed
 from ._raised import error_of_outcome, explained, refusal_of
 from ._run import BLOB_FILES, Work, run, stream_of, tables_of
@@ -194,12 +194,18 @@ class Calls:
         for call in calls:
             call._attempts += 1
         watch = _Watch(calls)
+        losses = list(max((call._losses for call in calls), key=len))
+        for call in calls:
+            call._losses = losses
         try:
             work = _work_of(tasks)
-            answer = self._session._with_failover(lambda gateway: self._ask(gateway, work, watch))
+            answer = self._session._with_failover(lambda gateway: self._ask(gateway, work, watch), losses=losses)
             self._deliver(tasks, answer)
         except _Unwanted:
             pass
+        except PeersLost as error:
+            for call in calls:
+                call._end(error=error.with_traceback(None))
         except Error as error:
             self._fail(calls, error, watch)
         except BaseException as error:  # noqa: BLE001

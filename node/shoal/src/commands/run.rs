@@ -230,7 +230,8 @@ impl RunArgs {
             }
         }
         eprintln!("{error}; asking the one at {}", other.address());
-        self.ask(other, request, &options, files, &mut Output::default(), current).await.map_err(Failure::from)
+        let outcome = self.ask(other, request, &options, files, &mut Output::default(), current).await;
+        outcome.map_err(|trouble| trouble.after(&error).into())
     }
 
     async fn ask(

@@ -51,6 +51,10 @@ pub(crate) struct SqlArgs {
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
 
+    /// In CSV and TSV, put an apostrophe before each text that a spreadsheet would take for a formula.
+    #[arg(long)]
+    escape_formulas: bool,
+
     /// Answer in this process, on local files, whether or not a peer runs.
     #[arg(long, conflicts_with = "peer")]
     local: bool,
@@ -123,7 +127,8 @@ impl SqlArgs {
             true => self.target.client_if_any().ok().flatten(),
             false => self.target.client_if_any()?,
         };
-        Ok(Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken))
+        let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
+        Ok(session.escaping_formulas(self.escape_formulas))
     }
 
     /// Runs one statement, and writes its answer.

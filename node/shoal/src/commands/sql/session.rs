@@ -24,6 +24,8 @@ pub(super) struct Session {
     task_memory: u64,
     /// Whether the process ends after one statement.
     is_single: bool,
+    /// Whether CSV is written with `--escape-formulas`.
+    escapes_formulas: bool,
     pipes: Arc<Pipes>,
     /// The embedded peer, started on first use.
     here: OnceCell<Embedded>,
@@ -53,6 +55,7 @@ impl Session {
             is_local,
             task_memory,
             is_single: false,
+            escapes_formulas: false,
             pipes,
             here: OnceCell::new(),
             current: Mutex::default(),
@@ -62,6 +65,14 @@ impl Session {
     /// Sets whether the session runs only one statement.
     pub(super) fn single(self, is_single: bool) -> Self {
         Self { is_single, ..self }
+    }
+
+    pub(super) fn escaping_formulas(self, escapes_formulas: bool) -> Self {
+        Self { escapes_formulas, ..self }
+    }
+
+    pub(super) fn escapes_formulas(&self) -> bool {
+        self.escapes_formulas
     }
 
     /// The peer that answers a statement, or `None` for this process. A statement that reads a pipe
@@ -97,7 +108,8 @@ impl Session {
         let query = Query { task_memory_bytes: self.task_memory, ..Query::new(&statement.sql) };
         let mut receiver = Receiver { sink, events: Vec::new() };
         let job = match self.peer_for(statement) {
-            Some(client) => self.on_mesh(client, &query, &mut receiver).await,
+            Some(client) if statement.only_reads() => self.on_mesh(client, &query, &mut receiver).await,
+            Some(client) => self.ask(client.clone(), &query, &mut receiver).await.map_err(Trouble::of_write),
             None => self.here(query, &mut receiver).await,
         };
         match job {
@@ -138,7 +150,7 @@ impl Session {
         let Some(other) = others.pick(client.address()).await else { return Err(error.into()) };
         eprintln!("{error}; asking the one at {}", other.address());
         receiver.events.clear();
-        self.ask(other, query, receiver).await
+        self.ask(other, query, receiver).await.map_err(|trouble| trouble.after(&error))
     }
 
     async fn ask(&self, client: Client, query: &Query, receiver: &mut Receiver<'_>) -> Result<JobView, Trouble> {

@@ -3,7 +3,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use shoal_cli::failure::Failure;
-use shoal_gateway::view::{EventView, JobView, StatusView, TimedEvent};
+use shoal_gateway::view::{EventView, JobView, MemberView, StatusView, TimedEvent};
 use shoal_gateway::{Client, ClientError, Rows, SqlUpdate};
 use shoal_runtime::Update;
 use shoal_types::{Error, Health, Result};
@@ -11,6 +11,9 @@ use tokio::task::JoinHandle;
 
 /// The time limit for a lost peer's last status.
 const STATUS_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The time limit for another peer to show that it is there.
+const PROBE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Where the updates of a query come from.
 pub(crate) enum Source {
@@ -38,6 +41,35 @@ impl Source {
 pub(crate) enum Trouble {
     Peer(ClientError),
     Here(Failure),
+}
+
+impl Trouble {
+    /// Explains the trouble of a statement that writes. It is never sent twice.
+    pub(crate) fn of_write(self) -> Self {
+        match self {
+            Self::Peer(error) if may_have_arrived(&error) => Self::Here(Failure::mesh(
+                format!("the outcome of the statement is unknown: {error}"),
+                "it was not sent again; before you repeat it, see whether it took effect with: DESCRIBE HISTORY 'TABLE'",
+            )),
+            other => other,
+        }
+    }
+
+    /// Explains the trouble of a second try, after `first` has ended the first one. There is no third.
+    pub(crate) fn after(self, first: &ClientError) -> Self {
+        match self {
+            Self::Peer(error) if may_have_arrived(&error) => Self::Here(Failure::mesh(
+                format!("two peers were lost under this request, so no other is asked: {first}; {error}"),
+                "the request may be what ends them: read their logs before you repeat it",
+            )),
+            other => other,
+        }
+    }
+}
+
+/// Whether a peer was lost that may have got the request. One that refused the connection has not.
+fn may_have_arrived(error: &ClientError) -> bool {
+    error.is_peer_lost() && !matches!(error, ClientError::NoPeer { .. })
 }
 
 impl From<ClientError> for Trouble {
@@ -78,15 +110,18 @@ impl Others {
         Self { status: tokio::spawn(async move { client.status().await }) }
     }
 
-    /// Picks another live peer on this machine. Gateways on other machines are unreachable.
+    /// Picks another peer on this machine that answers. Gateways on other machines are unreachable.
     pub(crate) async fn pick(self, lost: &str) -> Option<Client> {
         let status = tokio::time::timeout(STATUS_TIME_MAX, self.status).await.ok()?.ok()?.ok()?;
-        status
-            .members
-            .iter()
-            .filter(|member| member.state == Health::Alive && !member.is_self && member.pid.is_some())
-            .filter_map(|member| member.gateway.as_deref())
-            .find(|gateway| *gateway != lost)
-            .and_then(|gateway| Client::new(gateway).ok())
+        let near = |member: &&MemberView| member.state == Health::Alive && !member.is_self && member.pid.is_some();
+        for member in status.members.iter().filter(near) {
+            let gateway = member.gateway.as_deref().filter(|gateway| *gateway != lost);
+            if let Some(Ok(client)) = gateway.map(Client::new)
+                && let Ok(Ok(_)) = tokio::time::timeout(PROBE_TIME_MAX, client.status()).await
+            {
+                return Some(client);
+            }
+        }
+        None
     }
 }

@@ -1,0 +1,60 @@
+"""Tells the statements that only read, and so may be sent twice, from all others."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+_READING = {"SELECT", "FROM", "VALUES", "TABLE", "PIVOT", "UNPIVOT", "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "EXPLAIN"}
+#: The statements that PostgreSQL allows inside `WITH`.
+_WRITING = {"INSERT", "UPDATE", "DELETE", "MERGE"}
+
+_TOKEN = re.compile(
+    r"""[eE]'(?:[^'\\]|\\.|'')*' | '[^']*' | "[^"]*" | `[^`]*` | --[^\n]* | /\*
+        | \$(?P<tag>\w*)\$.*?\$(?P=tag)\$ | \w+ | \S""",
+    re.DOTALL | re.VERBOSE,
+)
+_COMMENT_MARK = re.compile(r"/\*|\*/")
+
+
+def only_reads(query: str) -> bool:
+    """Whether a statement is known to only read, by its first keyword after comments and a `WITH` clause."""
+    tokens = _tokens(query)
+    first = next(tokens, "")
+    while first in ("(", "WITH"):
+        first = next(tokens, "") if first == "(" else _after_named_queries(tokens)
+    return first in _READING
+
+
+def _after_named_queries(tokens: Iterator[str]) -> str:
+    """The token behind `name [(columns)] AS (query), …`; none if one of the queries writes."""
+    depth, before = 0, ""
+    for token in tokens:
+        if before == "(" and token in _WRITING:
+            break
+        if before == ")" and depth == 0 and token not in (",", "AS"):
+            return token
+        depth += (token == "(") - (token == ")")
+        before = token
+    return ""
+
+
+def _tokens(query: str) -> Iterator[str]:
+    """The tokens in capitals, without comments."""
+    at = 0
+    while token := _TOKEN.search(query, at):
+        at = token.end()
+        if token[0] == "/*":
+            at = _end_of_comment(query, at)
+        elif not token[0].startswith("--"):
+            yield token[0].upper()
+
+
+def _end_of_comment(query: str, at: int) -> int:
+    """Comments nest."""
+    depth = 1
+    for mark in _COMMENT_MARK.finditer(query, at):
+        depth += 1 if mark[0] == "/*" else -1
+        if not depth:
+            return mark.end()
+    return len(query)
