@@ -1,6 +1,6 @@
 //! The data files of a table: their paths, their places in the store and their deleted rows.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::{Arc, PoisonError};
 
@@ -57,9 +57,10 @@ struct RowCount {
 }
 
 impl DataFile {
-    /// How many rows of the file a deletion vector hides.
-    pub fn deleted_row_count(&self) -> u64 {
-        self.deletion_vector.as_ref().map_or(0, |vector| vector.cardinality)
+    /// The value of a partition column. Writers differ in the case of its name.
+    pub fn partition_value(&self, column: &str) -> Option<&str> {
+        let alike = || self.partition_values.iter().find(|(name, _)| name.eq_ignore_ascii_case(column));
+        self.partition_values.get_key_value(column).or_else(alike)?.1.as_deref()
     }
 }
 
@@ -113,7 +114,7 @@ impl DeltaLog {
             let vectors = vectors.iter().map(|vector| vector.as_ref().map(DeletionVector::descriptor).transpose());
             let vectors = vectors.collect::<KernelResult<Vec<_>>>()?;
             let urls = vectors.iter().flatten().filter_map(|vector| vector.absolute_path(&root).transpose());
-            kernel.read_all(&urls.collect::<KernelResult<std::collections::BTreeSet<_>>>()?)?;
+            kernel.read_all(&urls.collect::<KernelResult<BTreeSet<_>>>()?)?;
             let read = |vector: Option<DeletionVectorDescriptor>| match vector {
                 Some(vector) => Ok(runs(vector.read(kernel.storage_handler(), &root)?)),
                 None => Ok(Vec::new()),

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use shoal_types::{Error, Result};
 
-use crate::schema::{COMMENT, DeltaField, DeltaType, Names, NestedType};
+use crate::ColumnMapping;
+use crate::schema::{COMMENT, DeltaField, DeltaType, NestedType};
 
 /// Versions between two checkpoints, unless the table says otherwise.
 const CHECKPOINT_INTERVAL: u64 = 100;
@@ -45,12 +46,18 @@ impl TableMetadata {
 
     /// The columns, in their declared order.
     pub fn schema(&self) -> Result<SchemaRef> {
-        self.arrow_schema(Names::Logical)
+        self.physical_schema(ColumnMapping::None)
     }
 
-    /// The columns with the names and Parquet field ids that column mapping gives them.
-    pub fn physical_schema(&self) -> Result<SchemaRef> {
-        self.arrow_schema(Names::Physical)
+    /// The columns as data files have them: with physical names, and in the mode `Id` with Parquet field ids.
+    pub fn physical_schema(&self, mapping: ColumnMapping) -> Result<SchemaRef> {
+        let field = |field: &DeltaField| {
+            field.to_arrow(mapping).map_err(|name| {
+                let what = format!("the column '{}' has the Delta type {name}, which Shoal does not read", field.name);
+                Error::invalid(what, "write a copy of the table with that column as text")
+            })
+        };
+        Ok(Arc::new(Schema::new(self.row_type()?.fields().iter().map(field).collect::<Result<Fields>>()?)))
     }
 
     /// Replaces the columns. Those that keep their name and type keep what else the log says of them.
@@ -92,16 +99,6 @@ impl TableMetadata {
     pub(crate) fn checkpoint_interval(&self) -> u64 {
         let interval = self.properties.get("delta.checkpointInterval").and_then(|value| value.parse().ok());
         interval.filter(|interval| *interval > 0).unwrap_or(CHECKPOINT_INTERVAL)
-    }
-
-    fn arrow_schema(&self, names: Names) -> Result<SchemaRef> {
-        let field = |field: &DeltaField| {
-            field.to_arrow(names).map_err(|name| {
-                let what = format!("the column '{}' has the Delta type {name}, which Shoal does not read", field.name);
-                Error::invalid(what, "write a copy of the table with that column as text")
-            })
-        };
-        Ok(Arc::new(Schema::new(self.row_type()?.fields().iter().map(field).collect::<Result<Fields>>()?)))
     }
 
     fn with_fields(mut self, fields: Vec<DeltaField>) -> Result<Self> {

@@ -10,6 +10,8 @@ use serde_json::{Map, Value};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_types::{Error, Result};
 
+use crate::ColumnMapping;
+
 /// The key of a column's comment, in Arrow's and in Delta's field metadata.
 pub(crate) const COMMENT: &str = "comment";
 
@@ -40,17 +42,9 @@ pub(crate) struct DeltaField {
     pub metadata: Map<String, Value>,
 }
 
-/// Which names fields get in Arrow.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Names {
-    Logical,
-    /// Those of column mapping, with the fields' ids.
-    Physical,
-}
-
 /// The Arrow type in which a table keeps values of `data_type`, if it can.
 pub fn storable_type(data_type: &DataType) -> Option<DataType> {
-    DeltaType::from_arrow(data_type)?.to_arrow(Names::Logical).ok()
+    DeltaType::from_arrow(data_type)?.to_arrow(ColumnMapping::None).ok()
 }
 
 impl DeltaType {
@@ -100,21 +94,21 @@ impl DeltaType {
     }
 
     /// The error is the name of a type that Arrow has no match for.
-    fn to_arrow(&self, names: Names) -> Result<DataType, String> {
+    fn to_arrow(&self, mapping: ColumnMapping) -> Result<DataType, String> {
         let nested = match self {
             Self::Primitive(name) => return primitive_type(name).ok_or_else(|| name.clone()),
             Self::Nested(nested) => nested.as_ref(),
         };
         Ok(match nested {
             NestedType::Struct { fields } => {
-                DataType::Struct(fields.iter().map(|field| field.to_arrow(names)).collect::<Result<Fields, _>>()?)
+                DataType::Struct(fields.iter().map(|field| field.to_arrow(mapping)).collect::<Result<Fields, _>>()?)
             }
             NestedType::Array { element_type, contains_null } => {
-                DataType::new_list(element_type.to_arrow(names)?, *contains_null)
+                DataType::new_list(element_type.to_arrow(mapping)?, *contains_null)
             }
             NestedType::Map { key_type, value_type, value_contains_null } => {
-                let key = Field::new("key", key_type.to_arrow(names)?, false);
-                let value = Field::new("value", value_type.to_arrow(names)?, *value_contains_null);
+                let key = Field::new("key", key_type.to_arrow(mapping)?, false);
+                let value = Field::new("value", value_type.to_arrow(mapping)?, *value_contains_null);
                 DataType::Map(Arc::new(Field::new_struct("entries", vec![key, value], false)), false)
             }
         })
@@ -171,17 +165,17 @@ impl DeltaField {
         Ok(Self { name: field.name().clone(), data_type, nullable: field.is_nullable(), metadata })
     }
 
-    pub(crate) fn to_arrow(&self, names: Names) -> Result<Field, String> {
+    pub(crate) fn to_arrow(&self, mapping: ColumnMapping) -> Result<Field, String> {
         let text = |key: &str| self.metadata.get(key).and_then(Value::as_str);
-        let (name, metadata) = match names {
-            Names::Logical => (None, text(COMMENT).map(|comment| (COMMENT.to_owned(), comment.to_owned()))),
-            Names::Physical => {
-                let id = self.metadata.get("delta.columnMapping.id");
+        let (name, metadata) = match mapping {
+            ColumnMapping::None => (None, text(COMMENT).map(|comment| (COMMENT.to_owned(), comment.to_owned()))),
+            ColumnMapping::Name | ColumnMapping::Id => {
+                let id = self.metadata.get("delta.columnMapping.id").filter(|_| mapping == ColumnMapping::Id);
                 let id = id.map(|id| (PARQUET_FIELD_ID_META_KEY.to_owned(), id.to_string()));
                 (text("delta.columnMapping.physicalName"), id)
             }
         };
-        let field = Field::new(name.unwrap_or(&self.name), self.data_type.to_arrow(names)?, self.nullable);
+        let field = Field::new(name.unwrap_or(&self.name), self.data_type.to_arrow(mapping)?, self.nullable);
         Ok(field.with_metadata(metadata.into_iter().collect::<HashMap<_, _>>()))
     }
 }

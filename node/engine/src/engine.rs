@@ -93,6 +93,7 @@ impl Engine {
             front_ends: FrontEnds::new(front_ends),
             corrections: SchemaCorrections::default(),
             plans: PlanCache::default(),
+            delta_snapshots: Default::default(),
             sessions: Sessions::default(),
         };
         let worker = WorkerContext {

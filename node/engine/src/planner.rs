@@ -14,6 +14,7 @@ mod assign_partitions;
 mod codec;
 mod constant_job;
 mod cut_into_stages;
+pub(crate) mod delta_table;
 mod distributable;
 mod fragment;
 mod infer_missing_columns;
@@ -91,6 +92,7 @@ pub(crate) struct Planner {
     /// The corrections that scans have made to inferred schemas.
     pub corrections: SchemaCorrections,
     pub plans: PlanCache,
+    pub delta_snapshots: shoal_delta::SnapshotCache,
     pub sessions: Sessions,
 }
 

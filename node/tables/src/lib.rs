@@ -16,12 +16,14 @@
 //! - [`table`] opens a table and plans its scans. Start at [`table::open_table`].
 //! - [`scan`] decodes CSV, JSON, text, Avro and Arrow.
 //! - [`parquet_scan`] reads Parquet through a cache of decoded columns.
+//! - [`delta_scan`] reads Delta tables with column mapping or deletion vectors.
 //! - [`csv`] and [`json`] parse those formats and infer their types.
 //!
 //! `docs/design/tables.md` describes the design.
 
 pub mod chunker;
 pub mod csv;
+pub mod delta_scan;
 pub mod json;
 pub mod parquet_scan;
 pub mod scan;

@@ -7,6 +7,7 @@
 mod align;
 mod blocks;
 mod csv;
+mod delta;
 mod group;
 mod hive_partitions;
 mod json;
@@ -33,14 +34,16 @@ use crate::scan::{Compression, Reader, ScanFile};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 pub use align::align_to_records;
+pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
 pub(crate) use hive_partitions::PathColumns;
 pub use options::ReadOptions;
+pub(crate) use parquet::SanitizingReaderFactory;
 pub use parquet::with_sanitized_statistics;
 pub use provider::MeshTable;
 pub use reference::Reference;
 pub use schema_corrections::{SchemaCorrection, SchemaCorrections};
 pub use text_fallback::{TextFallback, explain_text_fallback};
-pub(crate) use types::widen;
+pub(crate) use types::{table_type, widen};
 
 /// A table has at most this many files.
 pub const TABLE_FILES_MAX: usize = 100_000;
@@ -52,6 +55,8 @@ pub struct TableSnapshot {
     pub snapshots: Vec<FileSnapshot>,
     /// The schema corrections from earlier runs of the query.
     pub corrections: Vec<SchemaCorrection>,
+    /// What the log says, if the files are those of a Delta table.
+    pub delta: Option<DeltaTable>,
 }
 
 /// A table whose columns are known.
@@ -122,6 +127,7 @@ pub struct Guesses {
 #[derive(Debug)]
 pub(crate) enum ScanFormat {
     Parquet,
+    Delta(Box<delta::OpenDelta>),
     Records { reader: Reader, files: Vec<ScanFile> },
 }
 
@@ -146,6 +152,9 @@ pub async fn open_table(
     footers: &Arc<FileMetadataCache>,
     split_bytes: u64,
 ) -> Result<OpenTable> {
+    if let Some(log) = &table.delta {
+        return delta::open(table, log, footers);
+    }
     let reader = match table.reference.kind {
         TableKind::Parquet => return parquet::open(table, store, footers).await,
         TableKind::Avro => Reader::Avro,

@@ -15,6 +15,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::union::UnionExec;
 use shoal_exec::exchange::ExchangeReadExec;
+use shoal_tables::delta_scan::DeltaScanExec;
 use shoal_tables::scan::RecordScanExec;
 use shoal_types::{StageId, StageInput};
 
@@ -153,6 +154,13 @@ impl LeafAssigner {
 pub(super) fn file_ranges(leaf: &dyn ExecutionPlan) -> Vec<Vec<FileRange>> {
     if let Some(scan) = leaf.downcast_ref::<RecordScanExec>() {
         let scan = &scan.scan;
+        let range = |slice: &shoal_tables::scan::Slice| {
+            let key = scan.files.get(slice.file as usize).map(|file| file.key.clone()).unwrap_or_default();
+            FileRange { key, start: slice.start, end: slice.end }
+        };
+        return scan.partitions.iter().map(|slices| slices.iter().map(range).collect()).collect();
+    }
+    if let Some(DeltaScanExec { scan, .. }) = leaf.downcast_ref() {
         let range = |slice: &shoal_tables::scan::Slice| {
             let key = scan.files.get(slice.file as usize).map(|file| file.key.clone()).unwrap_or_default();
             FileRange { key, start: slice.start, end: slice.end }

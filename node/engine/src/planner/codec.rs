@@ -26,6 +26,7 @@ use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
 use shoal_exec::operators::{ClearEquivalencesExec, RollupExec};
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, ProgramExec, Runner, Work};
 use shoal_optimizer::{fail_on_overflow, volatile};
+use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
 use shoal_tables::scan::{RecordScan, RecordScanExec};
 use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
@@ -127,6 +128,7 @@ enum Node {
     Work(Work),
     Arguments(ArgumentList),
     Rollup,
+    DeltaScan(DeltaScan),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -161,6 +163,8 @@ impl PhysicalExtensionCodec for ShoalCodec {
     ) -> DfResult<()> {
         let node = if let Some(scan) = node.downcast_ref::<RecordScanExec>() {
             Node::Scan { scan: RecordScan::clone(&scan.scan), table: encode_schema(&scan.table)? }
+        } else if let Some(exec) = node.downcast_ref::<DeltaScanExec>() {
+            Node::DeltaScan(DeltaScan::clone(&exec.scan))
         } else if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
             Node::Read(self.encode_read(read, proto)?)
         } else if node.downcast_ref::<ClearEquivalencesExec>().is_some() {
@@ -192,6 +196,7 @@ impl PhysicalExtensionCodec for ShoalCodec {
                 let statistics = Statistics::new_unknown(&table.project(&scan.projection)?);
                 Ok(Arc::new(RecordScanExec::new(scan, table, statistics, Arc::clone(&self.store))?))
             }
+            Node::DeltaScan(scan) => Ok(Arc::new(DeltaScanExec::new(scan, None, Arc::clone(&self.store))?)),
             Node::Read(read) => self.decode_read(&read, context, proto),
             Node::ClearEquivalences => match inputs {
                 [input] => Ok(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))),

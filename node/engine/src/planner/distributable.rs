@@ -15,7 +15,7 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use shoal_arrow::batches::has_dictionary;
 
 /// The distributable operators, each with its word in titles. An empty word is left out.
-const KNOWN: [(&str, &str); 33] = [
+const KNOWN: [(&str, &str); 34] = [
     ("AggregateExec", "aggregate"),
     ("ClearEquivalencesExec", ""),
     ("ArgumentsExec", "scan"),
@@ -25,6 +25,7 @@ const KNOWN: [(&str, &str); 33] = [
     ("CooperativeExec", ""),
     ("CrossJoinExec", "cross join"),
     ("DataSourceExec", "scan"),
+    ("DeltaScanExec", "scan"),
     ("EmptyExec", "nothing"),
     ("ExchangeReadExec", "read"),
     ("FilterExec", "filter"),

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use shoal_arrow::error::refuse_remote_tables;
+use shoal_delta::{DeltaLog, SnapshotCache};
 use shoal_ports::{Planning, TableFile};
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::Planner;
+use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::stored_options::apply_stored_options;
 use crate::front_end::{ParsedQuery, TableRequest};
 
@@ -41,7 +43,7 @@ impl Planner {
         let corrections = self.corrections.of(&source);
         let mut tables = Vec::with_capacity(parsed.tables().len());
         for request in parsed.tables() {
-            tables.push(snapshot_table(request, planning, &corrections).await?);
+            tables.push(snapshot_table(request, planning, &corrections, &self.delta_snapshots).await?);
         }
         Ok(PreparedQuery { source, parsed, tables, now_us: Utc::now().timestamp_micros() })
     }
@@ -51,8 +53,16 @@ async fn snapshot_table(
     request: &TableRequest,
     planning: &Arc<dyn Planning>,
     corrections: &[SchemaCorrection],
+    delta_snapshots: &SnapshotCache,
 ) -> Result<TableSnapshot> {
     let mut reference = request.reference.clone();
+    if let ([folder], Some(store)) = (&reference.patterns[..], planning.table_store())
+        && !folder.contains('*')
+        && let log = DeltaLog::new(store, folder)
+        && let Some(snapshot) = log.latest(delta_snapshots).await?
+    {
+        return delta_table_snapshot(&log, &snapshot, reference, FileSelection::default(), planning).await;
+    }
     let mut files = Vec::new();
     for pattern in &mut reference.patterns {
         let mut found = files_named(pattern, planning).await;
@@ -62,7 +72,9 @@ async fn snapshot_table(
             pattern.clone_from(fallback);
             found = Ok(others);
         }
-        files.extend(found?);
+        let found = found?;
+        refuse_lake_folder(pattern, &found, planning).await?;
+        files.extend(found);
     }
     if files.len() > TABLE_FILES_MAX {
         let (patterns, count) = (reference.patterns.join(", "), files.len());
@@ -78,7 +90,7 @@ async fn snapshot_table(
         .filter(|correction| snapshots.iter().any(|snapshot| snapshot.key == correction.file))
         .cloned()
         .collect();
-    Ok(TableSnapshot { reference, snapshots, corrections })
+    Ok(TableSnapshot { reference, snapshots, corrections, delta: None })
 }
 
 async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {

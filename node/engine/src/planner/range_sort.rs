@@ -52,8 +52,15 @@ const RANGES_MIN: usize = 4;
 const SAMPLED_ROWS: usize = 1_000;
 
 /// Nodes below a sort that are cheap to run for a sample.
-const CHEAP: [&str; 6] =
-    ["CoalesceBatchesExec", "CooperativeExec", "DataSourceExec", "FilterExec", "ProjectionExec", "RecordScanExec"];
+const CHEAP: [&str; 7] = [
+    "CoalesceBatchesExec",
+    "CooperativeExec",
+    "DataSourceExec",
+    "DeltaScanExec",
+    "FilterExec",
+    "ProjectionExec",
+    "RecordScanExec",
+];
 
 /// Partitions the plan's final sort by range; `None` if that does not pay. The new plan's partitions, concatenated,
 /// are the sorted answer.

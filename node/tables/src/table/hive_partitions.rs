@@ -21,6 +21,11 @@ pub(crate) struct PathColumns {
 }
 
 impl PathColumns {
+    /// Takes columns that a log declares, with the text of each file's values.
+    pub(super) fn new(fields: Vec<FieldRef>, values: Vec<Vec<Option<String>>>) -> Self {
+        Self { fields, values }
+    }
+
     /// Finds the columns in the paths of a table's files, in order of first appearance.
     ///
     /// A column is an integer or a date if all its values are in that type's canonical form. `01` is text, and stays

@@ -24,7 +24,7 @@ pub(crate) use sanitize_statistics::SanitizingReaderFactory;
 pub use sanitize_statistics::with_sanitized_statistics;
 
 /// Footers read at the same time.
-const FOOTERS_AT_ONCE: usize = 16;
+pub(super) const FOOTERS_AT_ONCE: usize = 16;
 
 /// The first read of a local file takes this many bytes from its end. Most footers fit.
 const FOOTER_BYTES_GUESS: usize = 256 << 10;
@@ -85,7 +85,7 @@ fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData) -> Result<Schema
     Ok(table_schema(&far.unwrap_or(schema)))
 }
 
-async fn footer(
+pub(super) async fn footer(
     snapshot: &FileSnapshot,
     store: &Arc<SnapshotStore>,
     footers: &Arc<FileMetadataCache>,
@@ -107,7 +107,7 @@ async fn footer(
 
 /// Returns one split for each row group. DataFusion scans a row group if the first page of its first column starts in
 /// the given range.
-fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Split> {
+pub(super) fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Split> {
     let mut splits: Vec<Split> = Vec::with_capacity(metadata.num_row_groups());
     for group in metadata.row_groups().iter().filter(|group| group.num_columns() > 0) {
         let ranges = group.columns().iter().map(|column| column.byte_range());

@@ -71,7 +71,7 @@ impl MeshTable {
         Ok(partitions(&self.table.splits.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
     }
 
-    fn parquet(
+    pub(super) fn parquet(
         &self,
         partitions: &[Vec<Split>],
         session: &dyn Session,
@@ -123,7 +123,7 @@ impl TableProvider for MeshTable {
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DfResult<Vec<TableProviderFilterPushDown>> {
-        let told = if self.table.paths.fields.is_empty() {
+        let told = if self.table.paths.fields.is_empty() && !matches!(self.table.scan_format, ScanFormat::Delta(_)) {
             TableProviderFilterPushDown::Unsupported
         } else {
             // The filters may prune whole files.
@@ -147,6 +147,9 @@ impl TableProvider for MeshTable {
         }
         match &self.table.scan_format {
             ScanFormat::Parquet => self.parquet(&partitions, session, projection, limit),
+            ScanFormat::Delta(delta) => {
+                delta.scan(&self.table, (session, &self.store), self.target, wanted, filters, limit).await
+            }
             ScanFormat::Records { reader, files } => {
                 // The number of files is bounded far below u32.
                 let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };

@@ -1,0 +1,153 @@
+//! Reads the row groups of one slice of a data file.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use arrow::array::{
+    ArrayRef, BooleanArray, BooleanBufferBuilder, Int64Array, RecordBatch, RecordBatchOptions, StringArray,
+    new_null_array,
+};
+use arrow::compute::{cast, filter_record_batch};
+use arrow::datatypes::{FieldRef, Schema};
+use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, internal_err};
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::ParquetFileReaderFactory;
+use datafusion::execution::TaskContext;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
+use parquet::arrow::async_reader::AsyncFileReader;
+use parquet::arrow::{ParquetRecordBatchStreamBuilder, ProjectionMask};
+use shoal_arrow::batches::BatchStream;
+use shoal_arrow::error::{execution_error, external};
+
+use super::columns::{conform, file_schema, find_field};
+use super::{ColumnSource, DeltaScanExec};
+use crate::scan::Slice;
+use crate::snapshot::{STORE_URL, SnapshotStore};
+use crate::table::SanitizingReaderFactory;
+
+/// How one output column is made for a particular file.
+enum Values {
+    /// From this column of the decoded batch, which holds this stored field.
+    Decoded(usize, FieldRef),
+    Constant(ScalarValue),
+    Missing,
+    RowPosition,
+}
+
+pub(super) async fn read_slice(exec: DeltaScanExec, slice: Slice, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+    let Some(file) = exec.scan.files.get(slice.file as usize) else {
+        return internal_err!("a scan has no file {}", slice.file);
+    };
+    let snapshot = Arc::clone(exec.store.snapshot(&file.key).map_err(external)?);
+    let stored = PartitionedFile::new_from_meta(SnapshotStore::meta(&snapshot));
+    let with_name = move |error: DataFusionError| external(execution_error(error, &snapshot.name));
+    match read_row_groups(exec, slice, stored, context).await {
+        Ok(batches) => Ok(batches.map_err(with_name).boxed()),
+        Err(error) => Err(with_name(error)),
+    }
+}
+
+async fn read_row_groups(
+    exec: DeltaScanExec,
+    slice: Slice,
+    stored: PartitionedFile,
+    context: Arc<TaskContext>,
+) -> DfResult<BatchStream> {
+    let readers = SanitizingReaderFactory::new(&context.runtime_env(), &ObjectStoreUrl::parse(STORE_URL)?)?;
+    let open = move || readers.create_reader(0, stored.clone(), None, &ExecutionPlanMetricsSet::new());
+    let footer = open()?.get_metadata(None).await?;
+    let schema = Arc::new(file_schema(footer.file_metadata().schema_descr())?);
+    let (values, roots) = plan_columns(&exec, slice.file as usize, &schema)?;
+    let columns = ProjectionMask::roots(footer.file_metadata().schema_descr(), roots);
+
+    // Each row group that starts in the slice, with the position of its first row.
+    let (mut groups, mut position) = (Vec::new(), 0u64);
+    for (at, group) in footer.row_groups().iter().enumerate() {
+        if group.columns().first().is_some_and(|first| (slice.start..slice.end).contains(&first.byte_range().0)) {
+            groups.push((at, position));
+        }
+        position = position.saturating_add(group.num_rows().max(0) as u64);
+    }
+    let footer = ArrowReaderMetadata::try_new(footer, ArrowReaderOptions::new().with_schema(schema))?;
+    let (values, batch_rows) = (Arc::new(values), context.session_config().batch_size());
+    let read_group = move |(group, mut position): (usize, u64)| -> DfResult<_> {
+        let reader: Box<dyn AsyncFileReader> = open()?;
+        let decoded = ParquetRecordBatchStreamBuilder::new_with_metadata(reader, footer.clone())
+            .with_row_groups(vec![group])
+            .with_projection(columns.clone())
+            .with_batch_size(batch_rows)
+            .build()?;
+        let (exec, values) = (exec.clone(), Arc::clone(&values));
+        Ok(decoded.map(move |batch| {
+            let batch = batch?;
+            let positions = position..position + batch.num_rows() as u64;
+            position = positions.end;
+            let batch = output_batch(&exec, &values, &batch, &positions)?;
+            without_deleted_rows(batch, &positions, &exec.scan.files[slice.file as usize].deleted_rows)
+        }))
+    };
+    Ok(stream::iter(groups).map(read_group).try_flatten().boxed())
+}
+
+/// Finds the output's columns in a file. Also returns the indexes of the file's columns to decode.
+fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult<(Vec<Values>, Vec<usize>)> {
+    let root_of = |source: &ColumnSource| match source {
+        ColumnSource::Stored(at) => find_field(in_file.fields(), exec.stored.field(*at)),
+        ColumnSource::Constant(_) | ColumnSource::RowPosition => None,
+    };
+    let mut roots: Vec<usize> = exec.scan.sources.iter().filter_map(root_of).collect();
+    roots.sort_unstable();
+    roots.dedup();
+    let values = |(source, field): (&ColumnSource, &FieldRef)| {
+        Ok(match *source {
+            ColumnSource::Stored(at) => match root_of(source).and_then(|root| roots.binary_search(&root).ok()) {
+                Some(decoded) => Values::Decoded(decoded, Arc::clone(&exec.stored.fields()[at])),
+                None => Values::Missing,
+            },
+            ColumnSource::Constant(at) => {
+                let text = StringArray::from(vec![exec.scan.files[file].constants[at].as_deref()]);
+                Values::Constant(ScalarValue::try_from_array(&cast(&text, field.data_type())?, 0)?)
+            }
+            ColumnSource::RowPosition => Values::RowPosition,
+        })
+    };
+    let values = exec.scan.sources.iter().zip(exec.schema().fields()).map(values).collect::<DfResult<_>>()?;
+    Ok((values, roots))
+}
+
+fn output_batch(
+    exec: &DeltaScanExec,
+    values: &[Values],
+    decoded: &RecordBatch,
+    positions: &Range<u64>,
+) -> DfResult<RecordBatch> {
+    let (schema, rows) = (exec.schema(), decoded.num_rows());
+    let column = |(values, field): (&Values, &FieldRef)| -> DfResult<ArrayRef> {
+        Ok(match values {
+            Values::Decoded(at, stored) => conform(decoded.column(*at), stored.data_type(), field.data_type())?,
+            Values::Constant(value) => value.to_array_of_size(rows)?,
+            Values::Missing => new_null_array(field.data_type(), rows),
+            Values::RowPosition => Arc::new(Int64Array::from_iter_values(positions.clone().map(|at| at as i64))),
+        })
+    };
+    let columns = values.iter().zip(schema.fields()).map(column).collect::<DfResult<_>>()?;
+    Ok(RecordBatch::try_new_with_options(schema, columns, &RecordBatchOptions::new().with_row_count(Some(rows)))?)
+}
+
+fn without_deleted_rows(batch: RecordBatch, positions: &Range<u64>, deleted: &[Range<u64>]) -> DfResult<RecordBatch> {
+    let deleted = &deleted[deleted.partition_point(|run| run.end <= positions.start)..];
+    let deleted = &deleted[..deleted.partition_point(|run| run.start < positions.end)];
+    if deleted.is_empty() {
+        return Ok(batch);
+    }
+    let mut is_kept = BooleanBufferBuilder::new(batch.num_rows());
+    is_kept.append_n(batch.num_rows(), true);
+    for position in deleted.iter().flat_map(|run| run.start.max(positions.start)..run.end.min(positions.end)) {
+        is_kept.set_bit((position - positions.start) as usize, false);
+    }
+    Ok(filter_record_batch(&batch, &BooleanArray::new(is_kept.finish(), None))?)
+}
