@@ -215,6 +215,10 @@ fn plan(message: &str) -> (String, String) {
         let what = format!("{name} takes no {}", sql_types(given));
         return (what, format!("cast the argument, as: {name}(cast(… AS DOUBLE))"));
     }
+    // A function that checks its own arguments says what it takes.
+    if let Some(what) = between(message, "coercion failed with: Error during planning: ", ". No function matches") {
+        return (what.to_owned(), LOOK.to_owned());
+    }
     if let Some((_, given)) = message.split_once("' returning ").filter(|_| message.contains("non-boolean predicate")) {
         let what = format!("a condition is wanted, and a {} is there", sql_types(given));
         return (what, "compare it with something, as: x = 'abc'".to_owned());
