@@ -123,6 +123,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
         .with_default_features()
         .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))
         .with_optimizer_rules(logical_rules)
+        .with_query_planner(Arc::new(shoal_optimizer::CompareFloats))
         .with_physical_optimizer_rules(rules)
         .build();
     volatile::register(&mut state, volatile::UNSEEDED);

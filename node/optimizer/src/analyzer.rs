@@ -8,15 +8,20 @@
 //! runs before optimization, so a query means the same in a staged plan and in a single-task plan.
 
 mod checked_arithmetic;
-mod compare_times;
+mod compare_floats;
+mod compare_intervals;
 mod decorrelate;
 mod intersect_except_all;
 mod like_patterns;
+mod operands;
 mod overflow;
+mod range_frames;
 mod rewrite_expressions;
 mod round_casts;
+mod time_units;
 
 pub use checked_arithmetic::check_arithmetic;
+pub use compare_floats::CompareFloats;
 pub(crate) use like_patterns::{like_pattern, similar_pattern};
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 
@@ -28,7 +33,10 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = intersect_except_all::analyze(plan)?;
     let plan = like_patterns::analyze(plan)?;
     let plan = overflow::analyze(plan)?;
-    let plan = compare_times::analyze(plan)?;
+    let plan = time_units::analyze(plan)?;
+    let plan = range_frames::analyze(plan)?;
+    let plan = compare_intervals::analyze(plan)?;
+    let plan = compare_floats::analyze(plan)?;
     let plan = round_casts::analyze(plan)?;
     decorrelate::analyze(plan)
 }

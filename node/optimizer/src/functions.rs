@@ -2,21 +2,39 @@
 
 mod at_time_zone;
 mod avg;
+mod clock;
+mod coalesce;
 mod date_diff;
+mod date_part;
+mod date_trunc;
 mod decimal_divide;
 mod format;
+mod intervals;
+mod kernel;
 mod length;
 mod min_max;
+mod normalize;
 mod only_value;
 mod percentile;
-mod regexp_extract_all;
-mod scaled_interval;
+mod regexp_extract;
+mod regexp_replace;
+mod sliding;
+mod string_split;
 mod sum;
+mod time_arithmetic;
+mod time_bucket;
+mod time_format;
+mod timestamp_casts;
 mod type_of;
 
 pub use at_time_zone::UTC;
+pub(crate) use clock::TIMESTAMP;
+pub(crate) use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
+pub(crate) use min_max::min;
+pub(crate) use normalize::{normalize, normalize_nan};
 pub(crate) use only_value::only_value;
 pub use only_value::several_rows_error;
+pub(crate) use timestamp_casts::{clamped_nanoseconds, exact_microseconds, with_unit};
 
 use std::sync::Arc;
 
@@ -34,13 +52,29 @@ pub fn register(state: &mut SessionState) {
         only_value::only_value(),
         date_diff::date_diff(),
         length::lengths(),
-        scaled_interval::scaled_interval(),
+        date_part::date_part(),
+        date_trunc::date_trunc(),
+        time_bucket::time_bucket(),
+        time_bucket::date_bin(),
+        coalesce::coalesce(),
+        string_split::string_split(),
+        scaled_interval(),
+        as_interval(),
+        longest_interval(),
+        shortest_interval(),
+        timestamp_casts::timestamp_cast(),
+        clamped_nanoseconds(),
+        exact_microseconds(),
+        normalize(),
+        normalize_nan(),
+        regexp_replace::regexp_replace(),
         type_of::type_names(),
         format::format(),
         format::printf(),
-        regexp_extract_all::all_matches(),
+        regexp_extract::first_match(),
+        regexp_extract::all_matches(),
     ];
-    for function in functions {
+    for function in functions.into_iter().chain(date_part::epochs()).chain(time_format::functions()) {
         // Registration fails only for a read-only registry.
         let _ = state.register_udf(function);
     }
@@ -55,6 +89,10 @@ pub fn register(state: &mut SessionState) {
     for function in aggregates {
         let _ = state.register_udaf(function);
     }
+    for name in sliding::STATISTICS {
+        let _ = state.udaf(name).and_then(|plain| state.register_udaf(sliding::with_sliding_frames(plain)));
+    }
+    let _ = state.register_expr_planner(Arc::new(time_arithmetic::TimeArithmeticPlanner));
     register_exact_division(state);
 }
 

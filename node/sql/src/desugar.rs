@@ -8,7 +8,9 @@ mod interval_arithmetic;
 mod output_names;
 mod pivot;
 mod time_formats;
+mod timestamps;
 mod tuple_in;
+mod window_macros;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{

@@ -5,21 +5,26 @@ use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
+type Rewrite = fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>;
+
 /// Applies `rewrite` to each expression, bottom up and in subqueries too. Columns keep their names.
 ///
 /// `rewrite` also gets the columns of the inputs of the node that holds the expression.
-pub(super) fn rewrite_expressions(
-    plan: LogicalPlan,
-    rewrite: fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>,
-) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
-        let mut inputs = DFSchema::empty();
-        node.inputs().into_iter().for_each(|input| inputs.merge(input.schema()));
-        let names = NamePreserver::new(&node);
-        node.map_expressions(|expr| {
-            let name = names.save(&expr);
-            Ok(expr.transform_up(|expr| rewrite(expr, &inputs))?.update_data(|expr| name.restore(expr)))
-        })
-    })
-    .data()
+pub(super) fn rewrite_expressions(plan: LogicalPlan, rewrite: Rewrite) -> DfResult<LogicalPlan> {
+    plan.transform_up_with_subqueries(|node| rewrite_node(node, rewrite)).data()
+}
+
+/// Applies `rewrite` to the expressions of one node.
+pub(super) fn rewrite_node(node: LogicalPlan, rewrite: Rewrite) -> DfResult<Transformed<LogicalPlan>> {
+    let mut inputs = DFSchema::empty();
+    node.inputs().into_iter().for_each(|input| inputs.merge(input.schema()));
+    let names = NamePreserver::new(&node);
+    let named = |expr: Expr| {
+        let name = names.save(&expr);
+        Ok(expr.transform_up(|expr| rewrite(expr, &inputs))?.update_data(|expr| name.restore(expr)))
+    };
+    // The members of a grouping set are the columns. Under an alias it would be no grouping set.
+    node.map_expressions(
+        |expr| if matches!(expr, Expr::GroupingSet(_)) { expr.map_children(named) } else { named(expr) },
+    )
 }

@@ -16,12 +16,13 @@ use arrow::datatypes::{
     TimestampNanosecondType, TimestampSecondType,
 };
 use arrow::temporal_conversions::{as_datetime, as_datetime_with_timezone};
-use chrono::{LocalResult, NaiveDateTime, Offset, TimeDelta, TimeZone};
-use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, exec_datafusion_err, exec_err, plan_err};
+use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use shoal_arrow::function_names::AT_TIME_ZONE as NAME;
+
+use super::clock::{TIMESTAMP, moment, parse_zone};
 
 /// The default zone of timestamps with a time zone.
 pub const UTC: &str = "+00:00";
@@ -54,7 +55,7 @@ impl ScalarUDFImpl for AtTimeZone {
         let time = match time {
             DataType::Timestamp(_, _) | DataType::Utf8 => time.clone(),
             DataType::Utf8View | DataType::LargeUtf8 => DataType::Utf8,
-            DataType::Date32 | DataType::Date64 | DataType::Null => DataType::Timestamp(TimeUnit::Nanosecond, None),
+            DataType::Date32 | DataType::Date64 | DataType::Null => TIMESTAMP,
             other => return plan_err!("AT TIME ZONE takes a time, not a value of type {other}"),
         };
         if !zone.is_string() && !zone.is_null() {
@@ -75,7 +76,7 @@ impl ScalarUDFImpl for AtTimeZone {
         let data_type = match time.data_type() {
             DataType::Timestamp(unit, Some(_)) => DataType::Timestamp(*unit, None),
             DataType::Timestamp(unit, None) => moment(*unit),
-            _ => moment(TimeUnit::Nanosecond),
+            _ => moment(TimeUnit::Microsecond),
         };
         Ok(Arc::new(Field::new(NAME, data_type, true)))
     }
@@ -128,49 +129,4 @@ fn moved<T: ArrowTimestampType>(times: &ArrayRef, zones: &StringArray, to: &Data
     };
     let moved = (0..times.len()).map(one).collect::<DfResult<PrimitiveArray<T>>>()?;
     Ok(Arc::new(moved.with_data_type(to.clone())))
-}
-
-/// Converts a local time to UTC. An ambiguous time takes the later instant; a skipped time takes
-/// the offset before the transition.
-fn moment(shown: NaiveDateTime, zone: &Tz) -> Option<NaiveDateTime> {
-    match zone.from_local_datetime(&shown) {
-        LocalResult::Single(then) | LocalResult::Ambiguous(_, then) => Some(then.naive_utc()),
-        LocalResult::None => {
-            /// No zone's transition skips more than this.
-            const LEAP_MAX: TimeDelta = TimeDelta::hours(24);
-            let before = zone.offset_from_utc_datetime(&shown.checked_sub_signed(LEAP_MAX)?);
-            shown.checked_sub_offset(before.fix())
-        }
-    }
-}
-
-fn parse_zone(name: &str) -> Result<Tz, DataFusionError> {
-    name.parse().map_err(|_| {
-        exec_datafusion_err!("there is no time zone '{name}'; zones are named as 'Europe/Berlin', 'UTC' or '+02:00'")
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn at(text: &str) -> NaiveDateTime {
-        text.parse().unwrap()
-    }
-
-    #[test]
-    fn clocks_that_are_changed_show_each_time_once() {
-        let berlin = parse_zone("Europe/Berlin").unwrap();
-        for (shown, expected) in [
-            ("2024-07-01T12:00:00", "2024-07-01T10:00:00"),
-            ("2024-01-01T12:00:00", "2024-01-01T11:00:00"),
-            // This time occurs twice that night.
-            ("2024-10-27T02:30:00", "2024-10-27T01:30:00"),
-            // This time is skipped that night.
-            ("2024-03-31T02:30:00", "2024-03-31T01:30:00"),
-        ] {
-            assert_eq!(moment(at(shown), &berlin), Some(at(expected)), "{shown}");
-        }
-        assert!(parse_zone("Mars/Olympus").is_err());
-    }
 }

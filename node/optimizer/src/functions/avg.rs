@@ -15,6 +15,7 @@ use datafusion::logical_expr::{
 };
 
 use super::decimal_divide::{ratio, to_decimal128};
+use super::sliding::sliding_average;
 
 pub(super) fn average() -> Arc<AggregateUDF> {
     let plain = avg_udaf();
@@ -84,6 +85,13 @@ impl AggregateUDFImpl for Average {
                 parts: self.plain.create_groups_accumulator(self.builtin_args(args)?)?,
             })),
             false => self.plain.create_groups_accumulator(args),
+        }
+    }
+
+    fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
+        match args.expr_fields {
+            [of] if *of.data_type() == DataType::Float64 && !args.is_distinct => Ok(sliding_average()),
+            _ => self.accumulator(args),
         }
     }
 

@@ -1,5 +1,5 @@
 //! Implements `date_diff('month', from, to)`, which DataFusion lacks. It counts the unit boundaries
-//! after `from`, up to and including `to`.
+//! after `from`, up to and including `to`. Weeks are whole spans of seven days.
 
 use std::sync::Arc;
 
@@ -13,9 +13,6 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 const MICROSECONDS: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
 const DAY_US: i64 = 86_400_000_000;
-
-/// The first day of 1970 was a Thursday; weeks begin on Mondays.
-const DAYS_OF_FIRST_WEEK: i64 = 3;
 
 pub(super) fn date_diff() -> Arc<ScalarUDF> {
     let signature = Signature::user_defined(Volatility::Immutable);
@@ -67,9 +64,9 @@ impl ScalarUDFImpl for DateDiff {
             if units.is_null(at) || from.is_null(at) || to.is_null(at) {
                 return Ok(None);
             }
-            match (count_boundaries(units.value(at), from.value(at)), count_boundaries(units.value(at), to.value(at))) {
-                (Some(from), Some(to)) => Ok(Some(to - from)),
-                _ => {
+            match difference(units.value(at), from.value(at), to.value(at)) {
+                Some(count) => Ok(Some(count)),
+                None => {
                     exec_err!("date_diff knows no unit '{}': day, week, month, quarter, year, hour, …", units.value(at))
                 }
             }
@@ -80,6 +77,13 @@ impl ScalarUDFImpl for DateDiff {
             false => ColumnarValue::Array(Arc::new(differences)),
         })
     }
+}
+
+fn difference(unit: &str, from_us: i64, to_us: i64) -> Option<i64> {
+    if ["week", "weeks", "w"].iter().any(|week| unit.eq_ignore_ascii_case(week)) {
+        return Some(difference("day", from_us, to_us)? / 7);
+    }
+    count_boundaries(unit, to_us)?.checked_sub(count_boundaries(unit, from_us)?)
 }
 
 /// Counts the unit boundaries between a fixed origin and a time.
@@ -94,12 +98,13 @@ fn count_boundaries(unit: &str, time_us: i64) -> Option<i64> {
         "minute" | "min" => time_us.div_euclid(60_000_000),
         "hour" | "hr" | "h" => time_us.div_euclid(3_600_000_000),
         "day" | "d" => day,
-        "week" | "w" => (day + DAYS_OF_FIRST_WEEK).div_euclid(7),
         "month" | "mon" => months()?,
         "quarter" => months()?.div_euclid(3),
         "year" | "yr" | "y" => months()?.div_euclid(12),
         "decade" => months()?.div_euclid(120),
-        "century" | "centurie" => (months()? - 12).div_euclid(1_200),
+        "century" | "centurie" => months()?.div_euclid(1_200),
+        "millennium" | "millennia" => months()?.div_euclid(12_000),
+        "isoyear" => timestamp_us_to_datetime(time_us)?.iso_week().year().into(),
         _ => return None,
     })
 }
@@ -117,15 +122,11 @@ mod tests {
             ("day", "2024-02-28T23:59:00", "2024-03-01T00:00:00", 2),
             ("month", "2024-01-31T00:00:00", "2024-02-01T00:00:00", 1),
             ("years", "2024-12-31T00:00:00", "2023-01-01T00:00:00", -1),
-            ("week", "2024-07-07T00:00:00", "2024-07-08T00:00:00", 1),
+            ("week", "2024-07-07T00:00:00", "2024-07-20T00:00:00", 1),
             ("quarter", "1969-12-31T00:00:00", "1970-04-01T00:00:00", 2),
             ("HOUR", "1969-12-31T23:59:59", "1970-01-01T00:00:00", 1),
         ] {
-            assert_eq!(
-                count_boundaries(unit, at(to)).unwrap() - count_boundaries(unit, at(from)).unwrap(),
-                expected,
-                "{unit}"
-            );
+            assert_eq!(difference(unit, at(from), at(to)), Some(expected), "{unit}");
         }
         assert_eq!(count_boundaries("fortnight", 0), None);
     }

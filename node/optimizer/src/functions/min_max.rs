@@ -1,16 +1,16 @@
-//! Implements `min` and `max` of floats so that NaN is greater than every number.
+//! Implements `min` and `max` of floats and intervals in the order of SQL.
 //!
-//! DataFusion's grouped versions keep whichever of a number and NaN comes last
-//! (apache/datafusion#24432), and Parquet statistics ignore NaN. This module maps floats to
-//! integers of the same order and passes those to DataFusion's accumulators. Other types use
-//! DataFusion's implementation unchanged.
+//! NaN is greater than every number, and intervals go by their length. DataFusion's grouped versions
+//! keep whichever of a number and NaN comes last (apache/datafusion#24432), and Parquet statistics
+//! ignore NaN. This module maps the values to integers of the right order and passes those to
+//! DataFusion's accumulators. Other types use DataFusion's implementation unchanged.
 
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, PrimitiveArray};
 use arrow::datatypes::{
-    ArrowPrimitiveType, DataType, Field, FieldRef, Float16Type, Float32Type, Float64Type, Int16Type, Int32Type,
-    Int64Type,
+    ArrowPrimitiveType, DataType, Decimal256Type, Field, FieldRef, Float16Type, Float32Type, Float64Type, Int16Type,
+    Int32Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, i256,
 };
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
@@ -21,7 +21,9 @@ use datafusion::logical_expr::{
     StatisticsArgs,
 };
 
-pub(super) fn min() -> Arc<AggregateUDF> {
+use super::intervals::{INTERVAL, length_ns};
+
+pub(crate) fn min() -> Arc<AggregateUDF> {
     Arc::new(AggregateUDF::from(MinMax { plain: min_udaf() }))
 }
 
@@ -36,14 +38,25 @@ struct MinMax {
 
 type Half = <Float16Type as ArrowPrimitiveType>::Native;
 
-/// Returns the integer type in which floats of this type are compared.
+/// Returns the integer type in which floats or intervals of this type are compared.
 fn comparable(data_type: &DataType) -> Option<DataType> {
     match data_type {
         DataType::Float16 => Some(DataType::Int16),
         DataType::Float32 => Some(DataType::Int32),
         DataType::Float64 => Some(DataType::Int64),
+        of if *of == INTERVAL => Some(Decimal256Type::DATA_TYPE),
         _ => None,
     }
+}
+
+/// Creates one of DataFusion's accumulators, over integers if the values are compared as such.
+fn over_numbers(
+    args: AccumulatorArgs,
+    create: impl FnOnce(AccumulatorArgs) -> DfResult<Box<dyn Accumulator>>,
+) -> DfResult<Box<dyn Accumulator>> {
+    let Some(numbers) = comparable(args.return_type()) else { return create(args) };
+    let return_field = Arc::new(Field::new(args.return_field.name(), numbers, true));
+    Ok(Box::new(MappedAccumulator { numbers: create(AccumulatorArgs { return_field, ..args })? }))
 }
 
 impl AggregateUDFImpl for MinMax {
@@ -60,7 +73,7 @@ impl AggregateUDFImpl for MinMax {
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
-        self.plain.accumulator(args)
+        over_numbers(args, |args| self.plain.accumulator(args))
     }
 
     fn state_fields(&self, args: StateFieldsArgs) -> DfResult<Vec<FieldRef>> {
@@ -72,15 +85,14 @@ impl AggregateUDFImpl for MinMax {
     }
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
-        let floats = args.return_type().clone();
-        let Some(numbers) = comparable(&floats) else { return self.plain.create_groups_accumulator(args) };
+        let Some(numbers) = comparable(args.return_type()) else { return self.plain.create_groups_accumulator(args) };
         let return_field = Arc::new(Field::new(args.return_field.name(), numbers, true));
         let numbers = self.plain.create_groups_accumulator(AccumulatorArgs { return_field, ..args })?;
-        Ok(Box::new(FloatGroupsAccumulator { numbers }))
+        Ok(Box::new(MappedGroupsAccumulator { numbers }))
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
-        self.plain.create_sliding_accumulator(args)
+        over_numbers(args, |args| self.plain.create_sliding_accumulator(args))
     }
 
     fn order_sensitivity(&self) -> AggregateOrderSensitivity {
@@ -111,12 +123,49 @@ impl AggregateUDFImpl for MinMax {
     }
 }
 
-/// A grouped accumulator that stores floats as integers of the same order.
-struct FloatGroupsAccumulator {
+/// An accumulator that stores values as integers of the same order.
+#[derive(Debug)]
+struct MappedAccumulator {
+    numbers: Box<dyn Accumulator>,
+}
+
+impl Accumulator for MappedAccumulator {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        self.numbers.update_batch(&to_numbers(values))
+    }
+
+    /// Only the count of the values that leave a frame matters, so they need no mapping.
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        self.numbers.retract_batch(values)
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        self.numbers.supports_retract_batch()
+    }
+
+    fn evaluate(&mut self) -> DfResult<ScalarValue> {
+        ScalarValue::try_from_array(&to_values(&self.numbers.evaluate()?.to_array()?), 0)
+    }
+
+    fn state(&mut self) -> DfResult<Vec<ScalarValue>> {
+        Ok(vec![self.evaluate()?])
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> DfResult<()> {
+        self.update_batch(states)
+    }
+
+    fn size(&self) -> usize {
+        self.numbers.size()
+    }
+}
+
+/// A grouped accumulator that stores values as integers of the same order.
+struct MappedGroupsAccumulator {
     numbers: Box<dyn GroupsAccumulator>,
 }
 
-impl GroupsAccumulator for FloatGroupsAccumulator {
+impl GroupsAccumulator for MappedGroupsAccumulator {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],
@@ -128,11 +177,11 @@ impl GroupsAccumulator for FloatGroupsAccumulator {
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
-        Ok(to_float(&self.numbers.evaluate(emit_to)?))
+        Ok(to_values(&self.numbers.evaluate(emit_to)?))
     }
 
     fn state(&mut self, emit_to: EmitTo) -> DfResult<Vec<ArrayRef>> {
-        Ok(self.numbers.state(emit_to)?.iter().map(to_float).collect())
+        Ok(self.numbers.state(emit_to)?.iter().map(to_values).collect())
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], total: usize) -> DfResult<()> {
@@ -140,7 +189,7 @@ impl GroupsAccumulator for FloatGroupsAccumulator {
     }
 
     fn convert_to_state(&self, values: &[ArrayRef], only: Option<&BooleanArray>) -> DfResult<Vec<ArrayRef>> {
-        Ok(self.numbers.convert_to_state(&to_numbers(values), only)?.iter().map(to_float).collect())
+        Ok(self.numbers.convert_to_state(&to_numbers(values), only)?.iter().map(to_values).collect())
     }
 
     fn size(&self) -> usize {
@@ -164,13 +213,16 @@ fn to_numbers(values: &[ArrayRef]) -> Vec<ArrayRef> {
                 let key = |value: f64| flip_negative64(if value.is_nan() { f64::NAN } else { value }.to_bits() as i64);
                 Arc::new(values.as_primitive::<Float64Type>().unary::<_, Int64Type>(key))
             }
+            of if *of == INTERVAL => {
+                Arc::new(values.as_primitive::<IntervalMonthDayNanoType>().unary::<_, Decimal256Type>(pack_interval))
+            }
             _ => Arc::clone(values),
         }
     };
     values.iter().map(to_number).collect()
 }
 
-fn to_float(numbers: &ArrayRef) -> ArrayRef {
+fn to_values(numbers: &ArrayRef) -> ArrayRef {
     match numbers.data_type() {
         DataType::Int16 => {
             let floats: PrimitiveArray<Float16Type> =
@@ -187,8 +239,22 @@ fn to_float(numbers: &ArrayRef) -> ArrayRef {
                 numbers.as_primitive::<Int64Type>().unary(|key| f64::from_bits(flip_negative64(key) as u64));
             Arc::new(floats)
         }
+        DataType::Decimal256(..) => {
+            Arc::new(numbers.as_primitive::<Decimal256Type>().unary::<_, IntervalMonthDayNanoType>(unpack_interval))
+        }
         _ => Arc::clone(numbers),
     }
+}
+
+/// Puts the length of an interval into the high half of a number, and its months and days into the low half.
+fn pack_interval(interval: IntervalMonthDayNano) -> i256 {
+    i256::from_parts((u128::from(interval.months as u32) << 32) | u128::from(interval.days as u32), length_ns(interval))
+}
+
+fn unpack_interval(number: i256) -> IntervalMonthDayNano {
+    let (low, length) = number.to_parts();
+    let whole = IntervalMonthDayNano::new((low >> 32) as i32, low as i32, 0);
+    IntervalMonthDayNano { nanoseconds: length.wrapping_sub(length_ns(whole)) as i64, ..whole }
 }
 
 /// Inverts the magnitude bits of a negative float, so that floats sort as integers. The function is
@@ -217,7 +283,7 @@ mod tests {
         let floats: ArrayRef = Arc::new(Float64Array::from(sorted.to_vec()));
         let numbers = to_numbers(&[Arc::clone(&floats)]).remove(0);
         assert!(numbers.as_primitive::<Int64Type>().values().is_sorted());
-        assert_eq!(to_float(&numbers).to_data(), floats.to_data());
+        assert_eq!(to_values(&numbers).to_data(), floats.to_data());
 
         let floats: ArrayRef = Arc::new(Float32Array::from(vec![-f32::NAN, 1.0, f32::MAX]));
         let numbers = to_numbers(&[floats]).remove(0);

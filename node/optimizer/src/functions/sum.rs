@@ -23,6 +23,8 @@ use datafusion::logical_expr::{
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
+use super::sliding::sliding_sum;
+
 /// The decimal digits that always fit in 128 bits.
 const DIGITS_MAX: u8 = 38;
 
@@ -83,9 +85,11 @@ impl AggregateUDFImpl for Sum {
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
-        match is_wide(args.return_type()) && !args.is_distinct {
-            true => Ok(Box::new(SumAccumulator::new(args.return_type().clone()))),
-            false => self.plain.create_sliding_accumulator(args),
+        match args.return_type() {
+            _ if args.is_distinct => self.plain.create_sliding_accumulator(args),
+            DataType::Float64 => Ok(sliding_sum()),
+            to if is_wide(to) => Ok(Box::new(SumAccumulator::new(to.clone()))),
+            _ => self.plain.create_sliding_accumulator(args),
         }
     }
 

@@ -11,14 +11,14 @@ use std::sync::LazyLock;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    ObjectName, Query, Select, Value, VisitorMut,
+    Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Query, Select,
+    Value, VisitorMut,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 use shoal_types::{Error, Result};
 
-use super::{interval_arithmetic, output_names, time_formats};
+use super::{interval_arithmetic, output_names, time_formats, timestamps, window_macros};
 use crate::dialect::ShoalDialect;
 use crate::walk::{rewrite_expressions, walk};
 
@@ -41,17 +41,26 @@ const RULES: &[(&str, &str)] = &[
     ("minute(t)", "date_part('minute', t)"),
     ("second(t)", "date_part('second', t)"),
     ("epoch(t)", "date_part('epoch', t)"),
-    ("dayname(t)", "to_char(t, '%A')"),
-    ("monthname(t)", "to_char(t, '%B')"),
-    ("strftime(t, f)", "to_char(t, f)"),
-    ("strptime(s, f)", "to_timestamp_micros(s, f)"),
+    ("dayname(t)", "strftime(t, '%A')"),
+    ("monthname(t)", "strftime(t, '%B')"),
+    ("isoyear(t)", "date_part('isoyear', t)"),
+    ("yearweek(t)", "date_part('yearweek', t)"),
+    ("decade(t)", "date_part('decade', t)"),
+    ("century(t)", "date_part('century', t)"),
+    ("millennium(t)", "date_part('millennium', t)"),
+    ("millisecond(t)", "date_part('millisecond', t)"),
+    ("microsecond(t)", "date_part('microsecond', t)"),
+    ("to_timestamp(x)", "timestamp_cast(x, false, false)"),
+    ("to_timestamp_seconds(s, f)", "CAST(parse_timestamp(s, f) AS TIMESTAMP(0))"),
+    ("to_timestamp_millis(s, f)", "CAST(parse_timestamp(s, f) AS TIMESTAMP(3))"),
+    ("to_timestamp_micros(s, f)", "CAST(parse_timestamp(s, f) AS TIMESTAMP(6))"),
+    ("to_timestamp_nanos(s, f)", "CAST(parse_timestamp(s, f) AS TIMESTAMP(9))"),
+    ("to_unixtime(s, f)", "to_unixtime(parse_timestamp(s, f))"),
+    ("make_timestamp(n)", "to_timestamp_micros(n)"),
+    ("make_timestamp(y, m, d, h, n, s)", "make_date(y, m, d) + make_time(h, n, 0) + INTERVAL '1 second' * s"),
     ("last_day(t)", "CAST(date_trunc('month', t) + INTERVAL '1 month' - INTERVAL '1 day' AS DATE)"),
     ("date_add(t, i)", "t + i"),
     ("date_sub(t, i)", "t - i"),
-    ("time_bucket(i, t)", "date_bin(i, t, TIMESTAMP '2000-01-03 00:00:00')"),
-    ("time_bucket_of_months(i, t)", "date_bin(i, t, TIMESTAMP '2000-01-01 00:00:00')"),
-    ("epoch_ms(t)", "CAST(date_part('epoch', t) * 1000 AS BIGINT)"),
-    ("epoch_us(t)", "CAST(date_part('epoch', t) * 1000000 AS BIGINT)"),
     ("to_years(n)", "scaled_interval(INTERVAL '1 year', n)"),
     ("to_months(n)", "scaled_interval(INTERVAL '1 month', n)"),
     ("to_weeks(n)", "scaled_interval(INTERVAL '7 days', n)"),
@@ -59,6 +68,8 @@ const RULES: &[(&str, &str)] = &[
     ("to_hours(n)", "scaled_interval(INTERVAL '1 hour', n)"),
     ("to_minutes(n)", "scaled_interval(INTERVAL '1 minute', n)"),
     ("to_seconds(n)", "scaled_interval(INTERVAL '1 second', n)"),
+    ("to_milliseconds(n)", "scaled_interval(INTERVAL '1 millisecond', n)"),
+    ("to_microseconds(n)", "scaled_interval(INTERVAL '1 microsecond', n)"),
     ("gen_random_uuid()", "uuid()"),
     // Strings.
     ("lcase(s)", "lower(s)"),
@@ -66,17 +77,11 @@ const RULES: &[(&str, &str)] = &[
     ("strlen(s)", "octet_length(s)"),
     ("prefix(s, p)", "starts_with(s, p)"),
     ("suffix(s, p)", "ends_with(s, p)"),
-    ("string_split(s, p)", "string_to_array(s, p)"),
-    ("str_split(s, p)", "string_to_array(s, p)"),
-    ("split(s, p)", "string_to_array(s, p)"),
+    ("str_split(s, p)", "string_split(s, p)"),
+    ("split(s, p)", "string_split(s, p)"),
     ("regexp_matches(s, p)", "regexp_like(s, p)"),
     ("regexp_matches(s, p, o)", "regexp_like(s, p, o)"),
     ("regexp_full_match(s, p)", "regexp_like(s, '^(?:' || p || ')$')"),
-    ("regexp_extract(s, p)", "coalesce((regexp_match(s, '(' || p || ')'))[1], CASE WHEN s IS NOT NULL THEN '' END)"),
-    (
-        "regexp_extract(s, p, g)",
-        "coalesce((regexp_match(s, '(' || p || ')'))[g + 1], CASE WHEN s IS NOT NULL THEN '' END)",
-    ),
     // Numbers.
     ("mod(a, b)", "a % b"),
     ("sign(x)", "signum(x)"),
@@ -88,12 +93,15 @@ const RULES: &[(&str, &str)] = &[
     ("iif(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
     ("iff(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
     // Lists and structs.
-    ("list_unique(l)", "array_length(array_distinct(l))"),
+    ("list_unique(l)", "length(array_distinct(array_compact(l)))"),
+    ("list_distinct(l)", "array_distinct(array_compact(l))"),
+    ("list_sort(l)", "array_sort(l, 'ASC', 'NULLS LAST')"),
+    ("list_sort(l, o)", "array_sort(l, o, 'NULLS LAST')"),
     ("list_min(l)", "array_min(l)"),
     ("list_sum(l)", "array_sum(l)"),
     ("list_avg(l)", "array_avg(l)"),
     ("list_last(l)", "l[-1]"),
-    ("list_reverse_sort(l)", "array_sort(l, 'DESC')"),
+    ("list_reverse_sort(l)", "array_sort(l, 'DESC', 'NULLS LAST')"),
     ("list_apply(l, f)", "array_transform(l, f)"),
     ("array_apply(l, f)", "array_transform(l, f)"),
     ("struct_extract(s, k)", "get_field(s, k)"),
@@ -123,20 +131,27 @@ const RULES: &[(&str, &str)] = &[
 struct FunctionMacro {
     parameters: Vec<String>,
     meaning: Expr,
+    /// Whether the expansion says where the call's window goes.
+    has_window: bool,
 }
 
-/// The parsed macros, keyed by name and number of arguments.
-static BY_NAME: LazyLock<HashMap<(String, usize), FunctionMacro>> = LazyLock::new(|| {
+/// Parsed macros, keyed by name and number of arguments.
+type Macros = HashMap<(String, usize), FunctionMacro>;
+
+static BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(RULES, false));
+static WINDOWS_BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(window_macros::RULES, true));
+
+fn parse_macros(rules: &[(&str, &str)], has_window: bool) -> Macros {
     let parsed =
         |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
     let rule = |(call, meaning): &(&str, &str)| {
         let Some(Expr::Function(call)) = parsed(call) else { return None };
         let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
         let name = call.name.to_string();
-        Some(((name, parameters.len()), FunctionMacro { parameters, meaning: parsed(meaning)? }))
+        Some(((name, parameters.len()), FunctionMacro { parameters, meaning: parsed(meaning)?, has_window }))
     };
-    RULES.iter().filter_map(rule).collect()
-});
+    rules.iter().filter_map(rule).collect()
+}
 
 /// Expands every macro call. An output column keeps the name of the original call.
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
@@ -181,14 +196,12 @@ impl VisitorMut for MacroExpander {
             *expr = several;
             return ControlFlow::Continue(());
         }
-        if let Expr::Function(call) = expr
-            && let Err(error) = time_formats::desugar(call)
-        {
-            return ControlFlow::Break(error);
+        if let Expr::Function(call) = expr {
+            time_formats::desugar(call);
         }
+        timestamps::desugar(expr);
         interval_arithmetic::desugar(expr);
         unit_as_text(expr);
-        bucket_of_months(expr);
         let Some(rule) = rule(expr) else { return ControlFlow::Continue(()) };
         let Expr::Function(call) = expr else { return ControlFlow::Continue(()) };
         match expand_macro(call, rule) {
@@ -204,7 +217,10 @@ impl VisitorMut for MacroExpander {
 fn rule(expr: &Expr) -> Option<&'static FunctionMacro> {
     let Expr::Function(call) = expr else { return None };
     let [name] = &call.name.0[..] else { return None };
-    BY_NAME.get(&(name.as_ident()?.value.to_lowercase(), arguments(call)?.len()))
+    let key = (name.as_ident()?.value.to_lowercase(), arguments(call)?.len());
+    let FunctionArguments::List(list) = &call.args else { return None };
+    let is_plain = list.duplicate_treatment.is_none() && list.clauses.is_empty();
+    WINDOWS_BY_NAME.get(&key).filter(|_| call.over.is_some() && is_plain).or_else(|| BY_NAME.get(&key))
 }
 
 /// Returns the arguments of a call, if all are unnamed expressions.
@@ -261,18 +277,6 @@ fn unit_as_text(expr: &mut Expr) {
     }
 }
 
-/// Selects the origin of `time_bucket`: weeks start on a Monday, months on the first day.
-fn bucket_of_months(expr: &mut Expr) {
-    if let Expr::Function(call) = expr
-        && call.name.to_string().eq_ignore_ascii_case("time_bucket")
-        && let Some(width) =
-            arguments(call).and_then(|given| given.first().map(|width| width.to_string().to_lowercase()))
-        && ["month", "quarter", "year", "decade", "centur"].iter().any(|unit| width.contains(unit))
-    {
-        call.name = ObjectName::from(vec![Ident::new("time_bucket_of_months")]);
-    }
-}
-
 const UNITS: [&str; 9] = ["microsecond", "millisecond", "second", "minute", "hour", "day", "week", "month", "year"];
 
 /// Expands a macro with the arguments and clauses of the call.
@@ -289,7 +293,11 @@ fn expand_macro(call: &Function, rule: &FunctionMacro) -> Result<Expr> {
             };
         }
     });
-    with_clauses(call, &mut meant)?;
+    if rule.has_window {
+        window_macros::apply_window(call, &mut meant);
+    } else {
+        with_clauses(call, &mut meant)?;
+    }
     Ok(match meant {
         function @ Expr::Function(_) => function,
         other => Expr::Nested(Box::new(other)),
@@ -343,6 +351,7 @@ mod tests {
     #[test]
     fn every_rule_can_be_read() {
         assert_eq!(BY_NAME.len(), RULES.len());
+        assert_eq!(WINDOWS_BY_NAME.len(), window_macros::RULES.len());
     }
 
     #[test]

@@ -1,0 +1,111 @@
+//! Makes -0.0 equal 0.0, and every NaN equal to the others and greater than all numbers.
+//!
+//! ```text
+//! before:  Sort: x                  Filter: x < 2
+//! after:   Sort: comparable(x)      Filter: comparable(x) < 2
+//! ```
+//!
+//! The rule runs on the optimized plan, so that the optimizer still sees plain columns. Constants
+//! are folded before that, so [`analyze`] normalizes their NaN.
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use async_trait::async_trait;
+use datafusion::catalog::Session;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::execution::context::QueryPlanner;
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
+
+use super::operands::{Operand, compared, join_keys, keys, merged, node_keys};
+use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
+use crate::functions::{normalize, normalize_nan};
+
+/// DataFusion's physical planner, after normalizing the floats that a plan compares.
+#[derive(Debug)]
+pub struct CompareFloats;
+
+#[async_trait]
+impl QueryPlanner for CompareFloats {
+    async fn create_physical_plan(
+        &self,
+        plan: &LogicalPlan,
+        session: &dyn Session,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let plan = plan.clone().transform_up_with_subqueries(normalize_node).data()?;
+        DefaultPhysicalPlanner::default().create_physical_plan(&plan, session).await
+    }
+}
+
+/// Normalizes the NaN that a computation over constants may give.
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    rewrite_expressions(plan, |expr, inputs| {
+        let computes = |expr: &Expr| matches!(expr, Expr::BinaryExpr(_) | Expr::Negative(_) | Expr::ScalarFunction(_));
+        let varies = |expr: &Expr| Ok(!computes(expr) && !matches!(expr, Expr::Literal(..) | Expr::Cast(_)));
+        let is_constant = computes(&expr) && !expr.exists(varies)? && !expr.is_volatile();
+        Ok(match is_constant && expr.get_type(inputs).is_ok_and(|of| is_float(&of)) {
+            true => Transformed::yes(normalize_nan().call(vec![expr])),
+            false => Transformed::no(expr),
+        })
+    })
+}
+
+fn normalize_node(mut node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
+    normalize_all(node_keys(&mut node));
+    normalize_all(join_keys(&mut node).into_iter().flatten());
+    if let LogicalPlan::Aggregate(aggregate) = &mut node {
+        let inputs = Arc::clone(aggregate.input.schema());
+        let named = |mut key: Expr| {
+            let name = NamePreserver::new_for_projection().save(&key);
+            normalize_all([Operand::new(&mut key, &inputs)]);
+            Ok(Transformed::yes(name.restore(key)))
+        };
+        for group in &mut aggregate.group_expr {
+            *group = match std::mem::take(group) {
+                set @ Expr::GroupingSet(_) => set.map_children(named)?.data,
+                key => named(key)?.data,
+            };
+        }
+    }
+    Ok(Transformed::yes(rewrite_node(node, normalize_operands)?.data))
+}
+
+fn normalize_operands(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
+    let mut is_changed = normalize_all(keys(&mut expr, inputs));
+    if !tests_for_plain_number(&expr) {
+        is_changed |= normalize_all(compared(&mut expr, inputs));
+    }
+    if matches!(&expr, Expr::ScalarFunction(call) if matches!(call.name(), "greatest" | "least" | "nullif")) {
+        is_changed |= normalize_all(merged(&mut expr, inputs));
+    }
+    Ok(Transformed::new_transformed(expr, is_changed))
+}
+
+/// Whether an expression tests equality with a number that has one form. A Bloom filter can answer that.
+fn tests_for_plain_number(expr: &Expr) -> bool {
+    let Expr::BinaryExpr(BinaryExpr { op: Operator::Eq | Operator::NotEq, right, .. }) = expr else { return false };
+    matches!(right.as_literal(), Some(ScalarValue::Float64(Some(number))) if number.is_normal())
+}
+
+fn normalize_all<'a>(operands: impl IntoIterator<Item = Operand<'a>>) -> bool {
+    let mut is_changed = false;
+    for mut operand in operands.into_iter().filter(|operand| is_float(&operand.of)) {
+        match &mut *operand.expr {
+            // A constant stays one, so that a list of them is still searched as a set.
+            Expr::Literal(ScalarValue::Float64(Some(x)), _) => *x = if x.is_nan() { f64::NAN } else { *x + 0.0 },
+            Expr::Literal(ScalarValue::Float32(Some(x)), _) => *x = if x.is_nan() { f32::NAN } else { *x + 0.0 },
+            Expr::Literal(..) => {}
+            _ => operand.wrap(|float| normalize().call(vec![float.unalias()])),
+        }
+        is_changed = true;
+    }
+    is_changed
+}
+
+fn is_float(of: &DataType) -> bool {
+    matches!(of, DataType::Float32 | DataType::Float64)
+}

@@ -1,0 +1,131 @@
+//! Finds the operands that an expression or a plan node compares, merges, or sorts and groups by.
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::common::{DFSchema, Result as DfResult};
+use datafusion::logical_expr::expr::{InList, Sort};
+use datafusion::logical_expr::{Between, BinaryExpr, Distinct, Expr, ExprSchemable, LogicalPlan, Operator, Projection};
+
+/// An expression that a rule may replace, with its type.
+pub(super) struct Operand<'a> {
+    pub expr: &'a mut Expr,
+    pub of: DataType,
+}
+
+impl<'a> Operand<'a> {
+    /// An operand of unknown type counts as NULL, which no rule changes.
+    pub(super) fn new(expr: &'a mut Expr, inputs: &DFSchema) -> Self {
+        Self { of: expr.get_type(inputs).unwrap_or(DataType::Null), expr }
+    }
+
+    pub(super) fn wrap(&mut self, wrap: impl FnOnce(Expr) -> Expr) {
+        *self.expr = wrap(std::mem::take(self.expr));
+    }
+
+    /// Returns the text, if the operand is a string constant.
+    pub(super) fn text(&self) -> Option<&str> {
+        self.expr.as_literal()?.try_as_str()?
+    }
+}
+
+fn typed<'a>(exprs: impl IntoIterator<Item = &'a mut Expr>, inputs: &DFSchema) -> Vec<Operand<'a>> {
+    exprs.into_iter().map(|expr| Operand::new(expr, inputs)).collect()
+}
+
+/// Returns the operands that an expression compares with each other.
+pub(super) fn compared<'a>(expr: &'a mut Expr, inputs: &DFSchema) -> Vec<Operand<'a>> {
+    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
+    let exprs: Vec<&mut Expr> = match expr {
+        Expr::BinaryExpr(BinaryExpr {
+            left,
+            op: Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom,
+            right,
+        }) => vec![left.as_mut(), right.as_mut()],
+        Expr::Between(Between { expr, low, high, .. }) => vec![expr.as_mut(), low.as_mut(), high.as_mut()],
+        Expr::InList(InList { expr, list, .. }) => std::iter::once(expr.as_mut()).chain(list).collect(),
+        Expr::Case(case) if case.expr.is_some() => {
+            let whens = case.when_then_expr.iter_mut().map(|(when, _)| when.as_mut());
+            case.expr.as_deref_mut().into_iter().chain(whens).collect()
+        }
+        _ => Vec::new(),
+    };
+    typed(exprs, inputs)
+}
+
+/// Returns the operands whose common type is the type of an expression, or of its elements.
+pub(super) fn merged<'a>(expr: &'a mut Expr, inputs: &DFSchema) -> Vec<Operand<'a>> {
+    match expr {
+        Expr::Case(case) => {
+            let thens = case.when_then_expr.iter_mut().map(|(_, then)| then.as_mut());
+            typed(thens.chain(case.else_expr.as_deref_mut()), inputs)
+        }
+        Expr::ScalarFunction(call) => match call.name() {
+            "coalesce" | "nvl" | "nullif" | "greatest" | "least" | "make_array" => typed(&mut call.args, inputs),
+            _ => Vec::new(),
+        },
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the operands by which a window or an aggregate partitions, sorts, or tells values apart.
+pub(super) fn keys<'a>(expr: &'a mut Expr, inputs: &DFSchema) -> Vec<Operand<'a>> {
+    let is_holistic = |name: &str| matches!(name, "median" | "mode" | "percentile_cont" | "percentile_disc");
+    let mut keys = Vec::new();
+    match expr {
+        Expr::WindowFunction(window) => {
+            let values = usize::from(window.params.distinct || is_holistic(window.fun.name()));
+            let params = &mut window.params;
+            keys.extend(params.args.iter_mut().take(values).chain(&mut params.partition_by));
+            keys.extend(sort_keys(&mut params.order_by));
+        }
+        Expr::AggregateFunction(call) => {
+            let values = usize::from(call.params.distinct || is_holistic(call.func.name()));
+            keys.extend(call.params.args.iter_mut().take(values).chain(sort_keys(&mut call.params.order_by)));
+        }
+        _ => {}
+    }
+    typed(keys, inputs)
+}
+
+/// Returns the operands by which a node sorts rows or picks distinct ones.
+pub(super) fn node_keys(node: &mut LogicalPlan) -> Vec<Operand<'_>> {
+    match node {
+        LogicalPlan::Sort(sort) => typed(sort_keys(&mut sort.expr), sort.input.schema()),
+        LogicalPlan::Distinct(Distinct::On(on)) => {
+            let sorts = on.sort_expr.iter_mut().flat_map(|sorts| sort_keys(sorts));
+            typed(on.on_expr.iter_mut().chain(sorts), on.input.schema())
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the pairs of keys of a join.
+pub(super) fn join_keys(node: &mut LogicalPlan) -> Vec<[Operand<'_>; 2]> {
+    let LogicalPlan::Join(join) = node else { return Vec::new() };
+    let (left, right) = (Arc::clone(join.left.schema()), Arc::clone(join.right.schema()));
+    join.on.iter_mut().map(|(one, other)| [Operand::new(one, &left), Operand::new(other, &right)]).collect()
+}
+
+/// Applies `rewrite` to the value and the column that `IN (subquery)` compares. Returns whether it changed them.
+pub(super) fn rewrite_in_subquery(
+    expr: &mut Expr,
+    inputs: &DFSchema,
+    rewrite: fn(&mut [Operand]) -> bool,
+) -> DfResult<bool> {
+    let Expr::InSubquery(test) = expr else { return Ok(false) };
+    let rows = Arc::clone(&test.subquery.subquery);
+    let [field] = &rows.schema().fields()[..] else { return Ok(false) };
+    let (name, plain) = (field.name().clone(), Expr::from(rows.schema().qualified_field(0)));
+    let mut column = plain.clone();
+    let is_changed = rewrite(&mut [Operand::new(&mut test.expr, inputs), Operand::new(&mut column, rows.schema())]);
+    if column != plain {
+        test.subquery.subquery =
+            Arc::new(LogicalPlan::Projection(Projection::try_new(vec![column.alias(name)], rows)?));
+    }
+    Ok(is_changed)
+}
+
+fn sort_keys(sorts: &mut [Sort]) -> impl Iterator<Item = &mut Expr> {
+    sorts.iter_mut().map(|sort| &mut sort.expr)
+}

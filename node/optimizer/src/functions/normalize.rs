@@ -1,0 +1,89 @@
+//! Gives values that are equal in SQL the same bits, in the order of SQL.
+//!
+//! Arrow compares, sorts and hashes bits. So -0.0 sorts before 0.0, a NaN with its sign set (as x86
+//! makes of `inf - inf`) before all numbers, and an interval of 25 hours before one of a day.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, IntervalMonthDayNanoArray, PrimitiveArray};
+use arrow::datatypes::{DataType, Field, FieldRef, Float32Type, Float64Type, IntervalMonthDayNanoType};
+use datafusion::common::{Result as DfResult, internal_err};
+use datafusion::logical_expr::{
+    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+
+use super::intervals::{INTERVAL, in_days, length_ns};
+use super::kernel::over_arrays;
+
+/// Normalizes floats and intervals. It copies floats only if one of them changes.
+pub(crate) fn normalize() -> Arc<ScalarUDF> {
+    Arc::new(ScalarUDF::from(Normalize { keeps_zeros: false, signature: Signature::any(1, Volatility::Immutable) }))
+}
+
+/// Normalizes NaN only, which changes nothing that a query can show.
+pub(crate) fn normalize_nan() -> Arc<ScalarUDF> {
+    Arc::new(ScalarUDF::from(Normalize { keeps_zeros: true, signature: Signature::any(1, Volatility::Immutable) }))
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Normalize {
+    keeps_zeros: bool,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for Normalize {
+    fn name(&self) -> &'static str {
+        if self.keeps_zeros { "comparable_nan" } else { "comparable" }
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> DfResult<DataType> {
+        Ok(types.first().cloned().unwrap_or(DataType::Null))
+    }
+
+    fn return_field_from_args(&self, args: ReturnFieldArgs) -> DfResult<FieldRef> {
+        let [of] = args.arg_fields else { return internal_err!("{} takes one argument", self.name()) };
+        Ok(Arc::new(Field::clone(of).with_name(self.name())))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        // Adding 0.0 turns -0.0 into 0.0. Adding -0.0 changes nothing.
+        let zero: f32 = if self.keeps_zeros { -0.0 } else { 0.0 };
+        over_arrays(&args.args, |arrays| {
+            let values = &arrays[0];
+            Ok(match values.data_type() {
+                DataType::Float32 => {
+                    let normal = |value: f32| if value.is_nan() { f32::NAN } else { value + zero };
+                    replace::<Float32Type>(values, normal, |value| value.to_bits().into())
+                }
+                DataType::Float64 => {
+                    let normal = |value: f64| if value.is_nan() { f64::NAN } else { value + f64::from(zero) };
+                    replace::<Float64Type>(values, normal, f64::to_bits)
+                }
+                of if *of == INTERVAL => {
+                    let intervals = values.as_primitive::<IntervalMonthDayNanoType>();
+                    let normal: IntervalMonthDayNanoArray = intervals.try_unary(|span| in_days(length_ns(span)))?;
+                    Arc::new(normal)
+                }
+                _ => Arc::clone(values),
+            })
+        })
+    }
+}
+
+fn replace<T: ArrowPrimitiveType>(
+    values: &ArrayRef,
+    normal: impl Fn(T::Native) -> T::Native,
+    bits: impl Fn(T::Native) -> u64,
+) -> ArrayRef {
+    let floats = values.as_primitive::<T>();
+    // Without an early exit, the loop is vectorized.
+    if floats.values().iter().fold(0, |changed, value| changed | (bits(*value) ^ bits(normal(*value)))) == 0 {
+        return Arc::clone(values);
+    }
+    let replaced: PrimitiveArray<T> = floats.unary(normal);
+    Arc::new(replaced)
+}
