@@ -10,9 +10,11 @@
 //! depends only on the query and the file footers, so every peer makes the same plan.
 //!
 //! `region` flattens a tree of joins, `estimate` predicts row counts, and `search` finds the
-//! cheapest order. `groups` is a separate rule that filters the input of a joined aggregate.
+//! cheapest order. The other modules are separate rules for joins.
 
+mod distinct_semi_join;
 mod estimate;
+mod null_safe_joins;
 mod region;
 mod search;
 mod semi_join_below_aggregate;
@@ -24,6 +26,7 @@ use datafusion::common::{JoinType, Result as DfResult};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
+use distinct_semi_join::DistinctSemiJoin;
 use region::{JoinRegion, is_reorderable};
 use semi_join_below_aggregate::SemiJoinBelowAggregate;
 
@@ -34,7 +37,11 @@ impl JoinOrder {
     /// Inserts the join rules after DataFusion's filter pushdown and before its column pruning.
     pub fn insert(rules: &mut Vec<Arc<dyn OptimizerRule + Send + Sync>>) {
         let at = rules.iter().position(|rule| rule.name() == "push_down_filter").map_or(rules.len(), |at| at + 1);
-        rules.splice(at..at, [Arc::new(Self) as _, Arc::new(SemiJoinBelowAggregate) as _]);
+        rules.splice(
+            at..at,
+            [Arc::new(Self) as _, Arc::new(SemiJoinBelowAggregate) as _, Arc::new(DistinctSemiJoin) as _],
+        );
+        null_safe_joins::insert(rules);
     }
 }
 

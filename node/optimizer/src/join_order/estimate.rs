@@ -11,6 +11,9 @@ use datafusion::logical_expr::{Aggregate, BinaryExpr, Expr, Filter, Join, Logica
 const EQUAL_SHARE: f64 = 0.1;
 const RANGE_SHARE: f64 = 0.3;
 
+/// A column is taken for a row number if its range is within this factor of the number of rows.
+const ROW_NUMBER_FACTOR: f64 = 8.0;
+
 /// The estimated row count and column statistics of a plan.
 #[derive(Debug, Clone)]
 pub(super) struct Estimate {
@@ -111,9 +114,11 @@ impl Estimate {
 
     fn of_join(join: &Join) -> Option<Self> {
         let (left, right) = (Self::of(&join.left)?, Self::of(&join.right)?);
+        let is_keyless =
+            join.on.is_empty() && !join.filter.iter().flat_map(split_conjunction).any(is_null_safe_equality);
         // Assume that each row of the larger side has a match, unless a filter dropped it.
         let of = |left: f64, right: f64, smaller: f64| {
-            if join.on.is_empty() { left * right } else { left * right / smaller }
+            if is_keyless { left * right } else { left * right / smaller }
         };
         let smaller = left.unfiltered.min(right.unfiltered).max(1.0);
         let has_partner = (right.rows / right.unfiltered.max(1.0)).min(1.0);
@@ -139,6 +144,15 @@ impl Estimate {
     /// Estimates an upper bound on the distinct values of an expression.
     pub(super) fn distinct(&self, expr: &Expr, plan: &LogicalPlan) -> f64 {
         self.values(expr, plan).distinct.unwrap_or(self.unfiltered)
+    }
+
+    /// Whether a column's range suggests that few rows share a value. A far wider range says nothing about that.
+    pub(super) fn is_like_row_number(&self, expr: &Expr, plan: &LogicalPlan) -> bool {
+        let Values { distinct: Some(distinct), least: Some(least), greatest: Some(greatest) } = self.values(expr, plan)
+        else {
+            return false;
+        };
+        self.unfiltered <= distinct * ROW_NUMBER_FACTOR && greatest - least <= distinct * ROW_NUMBER_FACTOR
     }
 
     fn values(&self, expr: &Expr, plan: &LogicalPlan) -> Values {
@@ -235,6 +249,10 @@ pub(super) fn pair_share(condition: &Expr) -> f64 {
         Expr::BinaryExpr(BinaryExpr { op: Operator::NotEq, .. }) => 1.0 - EQUAL_SHARE,
         _ => RANGE_SHARE,
     }
+}
+
+fn is_null_safe_equality(condition: &Expr) -> bool {
+    matches!(condition, Expr::BinaryExpr(BinaryExpr { op: Operator::IsNotDistinctFrom, .. }))
 }
 
 /// Whether a type's values are consecutive integers.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::common::{Column, DFSchema, JoinConstraint, JoinType, NullEquality, Result as DfResult};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
-use datafusion::logical_expr::{Expr, Join, LogicalPlan, Operator, Projection};
+use datafusion::logical_expr::{BinaryExpr, Expr, Join, LogicalPlan, Operator, Projection};
 
 use super::estimate::{Estimate, pair_share};
 use super::search::{Condition, EquivalenceClass, JoinGraph, JoinTree, RelationSet};
@@ -136,14 +136,24 @@ impl JoinRegion {
     pub(super) fn graph(&self) -> Option<JoinGraph> {
         let estimates: Vec<Estimate> =
             self.relations.iter().map(|relation| Estimate::of(relation)).collect::<Option<_>>()?;
-        let equal: Vec<_> = self.equal.iter().map(|equal| self.estimate_class(equal, &estimates)).collect();
-        let mut conditions: Vec<_> = self
-            .conditions
-            .iter()
-            .map(|(relations, condition)| Condition { relations: *relations, share: pair_share(condition) })
-            .collect();
+        let mut equal: Vec<_> = self.equal.iter().map(|equal| self.estimate_class(equal, &estimates)).collect();
+        let mut conditions = Vec::new();
+        for (relations, condition) in &self.conditions {
+            match self.null_safe_pair(condition) {
+                Some(pair) => equal.push(self.estimate_class(&pair, &estimates)),
+                None => conditions.push(Condition { relations: *relations, share: pair_share(condition) }),
+            }
+        }
         conditions.extend(composite_key_corrections(&equal, &estimates));
         Some(JoinGraph { rows: estimates.iter().map(|estimate| estimate.rows).collect(), equal, conditions })
+    }
+
+    /// Returns the sides of `IS NOT DISTINCT FROM`. It costs as much as `=`, but joins no equivalence class.
+    fn null_safe_pair(&self, condition: &Expr) -> Option<[(usize, Expr); 2]> {
+        let Expr::BinaryExpr(BinaryExpr { left, op: Operator::IsNotDistinctFrom, right }) = condition else {
+            return None;
+        };
+        Some([(self.relation_of(left)?, Expr::clone(left)), (self.relation_of(right)?, Expr::clone(right))])
     }
 
     /// Estimates the domain of an equivalence class. A key defines it; other columns refer to the key.
