@@ -35,6 +35,12 @@ pub(super) async fn evaluate_scalar_subqueries(
     if found.is_empty() {
         return Ok(plan);
     }
+    // A job of its own could not read the rows that such a node keeps.
+    let keeps_rows =
+        |node: &LogicalPlan| Ok(matches!(node, LogicalPlan::MaterializedCte(_) | LogicalPlan::RecursiveQuery(_)));
+    if plan.exists(keeps_rows).map_err(planning_error)? {
+        return Err(Fallback::SingleTask("it keeps rows to read them again".into()));
+    }
     if found.len() > SUBQUERIES_MAX {
         return Err(Fallback::SingleTask(format!("it has more than {SUBQUERIES_MAX} scalar subqueries")));
     }

@@ -1,425 +1,164 @@
-//! Rewrites `IN`, `EXISTS` and scalar subqueries into forms that DataFusion decorrelates correctly.
+//! Turns subqueries into joins: `IN`, `EXISTS`, `ANY`, `ALL`, `LATERAL` and correlated values.
 //!
 //! ```text
-//! before:  SELECT EXISTS (SELECT * FROM t WHERE t.id = o.id) FROM o
-//! after:   SELECT (SELECT count(*) FROM t WHERE t.id = o.id) > 0 FROM o
+//! before                                    after
+//! Filter: EXISTS (                          LeftSemi Join: t.id = o.id
+//!     Filter: t.id = outer_ref(o.id)          TableScan: o
+//!       TableScan: t)                         TableScan: t
+//!   TableScan: o
 //! ```
 //!
-//! DataFusion turns each subquery into a join that only knows whether rows match. That is wrong or unsupported:
+//! The method is that of Neumann and Kemper, "Unnesting Arbitrary Queries"; see `docs/design/planner.md`. It replaces
+//! DataFusion's rules, which refuse many subqueries and answer some wrongly (apache/datafusion#25340, #24960, #8241).
+//! Only uncorrelated scalar subqueries remain in the plan.
 //!
-//! - where NULL matters: `NOT IN` of a constant, under OR, or correlated; `(x IN (…)) IS NULL`
-//!   (apache/datafusion#25340, #8241);
-//! - where the subquery returns a row although nothing matches, as an ungrouped aggregate does
-//!   (apache/datafusion#24960);
-//! - outside WHERE and HAVING;
-//! - for a correlated lookup: `(SELECT name FROM t WHERE t.id = o.id)`.
+//! The innermost subquery goes first. References to queries further out stay as they are until their turn comes.
 //!
-//! So `IN` becomes `EXISTS` tests, `EXISTS` outside a filter becomes a count, and a lookup becomes an aggregate.
+//! | module | job |
+//! |---|---|
+//! | `expressions` | says which joins give the value of each kind of subquery |
+//! | `join_clause` | does the same for `LATERAL`, and for subqueries in `ON` |
+//! | `outer` | joins a subquery to the rows that it refers to |
+//! | `one_row` | reads a subquery of at most one row as expressions |
+//! | `domain` | joins with the distinct outer values |
+//! | `flatten`, `flatten_groups`, `flatten_joins` | remove the outer references from each kind of node |
+//! | `repeatable` | tells whether a plan may run twice |
+//! | `nodes` | builds plan nodes and unique names |
 
+mod domain;
+mod expressions;
+mod flatten;
+mod flatten_groups;
+mod flatten_joins;
+mod join_clause;
+mod nodes;
+mod one_row;
+mod outer;
+mod repeatable;
+
+use std::cell::RefCell;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
-use datafusion::common::{Column, DFSchema, Result as DfResult, ScalarValue, Spans};
-use datafusion::functions::core::expr_fn::named_struct;
-use datafusion::functions_aggregate::count::count_all;
-use datafusion::functions_aggregate::first_last::first_value;
-use datafusion::logical_expr::expr::{Exists, InSubquery, ScalarFunction, SetQuantifier, Sort as SortExpr};
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
-use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
-use datafusion::logical_expr::{
-    Aggregate, BinaryExpr, Expr, FetchType, Filter, Limit, LogicalPlan, LogicalPlanBuilder, Operator, SkipType, Sort,
-    Subquery, lit, when,
-};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, DataFusionError, Result as DfResult, TableReference};
+use datafusion::logical_expr::utils::split_conjunction_owned;
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan, LogicalPlanBuilder, Sort, TableScan};
+use shoal_arrow::error::external;
+use shoal_types::Error;
 
-use crate::functions::only_value;
-
-/// The alias of a subquery's only column, chosen not to collide with a table's.
-const MEMBER: &str = "__member";
+use expressions::needs_join;
+use nodes::{Names, columns, filter, keep_name, outer_references, project, select, values_as_union};
+use outer::Outer;
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_down_with_subqueries(node).data()
+    if !plan.exists(|node| Ok(has_subquery(node) || node.contains_outer_reference()))? {
+        return Ok(plan);
+    }
+    let names = Names::default();
+    // For each node on the way down, whether it is a lateral join.
+    let laterals = RefCell::new(Vec::new());
+    let down = |node: LogicalPlan| {
+        laterals.borrow_mut().push(join_clause::is_lateral(&node));
+        node.map_children(|child| Ok(Transformed::yes(join_clause::without_lateral_marker(child))))
+    };
+    let up = |node: LogicalPlan| {
+        let is_lateral = laterals.borrow_mut().pop().unwrap_or_default();
+        rewrite(&names, node.recompute_schema()?, is_lateral).map(Transformed::yes)
+    };
+    let plan = plan.transform_down_up_with_subqueries(down, up)?.data;
+    match outer_references(&plan).first() {
+        None => Ok(plan),
+        Some(column) => Err(external(Error::invalid(
+            format!("a subquery uses the column {}, which the rows around it do not have", column.name),
+            "after GROUP BY or DISTINCT it can use only the columns that these keep: add the column there",
+        ))),
+    }
 }
 
-fn node(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
-    let mut found = false;
-    node.apply_expressions(|expr| {
-        found |= expr.exists(|expr| Ok(is_subquery(expr)))?;
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    if !found {
-        return Ok(Transformed::no(node));
-    }
-    let mut around = DFSchema::empty();
-    node.inputs().into_iter().for_each(|input| around.merge(input.schema()));
+/// Replaces the subqueries of one node. Those of its inputs and of the subqueries themselves are already gone.
+fn rewrite(names: &Names, node: LogicalPlan, is_lateral: bool) -> DfResult<LogicalPlan> {
     match node {
-        LogicalPlan::Filter(filter) => {
-            let place = SubqueryContext { around, joins: true };
-            let terms = split_conjunction_owned(filter.predicate);
-            let terms = terms.into_iter().map(|term| place.condition(term)).collect::<DfResult<Vec<_>>>()?;
-            let predicate = conjunction(terms).unwrap_or_else(|| lit(true));
-            Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(predicate, filter.input)?)))
+        LogicalPlan::Join(join) => join_clause::rewrite(names, join, is_lateral),
+        LogicalPlan::Subquery(mut subquery) => {
+            subquery.outer_ref_columns = subquery.subquery.all_out_ref_exprs();
+            Ok(LogicalPlan::Subquery(subquery))
         }
-        LogicalPlan::Aggregate(aggregate) => project_below_aggregate(aggregate),
-        LogicalPlan::Sort(sort) if !sort.expr.iter().all(|term| is_joinless(&term.expr)) => project_below_sort(sort),
-        node => {
-            let place = SubqueryContext { around, joins: false };
-            let names = NamePreserver::new(&node);
-            node.map_expressions(|expr| {
-                let name = names.save(&expr);
-                Ok(place.value(expr)?.update_data(|expr| name.restore(expr)))
-            })?
-            .map_data(LogicalPlan::recompute_schema)
+        LogicalPlan::TableScan(scan) if scan.table_name.table().ends_with("()") => name_apart(names, scan),
+        node if !has_subquery(&node) || !node.expressions().iter().any(needs_join) => Ok(node),
+        LogicalPlan::Filter(Filter { predicate, input, .. }) => {
+            rewrite_filter(names, Arc::unwrap_or_clone(input), split_conjunction_owned(predicate))
         }
+        LogicalPlan::Sort(sort) => rewrite_sort(names, sort),
+        LogicalPlan::Values(values) => values_as_union(&values, |row| rewrite(names, row, false)),
+        LogicalPlan::Window(_) => {
+            let shown = columns(&node);
+            select(rewrite_values(names, node, &[])?, &shown)
+        }
+        LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) | LogicalPlan::Distinct(_) => {
+            rewrite_values(names, node, &[])
+        }
+        _ => Err(unsupported("a subquery in this clause", "compute its value in a WITH query")),
     }
 }
 
-fn is_subquery(expr: &Expr) -> bool {
-    matches!(expr, Expr::InSubquery(_) | Expr::Exists(_) | Expr::ScalarSubquery(_) | Expr::SetComparison(_))
+/// Gives the scan of a table function a name of its own. DataFusion compares scans by name, so it would take two
+/// subqueries over `range(3)` and `range(5)` for one.
+fn name_apart(names: &Names, scan: TableScan) -> DfResult<LogicalPlan> {
+    let name = TableReference::bare(names.column("function").name);
+    LogicalPlanBuilder::scan(name, scan.source, scan.projection)?.alias(scan.table_name)?.build()
 }
 
-/// Whether all subqueries in an expression are uncorrelated scalars, which run beforehand.
-fn is_joinless(expr: &Expr) -> bool {
-    let joined = expr.exists(|expr| Ok(is_subquery(expr) && !is_independent(expr)));
-    joined.is_ok_and(|joined| !joined)
+fn has_subquery(node: &LogicalPlan) -> bool {
+    let mut found = false;
+    let visited = node.apply_subqueries(|_| {
+        found = true;
+        Ok(TreeNodeRecursion::Stop)
+    });
+    found || visited.is_err()
 }
 
-fn is_independent(expr: &Expr) -> bool {
-    matches!(expr, Expr::ScalarSubquery(query) if !is_correlated(&query.subquery))
-}
-
-/// A projection below a node that computes its subqueries, where DataFusion can join them.
-struct SubqueryProjection {
-    all: Vec<Expr>,
-    before: usize,
-}
-
-impl SubqueryProjection {
-    fn of(input: &LogicalPlan) -> Self {
-        let all: Vec<Expr> = input.schema().columns().into_iter().map(Expr::Column).collect();
-        Self { before: all.len(), all }
+/// Applies the plain conditions first, so that subqueries are computed for fewer rows.
+fn rewrite_filter(names: &Names, input: LogicalPlan, conditions: Vec<Expr>) -> DfResult<LogicalPlan> {
+    let shown = columns(&input);
+    let (joined, plain): (Vec<_>, Vec<_>) = conditions.into_iter().partition(needs_join);
+    let input = filter(input, plain)?;
+    if joined.is_empty() {
+        return Ok(input);
     }
-
-    /// Moves each subquery into the projection and leaves a column reference.
-    fn take(&mut self, expr: Expr) -> DfResult<Transformed<Expr>> {
-        expr.transform_down(|expr| {
-            if !is_subquery(&expr) || is_independent(&expr) {
-                return Ok(Transformed::no(expr));
-            }
-            let name = format!("__subquery_{}", self.all.len() - self.before);
-            self.all.push(expr.alias(&name));
-            Ok(Transformed::new(Expr::Column(Column::new_unqualified(name)), true, TreeNodeRecursion::Jump))
-        })
-    }
+    let (plan, remaining) = Outer::join_to(names, input, &[], |outer| outer.restrict(joined.clone()))?;
+    select(filter(plan, remaining)?, &shown)
 }
 
-fn project_below_aggregate(aggregate: Aggregate) -> DfResult<Transformed<LogicalPlan>> {
-    let mut columns = SubqueryProjection::of(&aggregate.input);
-    let node = LogicalPlan::Aggregate(aggregate);
-    let names = NamePreserver::new(&node);
-    let node = node.map_expressions(|expr| {
-        let name = names.save(&expr);
-        Ok(columns.take(expr)?.update_data(|expr| name.restore(expr)))
+/// A subquery in `ORDER BY` may refer to columns that `SELECT` leaves out, so they are added for the sort.
+fn rewrite_sort(names: &Names, mut sort: Sort) -> DfResult<LogicalPlan> {
+    let shown = columns(&sort.input);
+    let mut added = Vec::new();
+    if let LogicalPlan::Projection(projection) = sort.input.as_ref() {
+        let used: Vec<Column> = sort.expr.iter().flat_map(|term| expressions::used_columns(&term.expr)).collect();
+        let left_out = columns(&projection.input).into_iter().filter(|it| used.contains(it) && !shown.contains(it));
+        added = left_out.map(|column| (column, names.column("sorted"))).collect();
+        let more = added.iter().map(|(column, name)| nodes::named(Expr::Column(column.clone()), name));
+        let all = projection.expr.iter().cloned().chain(more).collect();
+        sort.input = Arc::new(project(LogicalPlan::clone(&projection.input), all)?);
+    }
+    select(rewrite_values(names, LogicalPlan::Sort(sort), &added)?, &shown)
+}
+
+/// Joins the subqueries of a node to its only input. `renamed` lists outer columns that the input has by another name.
+fn rewrite_values(names: &Names, node: LogicalPlan, renamed: &[(Column, Column)]) -> DfResult<LogicalPlan> {
+    let Some(input) = node.inputs().into_iter().next().cloned() else { return Ok(node) };
+    let is_named = !matches!(node, LogicalPlan::Sort(_));
+    let (mut input, values) = Outer::join_to(names, input, renamed, |outer| {
+        let mut value = |expr| outer.value(expr);
+        let values = node.expressions().into_iter();
+        let values = values.map(|expr| if is_named { keep_name(expr, &mut value) } else { value(expr) });
+        values.collect::<DfResult<Vec<_>>>()
     })?;
-    if !node.transformed {
-        return Ok(node);
-    }
-    let LogicalPlan::Aggregate(aggregate) = node.data else { return Ok(node) };
-    let input = LogicalPlanBuilder::from(Arc::unwrap_or_clone(aggregate.input)).project(columns.all)?.build()?;
-    let aggregate = Aggregate::try_new(Arc::new(input), aggregate.group_expr, aggregate.aggr_expr)?;
-    Ok(Transformed::yes(LogicalPlan::Aggregate(aggregate)))
+    let mut values = values.into_iter();
+    let node = node.map_children(|_| Ok(Transformed::yes(std::mem::take(&mut input))))?.data;
+    node.map_expressions(|old| Ok(Transformed::yes(values.next().unwrap_or(old))))?.data.recompute_schema()
 }
 
-fn project_below_sort(sort: Sort) -> DfResult<Transformed<LogicalPlan>> {
-    let mut columns = SubqueryProjection::of(&sort.input);
-    let mut terms = Vec::with_capacity(sort.expr.len());
-    for term in sort.expr {
-        terms.push(SortExpr { expr: columns.take(term.expr)?.data, ..term });
-    }
-    let shown = columns.all[..columns.before].to_vec();
-    let sorted = LogicalPlanBuilder::from(Arc::unwrap_or_clone(sort.input)).project(columns.all)?;
-    let sorted = sorted.sort_with_limit(terms, sort.fetch)?.project(shown)?.build()?;
-    Ok(Transformed::yes(sorted))
-}
-
-/// The context of an expression that contains subqueries.
-struct SubqueryContext {
-    /// The columns of the outer row.
-    around: DFSchema,
-    /// Whether DataFusion joins IN and EXISTS here, as it does in filters.
-    joins: bool,
-}
-
-impl SubqueryContext {
-    /// Rewrites one conjunct of a filter.
-    fn condition(&self, expr: Expr) -> DfResult<Expr> {
-        match as_membership(expr) {
-            // DataFusion's null-aware anti join handles this case.
-            Expr::InSubquery(of) if of.negated && of.expr.any_column_refs() && is_plain(&of) => {
-                Ok(Expr::InSubquery(of))
-            }
-            Expr::Not(inner) => match *inner {
-                Expr::InSubquery(of) => self.condition(Expr::InSubquery(InSubquery { negated: !of.negated, ..of })),
-                inner => self.truth(Expr::Not(Box::new(inner))),
-            },
-            other => self.truth(other),
-        }
-    }
-
-    /// Rewrites an expression where false and NULL are equivalent.
-    fn truth(&self, expr: Expr) -> DfResult<Expr> {
-        match as_membership(expr) {
-            Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right }) => {
-                let (left, right) = (self.truth(*left)?, self.truth(*right)?);
-                Ok(Expr::BinaryExpr(BinaryExpr::new(Box::new(left), op, Box::new(right))))
-            }
-            Expr::InSubquery(of) if !of.negated && !gives_one_row(&of.subquery.subquery) => Ok(Expr::InSubquery(of)),
-            Expr::InSubquery(of) if of.negated && is_correlated(&of.subquery.subquery) && can_look_in(&of) => {
-                if gives_one_row(&of.subquery.subquery) {
-                    return self.membership(of);
-                }
-                let member = Expr::Column(Column::new_unqualified(MEMBER));
-                let wanted = self.to_outer_references(*of.expr)?;
-                let may_match = member.clone().eq(wanted.clone()).or(member.is_null()).or(wanted.is_null());
-                Ok(!self.any(&of.subquery, Some(may_match))?)
-            }
-            other => Ok(self.value(other)?.data),
-        }
-    }
-
-    /// Rewrites an expression where NULL must be preserved.
-    fn value(&self, expr: Expr) -> DfResult<Transformed<Expr>> {
-        expr.transform_down(|expr| {
-            let replaced = match as_membership(expr) {
-                Expr::InSubquery(of) if can_look_in(&of) => self.membership(of)?,
-                Expr::Exists(Exists { subquery, negated }) => self.existence(subquery, negated)?,
-                Expr::ScalarSubquery(subquery) if is_correlated(&subquery.subquery) => aggregate_lookup(subquery)?,
-                other => return Ok(Transformed::no(other)),
-            };
-            Ok(Transformed::new(replaced, true, TreeNodeRecursion::Jump))
-        })
-    }
-
-    fn membership(&self, of: InSubquery) -> DfResult<Expr> {
-        let InSubquery { expr, subquery, negated } = of;
-        if gives_one_row(&subquery.subquery) {
-            let only = Expr::ScalarSubquery(subquery);
-            return Ok(if negated { (*expr).not_eq(only) } else { (*expr).eq(only) });
-        }
-        let member = Expr::Column(Column::new_unqualified(MEMBER));
-        let is_there = if self.joins && expr.any_column_refs() {
-            Expr::InSubquery(InSubquery::new(expr.clone(), subquery.clone(), false))
-        } else {
-            self.any(&subquery, Some(member.clone().eq(self.to_outer_references(expr.as_ref().clone())?)))?
-        };
-        let has_null = self.any(&subquery, Some(member.is_null()))?;
-        let has_rows = self.any(&subquery, None)?;
-        let unknown = has_null.or(expr.is_null().and(has_rows));
-        when(is_there, lit(!negated)).when(unknown, lit(ScalarValue::Boolean(None))).otherwise(lit(negated))
-    }
-
-    fn existence(&self, subquery: Subquery, negated: bool) -> DfResult<Expr> {
-        let plan = match simplify_for_exists(Arc::unwrap_or_clone(subquery.subquery))? {
-            ExistenceTest::Nothing => return Ok(lit(negated)),
-            ExistenceTest::Rows(plan) => plan,
-            ExistenceTest::After(skipped, plan) => {
-                let enough = count(plan)?.gt(lit(i64::try_from(skipped).unwrap_or(i64::MAX)));
-                return Ok(if negated { !enough } else { enough });
-            }
-        };
-        if gives_one_row(&plan) {
-            return Ok(lit(!negated));
-        }
-        if let LogicalPlan::Filter(having) = &plan
-            && gives_one_row(&having.input)
-            && is_correlated(&plan)
-        {
-            let input = LogicalPlanBuilder::from(LogicalPlan::clone(&having.input));
-            let holds = scalar(input.project([having.predicate.clone()])?.build()?);
-            return Ok(if negated { holds.is_not_true() } else { holds.is_true() });
-        }
-        if self.joins {
-            return Ok(Expr::Exists(Exists::new(as_subquery(plan), negated)));
-        }
-        let any = count_is_positive(plan)?;
-        Ok(if negated { !any } else { any })
-    }
-
-    /// Builds a test for a subquery row that satisfies `condition`.
-    fn any(&self, subquery: &Subquery, condition: Option<Expr>) -> DfResult<Expr> {
-        let plan = LogicalPlan::clone(&subquery.subquery);
-        let plan = match condition {
-            None => plan,
-            Some(condition) => {
-                let member =
-                    plan.schema().columns().into_iter().next().map(|column| Expr::Column(column).alias(MEMBER));
-                LogicalPlanBuilder::from(plan).project(member)?.filter(condition)?.build()?
-            }
-        };
-        if self.joins && is_correlated(&plan) {
-            return Ok(Expr::Exists(Exists::new(as_subquery(plan), false)));
-        }
-        count_is_positive(plan)
-    }
-
-    /// Turns the columns of an expression into outer references.
-    fn to_outer_references(&self, expr: Expr) -> DfResult<Expr> {
-        expr.transform_up(|expr| match expr {
-            Expr::Column(column) => {
-                let (qualifier, field) = self.around.qualified_field_from_column(&column)?;
-                let column = Column::from((qualifier, field));
-                Ok(Transformed::yes(Expr::OuterReferenceColumn(Arc::clone(field), column)))
-            }
-            other => Ok(Transformed::no(other)),
-        })
-        .data()
-    }
-}
-
-/// Rewrites `= ANY` as IN, and `<> ALL` as NOT IN.
-fn as_membership(expr: Expr) -> Expr {
-    match expr {
-        Expr::SetComparison(of) => match (of.op, &of.quantifier) {
-            (Operator::Eq, SetQuantifier::Any) => Expr::InSubquery(InSubquery::new(of.expr, of.subquery, false)),
-            (Operator::NotEq, SetQuantifier::All) => Expr::InSubquery(InSubquery::new(of.expr, of.subquery, true)),
-            _ => Expr::SetComparison(of),
-        },
-        other => other,
-    }
-}
-
-/// Whether the null-aware join applies: the subquery is uncorrelated and may have several rows.
-fn is_plain(of: &InSubquery) -> bool {
-    !is_correlated(&of.subquery.subquery) && !gives_one_row(&of.subquery.subquery)
-}
-
-/// Whether the left operand of IN can move into the subquery.
-fn can_look_in(of: &InSubquery) -> bool {
-    !of.expr.contains_outer() && !of.expr.exists(|expr| Ok(is_subquery(expr))).unwrap_or(true)
-}
-
-fn is_correlated(plan: &LogicalPlan) -> bool {
-    plan.contains_outer_reference() || plan.inputs().into_iter().any(is_correlated)
-}
-
-fn as_subquery(plan: LogicalPlan) -> Subquery {
-    let outer_ref_columns = plan.all_out_ref_exprs();
-    Subquery { subquery: Arc::new(plan), outer_ref_columns, spans: Spans::new() }
-}
-
-fn scalar(plan: LogicalPlan) -> Expr {
-    Expr::ScalarSubquery(as_subquery(plan))
-}
-
-fn count(plan: LogicalPlan) -> DfResult<Expr> {
-    let counted = LogicalPlanBuilder::from(plan).aggregate(Vec::<Expr>::new(), vec![count_all()])?;
-    Ok(scalar(counted.build()?))
-}
-
-/// Builds `count(*) > 0` over a plan.
-fn count_is_positive(plan: LogicalPlan) -> DfResult<Expr> {
-    let plan = match is_correlated(&plan) {
-        true => plan,
-        false => LogicalPlanBuilder::from(plan).limit(0, Some(1))?.build()?,
-    };
-    Ok(count(plan)?.gt(lit(0_i64)))
-}
-
-/// Whether a plan returns exactly one row for any input.
-fn gives_one_row(plan: &LogicalPlan) -> bool {
-    match plan {
-        LogicalPlan::Aggregate(aggregate) => aggregate.group_expr.is_empty(),
-        LogicalPlan::EmptyRelation(empty) => empty.produce_one_row,
-        LogicalPlan::Projection(projection) => gives_one_row(&projection.input),
-        LogicalPlan::SubqueryAlias(alias) => gives_one_row(&alias.input),
-        LogicalPlan::Sort(sort) => gives_one_row(&sort.input),
-        LogicalPlan::Limit(limit) => {
-            matches!(limits(limit), Some((0, fetch)) if fetch != Some(0)) && gives_one_row(&limit.input)
-        }
-        _ => false,
-    }
-}
-
-/// Returns OFFSET and LIMIT, if they are constants.
-fn limits(limit: &Limit) -> Option<(usize, Option<usize>)> {
-    match (limit.get_skip_type().ok()?, limit.get_fetch_type().ok()?) {
-        (SkipType::Literal(skip), FetchType::Literal(fetch)) => Some((skip, fetch)),
-        _ => None,
-    }
-}
-
-/// The part of a subquery that decides whether it has rows.
-enum ExistenceTest {
-    Rows(LogicalPlan),
-    /// The subquery has rows if the plan has more than this many.
-    After(usize, LogicalPlan),
-    Nothing,
-}
-
-fn simplify_for_exists(plan: LogicalPlan) -> DfResult<ExistenceTest> {
-    match plan {
-        LogicalPlan::Projection(projection) => simplify_for_exists(Arc::unwrap_or_clone(projection.input)),
-        LogicalPlan::Sort(sort) if sort.fetch.is_none() => simplify_for_exists(Arc::unwrap_or_clone(sort.input)),
-        LogicalPlan::Limit(limit) if is_correlated(&limit.input) => match limits(&limit) {
-            Some((_, Some(0))) => Ok(ExistenceTest::Nothing),
-            Some((0, _)) => simplify_for_exists(Arc::unwrap_or_clone(limit.input)),
-            Some((skip, _)) => Ok(ExistenceTest::After(skip, Arc::unwrap_or_clone(limit.input))),
-            None => Ok(ExistenceTest::Rows(LogicalPlan::Limit(limit))),
-        },
-        other => Ok(ExistenceTest::Rows(other)),
-    }
-}
-
-/// Rewrites a correlated scalar subquery as an aggregate that DataFusion can join. With LIMIT 1 it
-/// takes the first row in order; otherwise it requires a single row.
-fn aggregate_lookup(subquery: Subquery) -> DfResult<Expr> {
-    let plan = subquery.subquery.as_ref();
-    if plan.schema().fields().len() != 1 || is_aggregated(plan) {
-        return Ok(Expr::ScalarSubquery(subquery));
-    }
-    let (plan, first) = match plan {
-        LogicalPlan::Limit(limit) if limits(limit) == Some((0, Some(1))) => (limit.input.as_ref(), true),
-        LogicalPlan::Limit(_) => return Ok(Expr::ScalarSubquery(subquery)),
-        plan => (plan, false),
-    };
-    let (value, order, input) = split_sort(plan);
-    let input = LogicalPlanBuilder::from(input.clone());
-    let nothing = Vec::<Expr>::new();
-    if first {
-        return Ok(scalar(input.aggregate(nothing, vec![first_value(value, order)])?.build()?));
-    }
-    let columns = [first_value(value, vec![]).alias("value"), count_all().alias("rows")];
-    let pair = named_struct(vec![
-        lit("value"),
-        Expr::Column(Column::new_unqualified("value")),
-        lit("rows"),
-        Expr::Column(Column::new_unqualified("rows")),
-    ]);
-    let counted = input.aggregate(nothing, columns)?.project([pair.alias(MEMBER)])?.build()?;
-    Ok(Expr::ScalarFunction(ScalarFunction::new_udf(only_value(), vec![scalar(counted)])))
-}
-
-fn is_aggregated(plan: &LogicalPlan) -> bool {
-    match plan {
-        LogicalPlan::Aggregate(_) => true,
-        LogicalPlan::Projection(projection) => is_aggregated(&projection.input),
-        LogicalPlan::SubqueryAlias(alias) => is_aggregated(&alias.input),
-        LogicalPlan::Filter(having) => matches!(having.input.as_ref(), LogicalPlan::Aggregate(_)),
-        _ => false,
-    }
-}
-
-/// Splits a plan into its only column, its sort keys and the input of both.
-fn split_sort(plan: &LogicalPlan) -> (Expr, Vec<SortExpr>, &LogicalPlan) {
-    let column = |plan: &LogicalPlan| {
-        let column = plan.schema().columns().into_iter().next();
-        column.map_or_else(|| lit(ScalarValue::Null), Expr::Column)
-    };
-    match plan {
-        LogicalPlan::Sort(sort) => (column(&sort.input), sort.expr.clone(), &sort.input),
-        LogicalPlan::Projection(projection) => match (projection.input.as_ref(), &projection.expr[..]) {
-            (LogicalPlan::Sort(sort), [value]) => (value.clone().unalias(), sort.expr.clone(), &sort.input),
-            _ => (column(plan), Vec::new(), plan),
-        },
-        _ => (column(plan), Vec::new(), plan),
-    }
+fn unsupported(what: &str, hint: &str) -> DataFusionError {
+    external(Error::invalid(format!("{what} is not supported"), hint))
 }
