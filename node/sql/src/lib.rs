@@ -18,6 +18,8 @@
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
 //! | `table_refs` | finds the tables that a statement reads |
+//! | `table_statement` | parses the statements that write or define tables, and builds their queries |
+//! | `table_name`, `time_travel`, `views` | map names to folders, versions and queries |
 //! | `desugar` | rewrites the functions and clauses of other dialects |
 //! | `binder` | binds each name to a column |
 //! | `walk` | walks syntax trees |
@@ -29,8 +31,12 @@ mod parameters;
 mod script;
 mod shorthand;
 mod statement;
+mod table_name;
 mod table_refs;
+mod table_statement;
+mod time_travel;
 mod unsupported;
+mod views;
 mod walk;
 
 pub use binder::{ColumnsByTable, bind_names};
@@ -39,4 +45,11 @@ pub use dialect::ShoalDialect;
 pub use parameters::Parameters;
 pub use script::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with, tables_of};
+pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
+pub use table_statement::{
+    Columns, CopyTo, CreateTable, CreateView, DropKind, IfExists, Insert, InsertColumns, QueryPart, RowAction,
+    RowChange, TARGET_TABLE, TableAction, TableStatement, parse_table_statement,
+};
+pub use time_travel::TableVersion;
+pub use views::{ViewBody, Views, inline_views};

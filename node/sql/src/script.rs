@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
 use shoal_types::Result;
 
 use crate::statement::tables_of;
+use crate::table_statement::is_for_script;
 
 pub use copy::{Copied, Export};
 pub use named_queries::{Named, NamedQueries};
@@ -47,12 +48,13 @@ impl ScriptStatement {
         Some(Self { sql: blank(&self.sql[..end]) + &self.sql[end..], line: self.line })
     }
 
-    /// Parses `COPY query TO 'file' (options)`; returns `None` for other statements.
+    /// Parses `COPY query TO 'file' (options)`; returns `None` for other statements, and for a COPY to
+    /// `shoal://…`, which the peer runs.
     ///
     /// # Errors
     /// The COPY is malformed.
     pub fn export(&self) -> Result<Option<Export>> {
-        copy::export(self)
+        Ok(copy::export(self)?.filter(|export| !export.file.starts_with("shoal://")))
     }
 
     /// Like [`Self::export`], for a caller that knows no option but the format. Returns `None` for other statements.
@@ -70,7 +72,7 @@ impl ScriptStatement {
 
     /// Whether the statement creates or drops a named query; see [`NamedQueries`].
     pub fn names_query(&self) -> bool {
-        leading_words(&self.sql, 1).first().is_some_and(|(word, _)| word == "CREATE" || word == "DROP")
+        is_for_script(&self.sql)
     }
 
     /// Returns the names and patterns of the tables that it reads; none if it is invalid.

@@ -3,7 +3,7 @@
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use datafusion::sql::sqlparser::parser::ParserError;
-use datafusion::sql::sqlparser::tokenizer::Tokenizer;
+use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
 use shoal_arrow::error::syntax_error;
 use shoal_types::{Error, Result};
 
@@ -11,17 +11,19 @@ use crate::dialect::ShoalDialect;
 use crate::parameters::Parameters;
 use crate::script::{blank, leading_words, statements};
 use crate::table_refs::table_refs;
+use crate::table_statement::{TARGET_TABLE, parse_table_statement};
+use crate::time_travel::clauses_as_arguments;
 use crate::{shorthand, unsupported};
 
 /// How deep expressions and subqueries may nest.
-const NESTING_MAX: usize = 100;
+pub(crate) const NESTING_MAX: usize = 100;
 
 /// The longest query, in bytes.
 const QUERY_BYTES_MAX: usize = 1 << 20;
 
-/// The hint for a statement that would change something.
-pub const ONLY_QUERIES: &str = "statements only read: SELECT, WITH, VALUES, FROM, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN; \
-                            objects are put and removed with: shoal put, shoal rm";
+/// The hint for a statement that stands where a query must.
+pub const ONLY_QUERIES: &str = "queries begin with SELECT, WITH, VALUES or FROM, and can follow DESCRIBE, SUMMARIZE and \
+                                EXPLAIN; CREATE, INSERT, UPDATE, DELETE, MERGE and DROP stand alone";
 
 /// A statement that can be planned.
 pub struct ParsedStatement {
@@ -54,12 +56,7 @@ pub fn parse(sql: &str) -> Result<ParsedStatement> {
 
 /// Like [`parse`], with a literal in the place of each parameter.
 pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement> {
-    if sql.len() > QUERY_BYTES_MAX {
-        return Err(Error::invalid(
-            format!("the query has {} bytes", sql.len()),
-            format!("it may have {QUERY_BYTES_MAX}; put long lists into a table and join it"),
-        ));
-    }
+    check_length(sql)?;
     let words = leading_words(sql, 4);
     let words: Vec<(&str, usize)> = words.iter().map(|(word, end)| (word.as_str(), *end)).collect();
     let of = |end: usize, kind: fn(String) -> StatementKind| {
@@ -91,10 +88,30 @@ pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement>
     }
 }
 
+pub(crate) fn check_length(sql: &str) -> Result<()> {
+    if sql.len() > QUERY_BYTES_MAX {
+        return Err(Error::invalid(
+            format!("the query has {} bytes", sql.len()),
+            format!("it may have {QUERY_BYTES_MAX}; put long lists into a table and join it"),
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the tokens that the parser gets: with parameters bound, and time travel as an argument.
+pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
+    Ok(clauses_as_arguments(parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?)))
+}
+
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
 pub fn tables_of(sql: &str) -> Vec<String> {
-    let found = parse_with(sql, &Parameters::unknown()).and_then(|mut parsed| table_refs(&mut parsed.statement));
-    found.map(|found| found.into_iter().flat_map(|table| table.patterns).collect()).unwrap_or_default()
+    let parameters = Parameters::unknown();
+    let query = match parse_table_statement(sql, &parameters) {
+        Ok(Some(statement)) => statement.reading_query(),
+        _ => parse_with(sql, &parameters).ok().map(|parsed| parsed.statement),
+    };
+    let found = query.and_then(|mut query| table_refs(&mut query).ok()).unwrap_or_default();
+    found.into_iter().flat_map(|table| table.patterns).filter(|pattern| pattern != TARGET_TABLE).collect()
 }
 
 /// Returns the query after a keyword, at its original position. A table name becomes `FROM name`.
@@ -148,9 +165,8 @@ const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; 
 /// Parses the one query in `sql`. The flag is true for EXPLAIN.
 fn parse_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> {
     let parse = |sql: &str| {
-        let tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location().map_err(ParserError::from)?;
-        let parser =
-            DFParserBuilder::new(parameters.bind(tokens)).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
+        let tokens = tokenize(sql, parameters)?;
+        let parser = DFParserBuilder::new(tokens).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
         parser.build()?.parse_statements()
     };
     let mut statements =
@@ -167,13 +183,14 @@ fn parse_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> 
                 let hint = "shoal sql runs it, as in: shoal sql \"EXPLAIN ANALYZE SELECT …\"";
                 return Err(Error::invalid("EXPLAIN ANALYZE is no query that a peer answers", hint));
             }
-            Ok((query(*explain.statement)?, true))
+            Ok((check_query(*explain.statement)?, true))
         }
-        other => Ok((query(other)?, false)),
+        other => Ok((check_query(other)?, false)),
     }
 }
 
-fn query(mut statement: Statement) -> Result<Statement> {
+/// Refuses a statement that is no query, or that has a clause without effect.
+pub(crate) fn check_query(mut statement: Statement) -> Result<Statement> {
     match &mut statement {
         Statement::Statement(inner) if matches!(inner.as_ref(), SqlStatement::Query(_)) => {
             unsupported::rewrite_or_refuse(inner)?;

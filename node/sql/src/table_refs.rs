@@ -14,12 +14,15 @@ use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::resolve::resolve_table_references;
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, TableAlias, TableFactor, Value, VisitorMut,
+    Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, TableFactor, TableFunctionArgs, Value, VisitorMut,
 };
 use shoal_arrow::error::planning_error;
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Result};
 
+use crate::table_name::{normalized_path, table_folder};
+use crate::table_statement;
+use crate::time_travel::{TableVersion, version_argument};
 use crate::walk::walk;
 
 /// A table as a statement names it.
@@ -36,6 +39,10 @@ pub struct TableRef {
     pub function: String,
     /// The reader's arguments after the files, not interpreted.
     pub options: Vec<FunctionArg>,
+    /// The folder in which the name would be a stored table or view.
+    pub folder: Option<String>,
+    /// The earlier version of that table that the query asks for.
+    pub version: Option<TableVersion>,
 }
 
 /// Returns the tables of a statement, and replaces each call of a reader by a name.
@@ -66,6 +73,8 @@ impl FoundTables {
             return None;
         }
         Some(self.readers.get(&pattern).cloned().unwrap_or_else(|| TableRef {
+            folder: table_folder(&path),
+            version: None,
             path,
             spelling: self.spellings.get(&pattern).cloned(),
             patterns: vec![pattern],
@@ -94,6 +103,18 @@ impl VisitorMut for FoundTables {
         let TableFactor::Table { name, args, alias, .. } = factor else { return ControlFlow::Continue(()) };
         let Some(call) = args.as_ref() else { return ControlFlow::Continue(()) };
         let function = name.to_string().to_ascii_lowercase();
+        match stored_table(name, call, &function) {
+            Ok(None) => {}
+            Ok(Some((table, last))) => {
+                let key = table.path.concat();
+                *name = ObjectName::from(vec![Ident::with_quote('"', &key)]);
+                *args = None;
+                alias.get_or_insert_with(|| table_statement::alias(Ident::with_quote('"', last)));
+                self.readers.insert(key, table);
+                return ControlFlow::Continue(());
+            }
+            Err(error) => return ControlFlow::Break(error),
+        }
         let Some(kind) = TableKind::of_function(&function) else {
             self.other_functions.insert(function);
             return ControlFlow::Continue(());
@@ -105,19 +126,31 @@ impl VisitorMut for FoundTables {
         let arguments: Vec<String> = call.args.iter().map(ToString::to_string).collect();
         let key = format!("{function}({})", arguments.join(", "));
         let (path, options) = (vec![key.clone()], options.to_vec());
-        let table = TableRef { path, patterns, spelling: None, kind, function: function.clone(), options };
+        let (spelling, folder, version) = (None, None, None);
+        let table = TableRef { path, patterns, spelling, kind, function: function.clone(), options, folder, version };
         self.readers.insert(key.clone(), table);
         *name = ObjectName::from(vec![Ident::with_quote('"', key)]);
         *args = None;
         // The alias lets a query write `lines.line`.
-        alias.get_or_insert_with(|| TableAlias {
-            explicit: true,
-            name: Ident::new(function),
-            columns: Vec::new(),
-            at: None,
-        });
+        alias.get_or_insert_with(|| table_statement::alias(Ident::new(function)));
         ControlFlow::Continue(())
     }
+}
+
+/// Recognises `name VERSION AS OF 3` and `delta_scan('folder')`. Returns the table and its default alias.
+fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> Result<Option<(TableRef, String)>> {
+    let version = version_argument(call)?;
+    let (path, last) = match (version, function, &call.args[..]) {
+        (Some(_), ..) => (normalized_path(name), normalized_path(name).pop().unwrap_or_default()),
+        (None, "delta_scan" | "read_delta", [FunctionArg::Unnamed(FunctionArgExpr::Expr(folder))]) => {
+            (patterns(folder).filter(|all| all.len() == 1).ok_or_else(|| one_name(function))?, function.to_owned())
+        }
+        _ => return Ok(None),
+    };
+    let (folder, pattern) = (table_folder(&path), path.join("."));
+    let (path, patterns) = (vec![format!("{name}({})", call.args[0])], vec![pattern]);
+    let (kind, function, options) = (TableKind::ByName, "delta_scan".to_owned(), Vec::new());
+    Ok(Some((TableRef { path, patterns, spelling: None, kind, function, options, folder, version }, last)))
 }
 
 /// Returns the file names in `'a.csv'` or `['a.csv', 'b.csv']`.

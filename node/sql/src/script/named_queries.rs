@@ -2,22 +2,30 @@
 //!
 //! Nothing is stored: the query runs in each statement that refers to it.
 
+use std::collections::BTreeMap;
+
 use datafusion::sql::sqlparser::ast::{CreateTable, CreateView, ObjectType, Query, SetExpr, Statement};
-use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use shoal_types::{Error, Result};
 
 use super::{ScriptStatement, leading_words};
 use crate::dialect::ShoalDialect;
-use crate::statement::tables_of;
+use crate::parameters::Parameters;
+use crate::statement::{tables_of, tokenize};
+use crate::table_name::TableName;
+use crate::table_statement::{TableAction, TableStatement, parse_table_statement};
+use crate::time_travel::AS_OF_ARGUMENT;
 
 const USAGE: &str = "for example: CREATE TABLE paid AS SELECT * FROM 'orders.csv' WHERE status = 'paid'; SELECT count(*) \
-                     FROM paid. What is to stay: COPY (SELECT …) TO 'paid.parquet', or shoal put";
+                     FROM paid. A table that is stored has a schema in its name: CREATE TABLE shop.paid";
 
 /// The queries that a script has named so far.
 #[derive(Debug, Clone, Default)]
 pub struct NamedQueries {
     /// Names and queries, latest last. Each query includes the named queries that it uses.
     all: Vec<(String, String)>,
+    /// For each name from CREATE TABLE, a stored table that it reads and that the script has changed since.
+    changed_since: BTreeMap<String, Option<TableName>>,
 }
 
 impl NamedQueries {
@@ -26,11 +34,13 @@ impl NamedQueries {
     /// # Errors
     /// The CREATE has no query or its name is taken, or the DROP names an unknown query.
     pub fn take(&mut self, statement: &ScriptStatement) -> Result<Option<Named>> {
+        self.refuse_outdated(statement)?;
         if !statement.names_query() {
+            self.note_change(statement);
             return Ok(None);
         }
-        let parsed =
-            Parser::new(&ShoalDialect).try_with_sql(&statement.sql).and_then(|mut parser| parser.parse_statement());
+        let parsed = parse_one(&statement.sql);
+        let is_table = matches!(parsed, Ok(Statement::CreateTable(_)));
         let (name, query, replaces, may_be_there) = match parsed {
             Ok(Statement::CreateView(CreateView { name, query, or_replace, if_not_exists, .. })) => {
                 (name, Some(query), or_replace, if_not_exists)
@@ -43,9 +53,13 @@ impl NamedQueries {
                     let name = plain(&name.to_string());
                     let before = self.all.len();
                     self.all.retain(|(known, _)| *known != name);
+                    self.changed_since.remove(&name);
                     if self.all.len() == before && !if_exists {
                         let what = format!("this script has named nothing {name}");
-                        return Err(Error::not_found(what, "objects of the mesh are removed with: shoal rm"));
+                        return Err(Error::not_found(
+                            what,
+                            "a stored table has a schema in its name, as in shop.orders; objects are removed with: shoal rm",
+                        ));
                     }
                 }
                 return Ok(Some(Named::Dropped));
@@ -71,8 +85,56 @@ impl NamedQueries {
         // Formatting the query puts it on one line and drops its comments.
         let whole = self.within(&ScriptStatement { sql: text(&query), line: 1 });
         self.all.retain(|(known, _)| *known != name);
+        self.changed_since.remove(&name);
+        self.changed_since.extend(is_table.then(|| (name.clone(), None)));
         self.all.push((name, whole.sql.trim().to_owned()));
         Ok(Some(Named::Query(ScriptStatement { sql: format!("DESCRIBE {}", whole.sql.trim()), line: statement.line })))
+    }
+
+    /// Notes the named queries whose rows a statement is about to change.
+    fn note_change(&mut self, statement: &ScriptStatement) {
+        let Ok(Some(TableStatement { name: table, action })) =
+            parse_table_statement(&statement.sql, &Parameters::default())
+        else {
+            return;
+        };
+        use TableAction::{ChangeRows, CreateTable, Drop, Insert};
+        if !matches!(action, ChangeRows(_) | CreateTable(_) | Drop { .. } | Insert(_)) {
+            return;
+        }
+        let is_it =
+            |read: &String| read.trim_end_matches('/') == table.folder || read.replacen('.', "/", 1) == table.folder;
+        for (name, query) in &self.all {
+            if let Some(changed) = self.changed_since.get_mut(name)
+                && !query.contains(AS_OF_ARGUMENT)
+                && tables_of(query).iter().any(is_it)
+            {
+                *changed = Some(table.clone());
+            }
+        }
+    }
+
+    /// A named table would seem to be a copy, and show the rows after the change.
+    fn refuse_outdated(&self, statement: &ScriptStatement) -> Result<()> {
+        if self.changed_since.values().all(Option::is_none) {
+            return Ok(());
+        }
+        let read = match (statement.export(), parse_one(&statement.sql)) {
+            (Ok(Some(export)), _) => tables_of(&export.query.sql),
+            (_, Ok(Statement::CreateTable(CreateTable { query: Some(query), .. }))) if statement.names_query() => {
+                tables_of(&text(&query))
+            }
+            _ => tables_of(&statement.sql),
+        };
+        for name in read {
+            if let Some(Some(table)) = self.changed_since.get(&name.to_lowercase()) {
+                return Err(Error::invalid(
+                    format!("{name} is a query of {table} and no copy, and this script has changed {table} since"),
+                    format!("store a copy by a name with a schema; earlier rows are in {table} VERSION AS OF n"),
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Adds the named queries that a statement uses as a WITH clause.
@@ -133,6 +195,10 @@ pub enum Named {
 /// Keywords that may precede a query.
 const ABOUT: [&str; 7] = ["EXPLAIN", "ANALYZE", "VERBOSE", "SUMMARIZE", "DESCRIBE", "DESC", "TABLE"];
 
+fn parse_one(sql: &str) -> Result<Statement, ParserError> {
+    Parser::new(&ShoalDialect).with_tokens_with_locations(tokenize(sql, &Parameters::default())?).parse_statement()
+}
+
 /// Strips the quotes from a name and lowercases it.
 fn plain(name: &str) -> String {
     name.trim_matches('"').to_lowercase()
@@ -166,6 +232,21 @@ mod tests {
         let sql = last.unwrap();
         let lines = sql.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
         Ok(lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n"))
+    }
+
+    #[test]
+    fn a_named_table_is_not_taken_for_a_copy_of_a_table_that_has_changed() {
+        let script = |query: &str, word: &str| {
+            last(&format!(
+                "CREATE {word} kept AS {query}; DELETE FROM shop.t WHERE id IN (FROM kept); INSERT INTO shop.t FROM kept"
+            ))
+        };
+        assert!(script("FROM shop.t", "TABLE").unwrap_err().to_string().contains("no copy"));
+        assert!(script("FROM shop.t", "VIEW").is_ok() && script("FROM shop.t VERSION AS OF 1", "TABLE").is_ok());
+        assert_eq!(
+            script("FROM shop.u", "TABLE").unwrap(),
+            "WITH \"kept\" AS (FROM shop.u) INSERT INTO shop.t FROM kept"
+        );
     }
 
     #[test]

@@ -1,0 +1,129 @@
+//! Maps the names of stored tables to folders.
+//!
+//! | name | folder |
+//! |---|---|
+//! | `shop.orders`, `shoal.shop.orders` | `shop/orders` |
+//! | `'lake/2026/orders/'` | `lake/2026/orders` |
+
+use std::fmt;
+
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
+use shoal_types::{Error, Result};
+
+/// The name of the only catalog, which a three-part name begins with.
+pub const CATALOG: &str = "shoal";
+
+/// The schema whose tables describe all others.
+pub const INFORMATION_SCHEMA: &str = "information_schema";
+
+/// The table, view or schema that a statement changes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableName {
+    /// Where it is kept, without a trailing slash.
+    pub folder: String,
+    /// The name for messages and answers.
+    pub shown: String,
+}
+
+impl TableName {
+    /// Checks the name of a table or view. A bare name is refused: in a script it means a named query.
+    pub(crate) fn of(name: &ObjectName) -> Result<Self> {
+        let path = normalized_path(name);
+        if is_bare(name) {
+            let bare = path.concat();
+            return Err(Error::invalid(
+                format!("{bare} has no schema, and a stored table needs one"),
+                format!("write SCHEMA.{bare}, where the schema is a bucket or a folder here; or a path in quotes"),
+            ));
+        }
+        let refuse = |why: &str| Err(Error::invalid(format!("{name} cannot be written: {why}"), NAMES));
+        let Some(folder) = table_folder(&path) else { return refuse("it is not the name of one folder") };
+        if folder.split('/').next() == Some(INFORMATION_SCHEMA) {
+            return refuse("information_schema only describes other tables");
+        }
+        if path.len() > 1 && folder.split('/').any(|part| part.starts_with(['_', '.'])) {
+            return refuse("a name that begins with _ or . would be hidden");
+        }
+        Ok(Self::of_folder(&folder))
+    }
+
+    /// Checks the name of a schema.
+    pub(crate) fn of_schema(name: &ObjectName) -> Result<Self> {
+        match &normalized_path(name)[..] {
+            [schema] if is_plain(schema) && !schema.starts_with(['_', '.']) && schema != INFORMATION_SCHEMA => {
+                Ok(Self { folder: schema.clone(), shown: schema.clone() })
+            }
+            _ => Err(Error::invalid(format!("{name} cannot be the name of a schema"), NAMES)),
+        }
+    }
+
+    /// Returns the name of what is in `folder`: `schema.table` if it can have one, or else the path.
+    pub fn of_folder(folder: &str) -> Self {
+        let shown = match folder.split_once('/') {
+            Some((schema, table)) if is_plain(schema) && is_plain(table) => {
+                format!("{}.{}", quoted_name(schema), quoted_name(table))
+            }
+            _ => format!("{folder}/"),
+        };
+        Self { folder: folder.to_owned(), shown }
+    }
+
+    /// Returns the name as a statement would write it.
+    pub fn as_sql(&self) -> String {
+        if self.shown.ends_with('/') { quoted_text(&self.shown) } else { self.shown.clone() }
+    }
+}
+
+/// Quotes a name for people to copy into a statement, if it needs that.
+pub fn quoted_name(name: &str) -> String {
+    let is_word = name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+        && !["primary", "unique", "check", "foreign", "constraint", "key", "index"].contains(&name);
+    if is_word { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
+}
+
+/// Quotes a text for people to copy into a statement.
+pub fn quoted_text(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+impl fmt::Display for TableName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.shown)
+    }
+}
+
+const NAMES: &str = "a table is SCHEMA.TABLE, as in shop.orders, or a folder in quotes, as in 'lake/orders/'";
+
+/// Returns the folder in which a table of this name would be; `None` for a glob or a URL.
+pub fn table_folder(path: &[String]) -> Option<String> {
+    match path {
+        [folder] => {
+            let folder = folder.trim_start_matches("shoal://").trim_end_matches('/');
+            let is_one = !folder.is_empty() && !folder.contains(['*', '?', '\0']) && !folder.contains("://");
+            is_one.then(|| folder.to_owned())
+        }
+        [schema, table] => (is_plain(schema) && is_plain(table)).then(|| format!("{schema}/{table}")),
+        [catalog, rest @ ..] if catalog == CATALOG && rest.len() == 2 => table_folder(rest),
+        _ => None,
+    }
+}
+
+fn is_plain(part: &str) -> bool {
+    !matches!(part, "" | "." | "..") && !part.contains(['/', '*', '?']) && !part.contains(char::is_control)
+}
+
+/// Whether a name has neither a schema nor the look of a path.
+pub(crate) fn is_bare(name: &ObjectName) -> bool {
+    let [part] = &name.0[..] else { return false };
+    part.as_ident().is_some_and(|part| part.quote_style != Some('\'') && !part.value.contains('/'))
+}
+
+/// Returns the parts of a name as the planner compares them.
+pub(crate) fn normalized_path(name: &ObjectName) -> Vec<String> {
+    name.0.iter().filter_map(|part| part.as_ident()).map(normalized).collect()
+}
+
+fn normalized(part: &Ident) -> String {
+    if part.quote_style.is_some() { part.value.clone() } else { part.value.to_ascii_lowercase() }
+}

@@ -1,0 +1,187 @@
+//! Statements that write, define or maintain stored tables and views.
+//!
+//! Their rows come from ordinary queries, which this module builds as trees. The engine plans
+//! those like any other, and puts a writer on top.
+
+mod definitions;
+mod new_values;
+mod parser;
+mod row_change;
+mod row_queries;
+#[cfg(test)]
+mod tests;
+mod tree;
+
+use std::collections::BTreeMap;
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{self, ColumnDef, Query};
+use serde::{Deserialize, Serialize};
+use shoal_types::{Error, Result};
+
+pub(crate) use self::parser::is_for_script;
+pub use self::parser::parse_table_statement;
+pub use self::row_change::RowChange;
+pub use self::row_queries::{RowAction, TARGET_TABLE};
+pub(crate) use self::tree::{alias, call, cast, derived_table, select, text};
+use crate::statement::check_query;
+use crate::table_name::TableName;
+
+/// A statement about a stored table, a view or a schema.
+#[derive(Debug, Clone, PartialEq)]
+pub struct TableStatement {
+    pub name: TableName,
+    pub action: TableAction,
+}
+
+/// What a [`TableStatement`] does.
+#[derive(Debug, Clone, PartialEq)]
+pub enum TableAction {
+    CreateTable(Box<CreateTable>),
+    CreateView(Box<CreateView>),
+    CreateSchema {
+        if_not_exists: bool,
+    },
+    Insert(Box<Insert>),
+    /// DELETE, TRUNCATE, UPDATE and MERGE.
+    ChangeRows(Box<RowChange>),
+    AddColumns {
+        columns: Columns,
+        if_not_exists: bool,
+    },
+    /// COMMENT ON. `None` as the text removes the comment.
+    Comment {
+        column: Option<String>,
+        text: Option<String>,
+    },
+    Drop {
+        kind: DropKind,
+        if_exists: bool,
+    },
+    Optimize,
+    Vacuum {
+        retain_hours: Option<u64>,
+        is_dry_run: bool,
+    },
+    History {
+        limit: Option<u64>,
+    },
+    ShowCreate,
+    /// COPY to plain files. The statement's name is their folder, or the one file.
+    Copy(Box<CopyTo>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DropKind {
+    Table,
+    View,
+    Schema,
+}
+
+/// What a CREATE does if the name is taken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IfExists {
+    Fail,
+    Replace,
+    Keep,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct CreateTable {
+    pub if_exists: IfExists,
+    pub columns: Option<Columns>,
+    pub partition_columns: Vec<String>,
+    pub comment: Option<String>,
+    pub properties: BTreeMap<String, String>,
+    query: Option<Box<Query>>,
+}
+
+impl CreateTable {
+    pub fn has_query(&self) -> bool {
+        self.query.is_some()
+    }
+}
+
+/// CREATE VIEW, or CREATE EXTERNAL TABLE: a view of files with their options.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CreateView {
+    pub if_exists: IfExists,
+    pub is_external: bool,
+    pub comment: Option<String>,
+    pub(crate) query: Box<Query>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Insert {
+    pub overwrites: bool,
+    pub columns: InsertColumns,
+    query: Box<Query>,
+}
+
+/// How the columns of an INSERT's query meet those of the table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InsertColumns {
+    ByPosition,
+    ByName,
+    Listed(Vec<String>),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct CopyTo {
+    /// Whether the target was written with a trailing slash.
+    pub is_folder: bool,
+    /// Each option in lowercase, with its values.
+    pub options: BTreeMap<String, Vec<String>>,
+    query: Box<Query>,
+}
+
+/// Declared columns. [`QueryPart::Columns`] gives their names and types.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Columns {
+    pub is_nullable: Vec<bool>,
+    pub comments: Vec<Option<String>>,
+    definitions: Vec<ColumnDef>,
+}
+
+/// One of the queries that a statement runs. The same statement and part give the same query on every peer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QueryPart {
+    /// The rows that it writes, or that its view has.
+    Rows,
+    /// A row of NULLs with the declared columns.
+    Columns,
+    /// For each file of [`TARGET_TABLE`] in which rows match: its index, the rows that match, and their matches.
+    TouchedFiles,
+    /// The rows of [`TARGET_TABLE`], which has these columns, as the statement leaves them; then a [`RowAction`].
+    ChangedRows(Vec<String>),
+}
+
+impl TableStatement {
+    /// Builds one of the statement's queries.
+    pub fn query(&self, part: &QueryPart) -> Result<Statement> {
+        let query = match (&self.action, part) {
+            (TableAction::CreateTable(create), QueryPart::Rows) => create.query.clone(),
+            (TableAction::CreateTable(create), QueryPart::Columns) => create.columns.as_ref().map(Columns::query),
+            (TableAction::AddColumns { columns, .. }, QueryPart::Columns) => Some(columns.query()),
+            (TableAction::CreateView(view), QueryPart::Rows) => Some(view.query.clone()),
+            (TableAction::Insert(insert), QueryPart::Rows) => Some(insert.query.clone()),
+            (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),
+            (TableAction::Optimize, QueryPart::Rows) => Some(row_queries::all_rows()),
+            (TableAction::ChangeRows(change), QueryPart::TouchedFiles) => Some(change.touched_files()),
+            (TableAction::ChangeRows(change), QueryPart::ChangedRows(columns)) => Some(change.changed_rows(columns)?),
+            _ => None,
+        };
+        let query = query.ok_or_else(|| Error::bug(format!("a statement about {} has no {part:?}", self.name)))?;
+        check_query(Statement::Statement(Box::new(ast::Statement::Query(query))))
+    }
+
+    /// Returns a query that names every table that the statement reads, if it reads any.
+    pub(crate) fn reading_query(&self) -> Option<Statement> {
+        match &self.action {
+            TableAction::ChangeRows(change) => {
+                check_query(Statement::Statement(Box::new(ast::Statement::Query(change.all_expressions())))).ok()
+            }
+            _ => self.query(&QueryPart::Rows).ok(),
+        }
+    }
+}

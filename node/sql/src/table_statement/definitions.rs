@@ -1,0 +1,249 @@
+//! Parses CREATE, ALTER and COMMENT.
+
+use std::collections::BTreeMap;
+
+use datafusion::sql::sqlparser::ast::{
+    ColumnDef, ColumnOption, Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, Query,
+    TableAlias, TableAliasColumnDef,
+};
+use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::parser::{Parsed, StatementParser, refuse, values_of};
+use super::tree::{alias, all_of, alone, argument, cast, derived_table, named, select, table, text};
+use super::{Columns, CreateTable, CreateView, IfExists, TableAction};
+use crate::table_name::TableName;
+
+const CONSTRAINTS: &str = "a column can have NOT NULL and COMMENT; keep keys unique with MERGE";
+
+impl StatementParser {
+    pub(super) fn create(&mut self) -> Parsed<(TableName, TableAction)> {
+        let replaces = self.take("OR REPLACE");
+        if self.take("MATERIALIZED VIEW") {
+            let hint =
+                "store the rows with CREATE OR REPLACE TABLE shop.t AS SELECT …, and run that again to refresh them";
+            return refuse("CREATE MATERIALIZED VIEW is not supported", hint);
+        }
+        let Some(kind) = ["TABLE", "VIEW", "EXTERNAL TABLE", "SCHEMA"].into_iter().find(|kind| self.take(kind)) else {
+            let what = format!("CREATE {} is not supported", self.inner.peek_token().to_string().to_uppercase());
+            return refuse(what, "there are CREATE TABLE, VIEW, EXTERNAL TABLE and SCHEMA");
+        };
+        let if_exists = match (replaces, self.take("IF NOT EXISTS")) {
+            (true, true) => return refuse("OR REPLACE and IF NOT EXISTS contradict each other", "leave one out"),
+            (true, false) => IfExists::Replace,
+            (false, true) => IfExists::Keep,
+            (false, false) => IfExists::Fail,
+        };
+        let name = self.inner.parse_object_name(false)?;
+        if kind == "SCHEMA" {
+            let action = TableAction::CreateSchema { if_not_exists: if_exists != IfExists::Fail };
+            return Ok((TableName::of_schema(&name)?, action));
+        }
+        let name = TableName::of(&name)?;
+        let action = match kind {
+            "TABLE" => TableAction::CreateTable(Box::new(self.table_definition(if_exists)?)),
+            "VIEW" => TableAction::CreateView(Box::new(self.view_definition(if_exists)?)),
+            _ => TableAction::CreateView(Box::new(self.external_table_definition(if_exists)?)),
+        };
+        Ok((name, action))
+    }
+
+    fn table_definition(&mut self, if_exists: IfExists) -> Parsed<CreateTable> {
+        let columns = self.optional_columns()?;
+        let (mut partition_columns, mut comment, mut properties) = (Vec::new(), None, BTreeMap::new());
+        loop {
+            if self.take("USING") {
+                if !self.take("DELTA") {
+                    let hint = "CREATE EXTERNAL TABLE names files of other formats, and COPY writes them";
+                    return refuse("a table that Shoal writes is a Delta table", hint);
+                }
+            } else if self.take("PARTITIONED BY") || self.take("PARTITION BY") {
+                partition_columns =
+                    values_of(self.inner.parse_parenthesized_column_list(IsOptional::Mandatory, false)?);
+            } else if self.take("COMMENT") {
+                comment = Some(self.inner.parse_literal_string()?);
+            } else if self.take("TBLPROPERTIES") {
+                properties = self.properties()?;
+            } else if self.take("LOCATION") {
+                return refuse("a table has no LOCATION", "its name is its place: CREATE TABLE 'lake/orders/' …");
+            } else {
+                break;
+            }
+        }
+        let query = if self.take("AS") { Some(self.query()?) } else { None };
+        if columns.is_none() && query.is_none() {
+            self.expect("AS")?;
+        }
+        Ok(CreateTable { if_exists, columns, partition_columns, comment, properties, query })
+    }
+
+    /// `('key' = 'value', …)`.
+    fn properties(&mut self) -> Parsed<BTreeMap<String, String>> {
+        self.inner.expect_token(&Token::LParen)?;
+        let properties = self.inner.parse_comma_separated(|parser| {
+            let key = parser.parse_object_name(false)?;
+            let key: Vec<&str> =
+                key.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
+            parser.expect_token(&Token::Eq)?;
+            let value = parser.parse_value()?.value;
+            Ok((key.join("."), value.clone().into_string().unwrap_or_else(|| value.to_string())))
+        })?;
+        self.inner.expect_token(&Token::RParen)?;
+        Ok(properties.into_iter().collect())
+    }
+
+    fn view_definition(&mut self, if_exists: IfExists) -> Parsed<CreateView> {
+        let names = self.inner.parse_parenthesized_column_list(IsOptional::Optional, false)?;
+        let comment = self.optional_comment()?;
+        self.expect("AS")?;
+        let mut query = self.query()?;
+        if !names.is_empty() {
+            let columns = names.into_iter().map(|name| TableAliasColumnDef { name, data_type: None }).collect();
+            query = all_of(derived_table(query, TableAlias { columns, ..alias(Ident::new("view")) }), None);
+        }
+        Ok(CreateView { if_exists, is_external: false, comment, query })
+    }
+
+    fn external_table_definition(&mut self, if_exists: IfExists) -> Parsed<CreateView> {
+        let columns = self.optional_columns()?;
+        if columns.as_ref().is_some_and(|columns| columns.is_nullable.contains(&false)) {
+            return refuse("an external table cannot promise NOT NULL", "leave it out: others write its files");
+        }
+        let (mut format, mut location, mut options, mut comment) = (None, None, Vec::new(), None);
+        loop {
+            if self.take("STORED AS") || self.take("USING") {
+                format = Some(self.inner.parse_identifier()?.value.to_ascii_lowercase());
+            } else if self.take("LOCATION") {
+                location = Some(self.inner.parse_literal_string()?);
+            } else if self.take("OPTIONS") {
+                options = self.reader_options()?;
+            } else if let Some(text) = self.optional_comment()? {
+                comment = Some(text);
+            } else {
+                break;
+            }
+        }
+        let Some(location) = location else { return refuse("an external table needs a LOCATION", EXTERNAL) };
+        let files = match format {
+            Some(format) if ["csv", "parquet", "json", "avro", "xlsx"].contains(&format.as_str()) => {
+                let arguments = [argument(text(Some(&location)))].into_iter().chain(options).collect();
+                table(ObjectName::from(vec![Ident::new(format!("read_{format}"))]), Some(arguments), None)
+            }
+            Some(format) if format != "delta" => return refuse(format!("no table is STORED AS {format}"), EXTERNAL),
+            _ if !options.is_empty() => return refuse("OPTIONS need the format whose options they are", EXTERNAL),
+            _ => table(ObjectName::from(vec![Ident::with_quote('\'', location)]), None, None),
+        };
+        let query = match columns {
+            Some(columns) => {
+                let typed = |column: &ColumnDef| {
+                    named(cast(Expr::Identifier(column.name.clone()), column.data_type.clone()), &column.name.value)
+                };
+                select(columns.definitions.iter().map(typed).collect(), vec![alone(files)], None, Vec::new())
+            }
+            None => all_of(files, None),
+        };
+        Ok(CreateView { if_exists, is_external: true, comment, query })
+    }
+
+    /// `(delim => ';', header = false, 'quote' '"')`.
+    fn reader_options(&mut self) -> Parsed<Vec<FunctionArg>> {
+        self.inner.expect_token(&Token::LParen)?;
+        let options = self.inner.parse_comma_separated(|parser| {
+            let name = Ident::new(parser.parse_identifier()?.value);
+            let _ = parser.consume_token(&Token::RArrow) || parser.consume_token(&Token::Eq);
+            let arg = FunctionArgExpr::Expr(parser.parse_expr()?);
+            Ok(FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow })
+        })?;
+        self.inner.expect_token(&Token::RParen)?;
+        Ok(options)
+    }
+
+    pub(super) fn alter(&mut self) -> Parsed<(TableName, TableAction)> {
+        const HINT: &str = "for other changes: CREATE OR REPLACE TABLE shop.t AS SELECT … FROM shop.t";
+        if !self.take("TABLE") {
+            return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");
+        }
+        let name = self.table_name()?;
+        if !self.take("ADD") {
+            return refuse("ALTER TABLE can only ADD COLUMN", HINT);
+        }
+        let _ = self.take("COLUMN") || self.take("COLUMNS");
+        let if_not_exists = self.take("IF NOT EXISTS");
+        let columns = match self.optional_columns()? {
+            Some(columns) => columns,
+            None => Columns::of(vec![self.column_definition()?])?,
+        };
+        Ok((name, TableAction::AddColumns { columns, if_not_exists }))
+    }
+
+    pub(super) fn comment(&mut self) -> Parsed<(TableName, TableAction)> {
+        self.expect("ON")?;
+        let is_column = self.take("COLUMN");
+        if !is_column && !self.take("VIEW") {
+            self.expect("TABLE")?;
+        }
+        let mut name = self.inner.parse_object_name(false)?;
+        let column = if is_column { name.0.pop().and_then(|part| Some(part.as_ident()?.value.clone())) } else { None };
+        self.expect("IS")?;
+        let text = if self.take("NULL") { None } else { Some(self.inner.parse_literal_string()?) };
+        Ok((TableName::of(&name)?, TableAction::Comment { column, text }))
+    }
+
+    fn optional_comment(&mut self) -> Parsed<Option<String>> {
+        Ok(if self.take("COMMENT") { Some(self.inner.parse_literal_string()?) } else { None })
+    }
+
+    fn optional_columns(&mut self) -> Parsed<Option<Columns>> {
+        if !self.inner.consume_token(&Token::LParen) {
+            return Ok(None);
+        }
+        let mut definitions = vec![self.column_definition()?];
+        while self.inner.consume_token(&Token::Comma) && self.inner.peek_token() != Token::RParen {
+            definitions.push(self.column_definition()?);
+        }
+        self.inner.expect_token(&Token::RParen)?;
+        Ok(Some(Columns::of(definitions)?))
+    }
+
+    fn column_definition(&mut self) -> Parsed<ColumnDef> {
+        if let Some(Some(constraint)) =
+            self.inner.maybe_parse(|parser: &mut Parser| parser.parse_optional_table_constraint())?
+        {
+            return refuse(format!("{constraint} is not supported"), CONSTRAINTS);
+        }
+        Ok(self.inner.parse_column_def()?)
+    }
+}
+
+const EXTERNAL: &str = "for example: CREATE EXTERNAL TABLE raw.orders STORED AS CSV LOCATION 'raw/orders/*.csv' \
+                        OPTIONS (delim => ';'); the formats are CSV, PARQUET, JSON, AVRO and XLSX";
+
+impl Columns {
+    fn of(definitions: Vec<ColumnDef>) -> Parsed<Self> {
+        let (mut is_nullable, mut comments) = (Vec::new(), Vec::new());
+        for (at, definition) in definitions.iter().enumerate() {
+            let name = &definition.name.value;
+            if definitions[..at].iter().any(|earlier| earlier.name.value.eq_ignore_ascii_case(name)) {
+                return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
+            }
+            let (mut nullable, mut comment) = (true, None);
+            for option in &definition.options {
+                match &option.option {
+                    ColumnOption::Null => nullable = true,
+                    ColumnOption::NotNull => nullable = false,
+                    ColumnOption::Comment(text) => comment = Some(text.clone()),
+                    other => return refuse(format!("{other} is not supported, on the column {name}"), CONSTRAINTS),
+                }
+            }
+            is_nullable.push(nullable);
+            comments.push(comment);
+        }
+        Ok(Self { is_nullable, comments, definitions })
+    }
+
+    /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
+    pub(super) fn query(&self) -> Box<Query> {
+        let typed = |column: &ColumnDef| named(cast(text(None), column.data_type.clone()), &column.name.value);
+        select(self.definitions.iter().map(typed).collect(), Vec::new(), None, Vec::new())
+    }
+}

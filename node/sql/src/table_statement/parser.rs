@@ -1,0 +1,316 @@
+//! Parses the statements about tables, with sqlparser's parts for names, expressions and queries.
+//!
+//! sqlparser's own statements accept the clauses of twenty dialects. This grammar takes only those
+//! that have an effect, so any other is a syntax error.
+
+use std::collections::BTreeMap;
+
+use datafusion::common::DataFusionError;
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Query, SetExpr, With};
+use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use shoal_arrow::error::syntax_error;
+use shoal_types::{Error, Result};
+
+use super::new_values::prepare_values;
+use super::tree::{all_of, table, under};
+use super::{CopyTo, DropKind, Insert, InsertColumns, TableAction, TableStatement};
+use crate::dialect::ShoalDialect;
+use crate::parameters::Parameters;
+use crate::script::leading_words;
+use crate::shorthand::parse_with_shorthand;
+use crate::statement::{NESTING_MAX, check_length, tokenize};
+use crate::table_name::{TableName, is_bare};
+
+const VERBS: [&str; 12] = [
+    "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
+    "COPY",
+];
+
+/// Why a statement is not taken.
+pub(super) enum Fault {
+    Syntax(ParserError),
+    Refused(Error),
+}
+
+impl From<ParserError> for Fault {
+    fn from(error: ParserError) -> Self {
+        Self::Syntax(error)
+    }
+}
+
+impl From<Error> for Fault {
+    fn from(error: Error) -> Self {
+        Self::Refused(error)
+    }
+}
+
+pub(super) type Parsed<T> = Result<T, Fault>;
+
+pub(super) fn refuse<T>(what: impl Into<String>, hint: &str) -> Parsed<T> {
+    Err(Fault::Refused(Error::invalid(what, hint)))
+}
+
+/// Parses a statement about a table; returns `None` for a query or any other statement.
+pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Option<TableStatement>> {
+    let is_candidate = |word: &str| VERBS.contains(&word) || ["WITH", "DESCRIBE", "DESC", "SHOW"].contains(&word);
+    if !leading_words(sql, 1).first().is_some_and(|(word, _)| is_candidate(word)) {
+        return Ok(None);
+    }
+    check_length(sql)?;
+    let parse = |sql: &str| {
+        let tokens = tokenize(sql, parameters)?;
+        if !is_about_table(&tokens) {
+            return Ok(Ok(None));
+        }
+        match StatementParser::new(tokens).statement() {
+            Ok(statement) => Ok(Ok(Some(statement))),
+            Err(Fault::Refused(error)) => Ok(Err(error)),
+            Err(Fault::Syntax(error)) => Err(DataFusionError::from(error)),
+        }
+    };
+    parse_with_shorthand(sql, parse).map_err(|(error, text)| syntax_error(&error, &text))?
+}
+
+/// Whether a CREATE or DROP is about a bare name, which lasts for a script only.
+pub(crate) fn is_for_script(sql: &str) -> bool {
+    const BEFORE_NAME: [&str; 10] =
+        ["CREATE", "DROP", "OR", "REPLACE", "TEMP", "TEMPORARY", "TABLE", "VIEW", "IF NOT EXISTS", "IF EXISTS"];
+    let Ok(tokens) = tokenize(sql, &Parameters::default()) else { return false };
+    let mut parser = StatementParser::new(tokens);
+    let words: Vec<&str> = BEFORE_NAME.into_iter().filter(|words| parser.take(words)).collect();
+    let has = |one: &str, other: &str| words.contains(&one) || words.contains(&other);
+    has("CREATE", "DROP")
+        && has("TABLE", "VIEW")
+        && (has("TEMP", "TEMPORARY") || parser.inner.parse_object_name(false).is_ok_and(|name| is_bare(&name)))
+}
+
+fn is_about_table(tokens: &[TokenWithSpan]) -> bool {
+    let mut tokens = tokens.iter().map(|token| &token.token).filter(|token| !matches!(token, Token::Whitespace(_)));
+    let is_verb = |token: &Token| VERBS.iter().any(|verb| is_word(token, verb));
+    match (tokens.next(), tokens.next(), tokens.clone().next()) {
+        (Some(first), ..) if is_verb(first) => true,
+        (Some(first), Some(second), _) if is_word(first, "SHOW") => is_word(second, "CREATE"),
+        (Some(first), ..) if is_word(first, "WITH") => {
+            // The statement begins behind the first parenthesis that ends a named query and has no comma after it.
+            let (mut depth, mut is_behind) = (0usize, false);
+            for token in tokens {
+                if is_behind && *token != Token::Comma && !is_word(token, "AS") {
+                    return is_verb(token);
+                }
+                depth =
+                    (depth + usize::from(*token == Token::LParen)).saturating_sub(usize::from(*token == Token::RParen));
+                is_behind = depth == 0 && *token == Token::RParen;
+            }
+            false
+        }
+        (Some(_), Some(second), Some(Token::Word(_) | Token::SingleQuotedString(_))) => is_word(second, "HISTORY"),
+        _ => false,
+    }
+}
+
+fn is_word(token: &Token, word: &str) -> bool {
+    matches!(token, Token::Word(found) if found.quote_style.is_none() && found.value.eq_ignore_ascii_case(word))
+}
+
+pub(super) struct StatementParser {
+    pub(super) inner: Parser<'static>,
+    /// The named queries before the statement.
+    pub(super) with: Option<With>,
+}
+
+impl StatementParser {
+    fn new(tokens: Vec<TokenWithSpan>) -> Self {
+        let parser = Parser::new(&ShoalDialect).with_recursion_limit(NESTING_MAX);
+        Self { inner: parser.with_tokens_with_locations(tokens), with: None }
+    }
+
+    fn statement(&mut self) -> Parsed<TableStatement> {
+        if self.take("WITH") {
+            let recursive = self.take("RECURSIVE");
+            let cte_tables = self.inner.parse_comma_separated(Parser::parse_cte)?;
+            self.with = Some(With { with_token: AttachedToken::empty(), recursive, cte_tables });
+        }
+        let (name, action) = match self.inner.next_token().token.to_string().to_ascii_uppercase().as_str() {
+            "CREATE" => self.create()?,
+            "INSERT" => self.insert()?,
+            "DELETE" => self.delete()?,
+            "TRUNCATE" => self.truncate()?,
+            "UPDATE" => self.update()?,
+            "MERGE" => self.merge()?,
+            "ALTER" => self.alter()?,
+            "COMMENT" => self.comment()?,
+            "DROP" => self.drop()?,
+            "OPTIMIZE" => (self.table_name()?, TableAction::Optimize),
+            "VACUUM" => self.vacuum()?,
+            "COPY" => self.copy()?,
+            "SHOW" => {
+                self.expect("CREATE")?;
+                self.take("VIEW");
+                (self.table_name()?, TableAction::ShowCreate)
+            }
+            _ => {
+                self.expect("HISTORY")?;
+                (self.table_name()?, TableAction::History { limit: self.number_after("LIMIT")? })
+            }
+        };
+        self.end()?;
+        Ok(TableStatement { name, action })
+    }
+
+    fn end(&mut self) -> Parsed<()> {
+        if self.take("ON CONFLICT") || self.take("ON DUPLICATE") {
+            return refuse(
+                "INSERT has no ON CONFLICT: tables have no keys",
+                "use MERGE INTO … WHEN MATCHED THEN UPDATE",
+            );
+        }
+        if self.take("RETURNING") {
+            return refuse("RETURNING is not supported", "the statement answers with the numbers of its rows");
+        }
+        let mut is_ended = false;
+        while self.inner.consume_token(&Token::SemiColon) {
+            is_ended = true;
+        }
+        match self.inner.peek_token() {
+            end if end.token == Token::EOF => Ok(()),
+            _ if is_ended => refuse("there is more than one statement", "send them one by one, as shoal sql does"),
+            found => Ok(self.inner.expected("end of statement", found)?),
+        }
+    }
+
+    fn insert(&mut self) -> Parsed<(TableName, TableAction)> {
+        let overwrites = self.take("OVERWRITE");
+        if !self.take("INTO") && !overwrites {
+            self.expect("INTO")?;
+        }
+        let name = self.table_name()?;
+        let listed =
+            self.inner.maybe_parse(|parser| parser.parse_parenthesized_column_list(IsOptional::Mandatory, false))?;
+        let columns = match listed {
+            Some(listed) => InsertColumns::Listed(values_of(listed)),
+            None if self.take("BY NAME") => InsertColumns::ByName,
+            None => {
+                self.take("BY POSITION");
+                InsertColumns::ByPosition
+            }
+        };
+        let mut query = self.query()?;
+        if let SetExpr::Values(values) = query.body.as_mut() {
+            for at in 0..values.rows.first().map_or(0, |row| row.len()) {
+                prepare_values(values.rows.iter_mut().filter_map(|row| row.get_mut(at)).collect());
+            }
+        }
+        Ok((name, TableAction::Insert(Box::new(Insert { overwrites, columns, query }))))
+    }
+
+    fn drop(&mut self) -> Parsed<(TableName, TableAction)> {
+        let kinds = [("TABLE", DropKind::Table), ("VIEW", DropKind::View), ("SCHEMA", DropKind::Schema)];
+        let Some((_, kind)) = kinds.into_iter().find(|(word, _)| self.take(word)) else {
+            return refuse(
+                format!("DROP {} is not supported", self.inner.peek_token()),
+                "a TABLE, VIEW or SCHEMA can be",
+            );
+        };
+        let if_exists = self.take("IF EXISTS");
+        let name = self.inner.parse_object_name(false)?;
+        let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { TableName::of(&name)? };
+        Ok((name, TableAction::Drop { kind, if_exists }))
+    }
+
+    fn vacuum(&mut self) -> Parsed<(TableName, TableAction)> {
+        let name = self.table_name()?;
+        let mut retain_hours = self.number_after("RETAIN")?;
+        if let Some(count) = &mut retain_hours {
+            if self.take("DAYS") || self.take("DAY") {
+                *count = count.saturating_mul(24);
+            } else if !self.take("HOUR") {
+                self.expect("HOURS")?;
+            }
+        }
+        Ok((name, TableAction::Vacuum { retain_hours, is_dry_run: self.take("DRY RUN") }))
+    }
+
+    fn copy(&mut self) -> Parsed<(TableName, TableAction)> {
+        let query = match self.inner.consume_token(&Token::LParen) {
+            true => {
+                let query = self.query()?;
+                self.inner.expect_token(&Token::RParen)?;
+                query
+            }
+            false => {
+                let all = all_of(table(self.inner.parse_object_name(false)?, None, None), None);
+                under(self.with.as_ref(), all)
+            }
+        };
+        if self.take("FROM") {
+            return refuse("COPY … FROM is not supported", "use INSERT INTO shop.orders SELECT * FROM 'orders.csv'");
+        }
+        self.expect("TO")?;
+        let target = self.inner.parse_literal_string()?;
+        let is_folder = target.ends_with('/');
+        let name = TableName::of(&ObjectName::from(vec![Ident::with_quote('\'', target)]))?;
+        self.take("WITH");
+        let options = self.copy_options()?;
+        Ok((name, TableAction::Copy(Box::new(CopyTo { is_folder, options, query }))))
+    }
+
+    /// `(FORMAT csv, HEADER, PARTITION_BY (a, b))`.
+    fn copy_options(&mut self) -> Parsed<BTreeMap<String, Vec<String>>> {
+        if !self.inner.consume_token(&Token::LParen) {
+            return Ok(BTreeMap::new());
+        }
+        let value = |parser: &mut Parser| match parser.peek_token().token {
+            Token::Number(..) => parser.parse_literal_uint().map(|number| number.to_string()),
+            _ => parser.parse_identifier().map(|value| value.value),
+        };
+        let options = self.inner.parse_comma_separated(|parser| {
+            let name = parser.parse_identifier()?.value.to_ascii_lowercase();
+            let _ = parser.consume_token(&Token::Eq);
+            let values = match parser.peek_token().token {
+                Token::Comma | Token::RParen => Vec::new(),
+                Token::LParen => values_of(parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?),
+                _ => vec![value(parser)?],
+            };
+            Ok((name, values))
+        })?;
+        self.inner.expect_token(&Token::RParen)?;
+        Ok(options.into_iter().collect())
+    }
+
+    /// Consumes these words, which are separated by spaces, if they come next.
+    pub(super) fn take(&mut self, words: &str) -> bool {
+        let are_next =
+            words.split(' ').enumerate().all(|(at, word)| is_word(&self.inner.peek_nth_token_ref(at).token, word));
+        if are_next {
+            words.split(' ').for_each(|_| self.inner.advance_token());
+        }
+        are_next
+    }
+
+    pub(super) fn expect(&mut self, words: &str) -> Parsed<()> {
+        if self.take(words) { Ok(()) } else { Ok(self.inner.expected(words, self.inner.peek_token())?) }
+    }
+
+    fn number_after(&mut self, word: &str) -> Parsed<Option<u64>> {
+        Ok(if self.take(word) { Some(self.inner.parse_literal_uint()?) } else { None })
+    }
+
+    /// A table's name, after the word TABLE if that is there.
+    pub(super) fn table_name(&mut self) -> Parsed<TableName> {
+        if self.inner.peek_nth_token_ref(1).token != Token::Period {
+            self.take("TABLE");
+        }
+        Ok(TableName::of(&self.inner.parse_object_name(false)?)?)
+    }
+
+    pub(super) fn query(&mut self) -> Parsed<Box<Query>> {
+        let query = self.inner.parse_query()?;
+        Ok(under(self.with.as_ref(), query))
+    }
+}
+
+pub(super) fn values_of(names: Vec<Ident>) -> Vec<String> {
+    names.into_iter().map(|name| name.value).collect()
+}

@@ -1,0 +1,237 @@
+//! Parses DELETE, TRUNCATE, UPDATE and MERGE into one form: clauses over a table and an optional source.
+
+use datafusion::sql::sqlparser::ast::{
+    Assignment, AssignmentTarget, Expr, Ident, MergeAction, MergeClause, MergeClauseKind, MergeInsertKind,
+    MergeUpdateKind, ObjectName, SelectItem, TableFactor, Value, With,
+};
+use datafusion::sql::sqlparser::parser::Parser;
+
+use super::TableAction;
+use super::new_values::prepare_values;
+use super::parser::{Parsed, StatementParser, refuse};
+use super::tree::{number, select};
+use crate::table_name::TableName;
+
+/// A statement that changes the rows of a table.
+#[derive(Debug, Clone, PartialEq)]
+pub struct RowChange {
+    /// The statement's verb, for the table's history.
+    pub operation: &'static str,
+    pub(super) with: Option<With>,
+    /// The name by which expressions refer to the table.
+    pub(super) target: Ident,
+    /// The other rows, and the condition on which they match.
+    pub(super) source: Option<(TableFactor, Expr)>,
+    /// The first one that applies to a row counts. Without a source, every row is matched.
+    pub(super) clauses: Vec<Clause>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Clause {
+    pub(super) rows: Rows,
+    pub(super) condition: Option<Expr>,
+    pub(super) effect: Effect,
+}
+
+/// The rows that a clause is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rows {
+    Matched,
+    OnlyInSource,
+    OnlyInTarget,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Effect {
+    Assign(NewValues),
+    Delete,
+    Nothing,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum NewValues {
+    /// Each column gets the source's column of its name.
+    FromSource,
+    ByPosition(Vec<Expr>),
+    ByName(Vec<(String, Expr)>),
+}
+
+impl RowChange {
+    /// Whether it may remove or replace rows of the table.
+    pub fn removes_rows(&self) -> bool {
+        self.clauses.iter().any(|clause| clause.rows != Rows::OnlyInSource && clause.effect != Effect::Nothing)
+    }
+
+    /// Whether it may change rows that match nothing, in any file.
+    pub fn changes_unmatched_rows(&self) -> bool {
+        self.has(Rows::OnlyInTarget)
+    }
+
+    /// Whether it adds rows.
+    pub fn inserts(&self) -> bool {
+        self.has(Rows::OnlyInSource)
+    }
+
+    /// Whether it deletes exactly the rows that [`QueryPart::TouchedFiles`](super::QueryPart) counts.
+    pub fn deletes_all_matches(&self) -> bool {
+        self.clauses.iter().find(|clause| clause.rows == Rows::Matched).is_some_and(|clause| {
+            clause.effect == Effect::Delete && (self.source.is_none() || clause.condition.is_none())
+        })
+    }
+
+    pub(super) fn has(&self, rows: Rows) -> bool {
+        self.clauses.iter().any(|clause| clause.rows == rows)
+    }
+}
+
+impl StatementParser {
+    pub(super) fn delete(&mut self) -> Parsed<(TableName, TableAction)> {
+        self.expect("FROM")?;
+        let (name, target) = self.target()?;
+        let others = if self.take("USING") {
+            self.inner.parse_comma_separated(Parser::parse_table_and_joins)?
+        } else {
+            Vec::new()
+        };
+        let mut condition = self.condition()?;
+        if !others.is_empty() {
+            let subquery = select(vec![SelectItem::UnnamedExpr(number(1))], others, condition, Vec::new());
+            condition = Some(Expr::Exists { subquery, negated: false });
+        }
+        let clauses = vec![Clause { rows: Rows::Matched, condition, effect: Effect::Delete }];
+        Ok((name, self.row_change("DELETE", target, None, clauses)))
+    }
+
+    pub(super) fn truncate(&mut self) -> Parsed<(TableName, TableAction)> {
+        let clauses = vec![Clause { rows: Rows::Matched, condition: None, effect: Effect::Delete }];
+        Ok((self.table_name()?, self.row_change("TRUNCATE", Ident::new("target"), None, clauses)))
+    }
+
+    pub(super) fn update(&mut self) -> Parsed<(TableName, TableAction)> {
+        let (name, target) = self.target()?;
+        self.expect("SET")?;
+        let effect = Effect::Assign(assignments(self.inner.parse_comma_separated(Parser::parse_assignment)?, &target)?);
+        let other = if self.take("FROM") { Some(self.inner.parse_table_and_joins()?) } else { None };
+        let (source, condition) = match (other, self.condition()?) {
+            (None, condition) => (None, condition),
+            (Some(other), on) if other.joins.is_empty() => {
+                (Some((other.relation, on.unwrap_or_else(|| Expr::value(Value::Boolean(true))))), None)
+            }
+            (Some(_), _) => {
+                return refuse("UPDATE takes one table behind FROM", "join in a subquery: FROM (SELECT …) AS changes");
+            }
+        };
+        Ok((name, self.row_change("UPDATE", target, source, vec![Clause { rows: Rows::Matched, condition, effect }])))
+    }
+
+    pub(super) fn merge(&mut self) -> Parsed<(TableName, TableAction)> {
+        let merge = self.inner.parse_merge(self.inner.get_current_token().clone())?;
+        let TableFactor::Table { name, alias, args: None, .. } = &merge.table else {
+            return refuse("MERGE writes into a table", MERGE);
+        };
+        if merge.clauses.is_empty() || merge.output.is_some() {
+            return refuse("MERGE ends with one or more WHEN clauses", MERGE);
+        }
+        let target = alias.as_ref().map_or_else(|| last_part(name), |alias| alias.name.clone());
+        let name = TableName::of(name)?;
+        let clauses = merge.clauses.into_iter().map(|clause| merge_clause(clause, &target)).collect::<Parsed<_>>()?;
+        Ok((name, self.row_change("MERGE", target, Some((merge.source, *merge.on)), clauses)))
+    }
+
+    /// The table that is changed, and its alias.
+    fn target(&mut self) -> Parsed<(TableName, Ident)> {
+        let name = self.inner.parse_object_name(false)?;
+        let next = self.inner.peek_token().to_string().to_ascii_uppercase();
+        let has_alias = self.take("AS") || !["SET", "WHERE", "USING", "RETURNING", ";", "EOF"].contains(&next.as_str());
+        let alias = if has_alias { self.inner.parse_identifier()? } else { last_part(&name) };
+        Ok((TableName::of(&name)?, alias))
+    }
+
+    fn condition(&mut self) -> Parsed<Option<Expr>> {
+        Ok(if self.take("WHERE") { Some(self.inner.parse_expr()?) } else { None })
+    }
+
+    fn row_change(
+        &mut self,
+        operation: &'static str,
+        target: Ident,
+        source: Option<(TableFactor, Expr)>,
+        clauses: Vec<Clause>,
+    ) -> TableAction {
+        TableAction::ChangeRows(Box::new(RowChange { operation, with: self.with.take(), target, source, clauses }))
+    }
+}
+
+const MERGE: &str = "for example: MERGE INTO shop.customers c USING 'changes.csv' n ON c.id = n.id \
+                     WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *";
+
+/// The name by which expressions refer to a table without an alias.
+pub(super) fn last_part(name: &ObjectName) -> Ident {
+    match name.0.last().and_then(|part| part.as_ident()) {
+        Some(part) if part.quote_style == Some('\'') => Ident::with_quote('"', &part.value),
+        Some(part) => part.clone(),
+        None => Ident::new("target"),
+    }
+}
+
+fn merge_clause(clause: MergeClause, target: &Ident) -> Parsed<Clause> {
+    let rows = match clause.clause_kind {
+        MergeClauseKind::Matched => Rows::Matched,
+        MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => Rows::OnlyInSource,
+        MergeClauseKind::NotMatchedBySource => Rows::OnlyInTarget,
+    };
+    let effect = match clause.action {
+        MergeAction::Delete { .. } => Effect::Delete,
+        MergeAction::DoNothing { .. } => Effect::Nothing,
+        MergeAction::Update(update) if update.update_predicate.is_none() && update.delete_predicate.is_none() => {
+            Effect::Assign(match update.kind {
+                MergeUpdateKind::Set(set) => assignments(set, target)?,
+                MergeUpdateKind::Wildcard if rows == Rows::Matched => NewValues::FromSource,
+                MergeUpdateKind::Wildcard => {
+                    return refuse("UPDATE SET * needs a row of the source", "name the columns");
+                }
+            })
+        }
+        MergeAction::Insert(insert) if insert.insert_predicate.is_none() => Effect::Assign(match insert.kind {
+            MergeInsertKind::Row | MergeInsertKind::Wildcard => NewValues::FromSource,
+            MergeInsertKind::Values(values) => match &values.rows[..] {
+                [row] if insert.columns.is_empty() => {
+                    let mut row = row.to_vec();
+                    row.iter_mut().for_each(|value| prepare_values(vec![value]));
+                    NewValues::ByPosition(row)
+                }
+                [row] => NewValues::ByName(paired(insert.columns, row.to_vec(), target)?),
+                _ => return refuse("the INSERT of a MERGE has one row of VALUES", MERGE),
+            },
+        }),
+        _ => return refuse("a clause of MERGE has no WHERE", "write WHEN MATCHED AND condition THEN …"),
+    };
+    Ok(Clause { rows, condition: clause.predicate, effect })
+}
+
+fn assignments(set: Vec<Assignment>, target: &Ident) -> Parsed<NewValues> {
+    let mut all = Vec::new();
+    for Assignment { target: columns, value } in set {
+        all.extend(match (columns, value) {
+            (AssignmentTarget::ColumnName(column), value) => paired(vec![column], vec![value], target)?,
+            (AssignmentTarget::Tuple(columns), Expr::Tuple(values)) => paired(columns, values, target)?,
+            _ => return refuse("several columns are set from a list of values only", "write SET a = …, b = …"),
+        });
+    }
+    Ok(NewValues::ByName(all))
+}
+
+fn paired(columns: Vec<ObjectName>, values: Vec<Expr>, target: &Ident) -> Parsed<Vec<(String, Expr)>> {
+    if columns.len() != values.len() {
+        return refuse(format!("{} columns get {} values", columns.len(), values.len()), "give one value for each");
+    }
+    let pair = |(column, mut value): (ObjectName, Expr)| {
+        prepare_values(vec![&mut value]);
+        match &column.0.iter().filter_map(|part| part.as_ident()).collect::<Vec<_>>()[..] {
+            [name] => Ok((name.value.clone(), value)),
+            [table, name] if table.value.eq_ignore_ascii_case(&target.value) => Ok((name.value.clone(), value)),
+            _ => refuse(format!("{column} is not a column of {target}"), "a struct is set as a whole: SET a = {x: 1}"),
+        }
+    };
+    columns.into_iter().zip(values).map(pair).collect()
+}

@@ -1,0 +1,295 @@
+//! Builds the two queries of a DELETE, UPDATE or MERGE: which files it touches, and what becomes of their rows.
+//!
+//! ```text
+//! statement:  UPDATE shop.t SET b = b + 1 WHERE a > 5
+//!
+//! files:      SELECT __shoal_file, count(1), count(1) FROM target t WHERE a > 5 GROUP BY __shoal_file
+//!
+//! rows:       SELECT t.a, CASE clause WHEN 0 THEN __shoal_assign(b + 1, t.b, 'b') ELSE t.b END,
+//!                    CASE clause WHEN 0 THEN <update> ELSE <keep> END
+//!             FROM (SELECT *, CASE WHEN a > 5 THEN 0 END AS clause FROM target t) t
+//! ```
+//!
+//! A source is joined to the target by an outer join, and a mark on each side tells which is there.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, Query, SelectItem, TableFactor, TableWithJoins, Value,
+    VisitorMut,
+};
+use shoal_types::{Error, Result};
+
+use super::row_change::{Clause, Effect, NewValues, RowChange, Rows, last_part};
+use super::tree::{
+    alias, all_of, alone, and, call, case, column, derived_table, named, number, quoted, select, table, text, under,
+};
+use crate::walk::{visit_expressions, walk};
+
+/// The name under which the engine registers the files of the table that a statement changes.
+pub const TARGET_TABLE: &str = "__shoal_target";
+
+/// The columns that identify a row of [`TARGET_TABLE`] while its touched files are searched.
+const FILE: &str = "__shoal_file";
+const ROW: &str = "__shoal_row";
+
+/// True on its side of the join, and NULL where that side has no row.
+const IS_THERE: &str = "__shoal_is_there";
+const CLAUSE: &str = "__shoal_clause";
+
+/// What happens to a row; the last column of [`QueryPart::ChangedRows`](super::QueryPart).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RowAction {
+    /// It is written again as it was.
+    Keep,
+    Insert,
+    Update,
+    Delete,
+    /// It is not written, and nothing is lost by that.
+    Skip,
+}
+
+impl RowAction {
+    /// `assign(value, column, name)` converts a value to the type of a column, or fails with the name.
+    pub const ASSIGN: &str = "__shoal_assign";
+}
+
+/// `SELECT *, <keep> FROM target`.
+pub(super) fn all_rows() -> Box<Query> {
+    all_of(
+        table(ObjectName::from(vec![quoted(TARGET_TABLE)]), None, None),
+        Some(named(number(RowAction::Keep as usize), "__shoal_action")),
+    )
+}
+
+impl RowChange {
+    pub(super) fn touched_files(&self) -> Box<Query> {
+        let (file, count) = (column(&self.target, FILE), || call("count", vec![number(1)]));
+        let query = match &self.source {
+            None => {
+                let projection = vec![named(file.clone(), FILE), named(count(), "rows"), named(count(), "matches")];
+                let condition = self.clauses.first().and_then(|clause| clause.condition.clone());
+                select(projection, vec![alone(self.target_table())], condition, vec![file])
+            }
+            Some((source, on)) => {
+                let from = join(self.target_table(), source.clone(), JoinOperator::Inner, on);
+                let (projection, row) =
+                    (vec![named(file.clone(), FILE), named(count(), "n")], column(&self.target, ROW));
+                let name = Ident::new("matched");
+                let rows = derived_table(select(projection, vec![from], None, vec![file, row]), alias(name.clone()));
+                let (file, matches) = (column(&name, FILE), call("sum", vec![column(&name, "n")]));
+                let projection = vec![named(file.clone(), FILE), named(count(), "rows"), named(matches, "matches")];
+                select(projection, vec![alone(rows)], None, vec![file])
+            }
+        };
+        under(self.with.as_ref(), query)
+    }
+
+    pub(super) fn changed_rows(&self, columns: &[String]) -> Result<Box<Query>> {
+        let (from, clause) = self.rows_and_clause(columns)?;
+        let mut arms = vec![Vec::new(); columns.len()];
+        for (at, this) in self.clauses.iter().enumerate() {
+            for (index, mut value) in self.new_values(this, columns)? {
+                self.qualify(&mut value, this.rows, columns)?;
+                let name = columns[index].as_str();
+                let assigned = call(RowAction::ASSIGN, vec![value, column(&self.target, name), text(Some(name))]);
+                arms[index].push((number(at), assigned));
+            }
+        }
+        let values =
+            columns.iter().zip(arms).map(|(name, arms)| case(Some(clause.clone()), arms, column(&self.target, name)));
+        let values = values.chain([self.action(clause.clone())]).enumerate();
+        let projection = values.map(|(at, value)| named(value, &format!("__shoal_{at}"))).collect();
+        Ok(under(self.with.as_ref(), select(projection, vec![from], None, Vec::new())))
+    }
+
+    /// A query, not to be run, in which every table of the statement occurs.
+    pub(super) fn all_expressions(&self) -> Box<Query> {
+        let mut all: Vec<Expr> = self.source.iter().map(|(_, on)| on.clone()).chain([number(1)]).collect();
+        for clause in &self.clauses {
+            all.extend(clause.condition.clone());
+            match &clause.effect {
+                Effect::Assign(NewValues::ByPosition(values)) => all.extend(values.iter().cloned()),
+                Effect::Assign(NewValues::ByName(values)) => all.extend(values.iter().map(|(_, value)| value.clone())),
+                Effect::Assign(NewValues::FromSource) | Effect::Delete | Effect::Nothing => {}
+            }
+        }
+        let from = self.source.iter().map(|(source, _)| alone(source.clone())).collect();
+        under(
+            self.with.as_ref(),
+            select(all.into_iter().map(SelectItem::UnnamedExpr).collect(), from, None, Vec::new()),
+        )
+    }
+
+    fn target_table(&self) -> TableFactor {
+        table(ObjectName::from(vec![quoted(TARGET_TABLE)]), None, Some(alias(self.target.clone())))
+    }
+
+    /// Returns the rows that the clauses look at, and the index of the clause that applies to each.
+    fn rows_and_clause(&self, columns: &[String]) -> Result<(TableWithJoins, Expr)> {
+        let mut arms = Vec::with_capacity(self.clauses.len());
+        for (at, clause) in self.clauses.iter().enumerate() {
+            let mut condition = clause.condition.clone().unwrap_or_else(truth);
+            if self.source.is_some() {
+                refuse_volatile(&condition)?;
+                self.qualify(&mut condition, clause.rows, columns)?;
+                // A nested CASE, so that the condition sees only the rows that it is about.
+                condition =
+                    case(None, vec![(self.is_among(clause.rows), condition)], Expr::value(Value::Boolean(false)));
+            }
+            arms.push((condition, number(at)));
+        }
+        let clause = case(None, arms, number(self.clauses.len()));
+        let with = |rows, item, name: &Ident| derived_table(all_of(rows, Some(item)), alias(name.clone()));
+        let Some((source, on)) = &self.source else {
+            let rows = with(self.target_table(), named(clause, CLAUSE), &self.target);
+            return Ok((alone(rows), column(&self.target, CLAUSE)));
+        };
+        refuse_volatile(on)?;
+        let target = with(self.target_table(), named(truth(), IS_THERE), &self.target);
+        let source = with(source.clone(), named(truth(), IS_THERE), &self.source_name());
+        let kind = match (self.removes_rows(), self.inserts()) {
+            (true, true) => JoinOperator::FullOuter,
+            (true, false) => JoinOperator::LeftOuter,
+            (false, _) => JoinOperator::RightOuter,
+        };
+        Ok((join(target, source, kind, on), clause))
+    }
+
+    fn source_name(&self) -> Ident {
+        match self.source.as_ref().map(|(source, _)| source) {
+            Some(
+                TableFactor::Table { alias: Some(alias), .. }
+                | TableFactor::Derived { alias: Some(alias), .. }
+                | TableFactor::UNNEST { alias: Some(alias), .. }
+                | TableFactor::NestedJoin { alias: Some(alias), .. },
+            ) => alias.name.clone(),
+            Some(TableFactor::Table { name, .. }) => last_part(name),
+            _ => Ident::new("source"),
+        }
+    }
+
+    fn is_among(&self, rows: Rows) -> Expr {
+        let mark = |side: &Ident| Box::new(column(side, IS_THERE));
+        match rows {
+            Rows::Matched => and(Expr::IsNotNull(mark(&self.target)), Expr::IsNotNull(mark(&self.source_name()))),
+            Rows::OnlyInSource => Expr::IsNull(mark(&self.target)),
+            Rows::OnlyInTarget => Expr::IsNull(mark(&self.source_name())),
+        }
+    }
+
+    fn action(&self, clause: Expr) -> Expr {
+        let code = |action: RowAction| number(action as usize);
+        let unchanged = match (&self.source, self.removes_rows()) {
+            (None, _) => code(RowAction::Keep),
+            (Some(_), true) => {
+                case(None, vec![(self.is_among(Rows::OnlyInSource), code(RowAction::Skip))], code(RowAction::Keep))
+            }
+            // No file is rewritten.
+            (Some(_), false) => code(RowAction::Skip),
+        };
+        let arm = |(at, clause): (usize, &Clause)| match (&clause.effect, clause.rows) {
+            (Effect::Nothing, _) => None,
+            (Effect::Delete, _) => Some((number(at), code(RowAction::Delete))),
+            (Effect::Assign(_), Rows::OnlyInSource) => Some((number(at), code(RowAction::Insert))),
+            (Effect::Assign(_), _) => Some((number(at), code(RowAction::Update))),
+        };
+        case(Some(clause), self.clauses.iter().enumerate().filter_map(arm).collect(), unchanged)
+    }
+
+    /// Returns the columns that a clause assigns, by index, with their values.
+    fn new_values(&self, clause: &Clause, columns: &[String]) -> Result<Vec<(usize, Expr)>> {
+        let Effect::Assign(values) = &clause.effect else { return Ok(Vec::new()) };
+        let hint = || format!("its columns are: {}", columns.join(", "));
+        match values {
+            NewValues::FromSource => {
+                Ok(columns.iter().map(|name| column(&self.source_name(), name)).enumerate().collect())
+            }
+            NewValues::ByPosition(values) if values.len() == columns.len() => {
+                Ok(values.iter().cloned().enumerate().collect())
+            }
+            NewValues::ByPosition(values) => Err(Error::invalid(
+                format!("{} values go into a table of {} columns", values.len(), columns.len()),
+                hint(),
+            )),
+            NewValues::ByName(values) => {
+                let mut assigned: Vec<(usize, Expr)> = Vec::with_capacity(values.len());
+                for (name, value) in values {
+                    let Some(index) = columns.iter().position(|column| column.to_lowercase() == name.to_lowercase())
+                    else {
+                        return Err(Error::invalid(format!("{} has no column {name}", self.target.value), hint()));
+                    };
+                    if assigned.iter().any(|(earlier, _)| *earlier == index) {
+                        return Err(Error::invalid(format!("{name} gets two values"), "leave one out"));
+                    }
+                    assigned.push((index, value.clone()));
+                }
+                Ok(assigned)
+            }
+        }
+    }
+
+    /// In a clause about the rows of one side, a name that both sides may have means that side.
+    fn qualify(&self, expr: &mut Expr, rows: Rows, columns: &[String]) -> Result<()> {
+        let side = match rows {
+            Rows::Matched => return Ok(()),
+            Rows::OnlyInSource => self.source_name(),
+            Rows::OnlyInTarget => self.target.clone(),
+        };
+        walk(expr, &mut Qualifier { side, columns, subqueries: 0 })
+    }
+}
+
+fn truth() -> Expr {
+    Expr::value(Value::Boolean(true))
+}
+
+fn join(left: TableFactor, right: TableFactor, kind: fn(JoinConstraint) -> JoinOperator, on: &Expr) -> TableWithJoins {
+    let join = Join { relation: right, global: false, join_operator: kind(JoinConstraint::On(on.clone())) };
+    TableWithJoins { relation: left, joins: vec![join] }
+}
+
+/// The conditions of a MERGE are evaluated more than once, and must agree with themselves.
+fn refuse_volatile(condition: &Expr) -> Result<()> {
+    let found = visit_expressions(condition, |expr| match expr {
+        Expr::Function(function) => match function.name.to_string().to_ascii_lowercase().as_str() {
+            "random" | "rand" | "uuid" | "gen_random_uuid" => ControlFlow::Break(function.name.to_string()),
+            _ => ControlFlow::Continue(()),
+        },
+        _ => ControlFlow::Continue(()),
+    });
+    found.break_value().map_or(Ok(()), |function| {
+        Err(Error::invalid(format!("{function}() cannot decide which rows match"), "store the source as a table first"))
+    })
+}
+
+struct Qualifier<'a> {
+    side: Ident,
+    columns: &'a [String],
+    /// The depth of subqueries, whose names are their own.
+    subqueries: usize,
+}
+
+impl VisitorMut for Qualifier<'_> {
+    type Break = Error;
+
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
+        self.subqueries += 1;
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
+        self.subqueries -= 1;
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if let Expr::Identifier(name) = expr
+            && self.subqueries == 0
+            && self.columns.iter().any(|column| column.eq_ignore_ascii_case(&name.value))
+        {
+            *expr = Expr::CompoundIdentifier(vec![self.side.clone(), name.clone()]);
+        }
+        ControlFlow::Continue(())
+    }
+}
