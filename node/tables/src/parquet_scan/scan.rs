@@ -162,7 +162,9 @@ impl ScanState {
     async fn file(self: Arc<Self>, file: PartitionedFile, context: Arc<TaskContext>) -> DfResult<BatchStream> {
         let mut reader = self.readers.create_reader(0, file.clone(), None, &ExecutionPlanMetricsSet::new())?;
         let metadata = reader.get_metadata(None).await?;
-        let name: Arc<str> = file.path().as_ref().into();
+        let stored = file.path().as_ref();
+        let name =
+            CacheName { stored: stored.into(), constants: format!("{stored}{:?}", file.partition_values).into() };
         let table = self.source.table_schema().table_schema();
         let ranges: Vec<_> = self.ranges.iter().filter_map(|(column, range)| range.filter(column, table)).collect();
         let accesses = select_row_groups(&self.source, &file, &metadata, &ranges)?.into_inner().into_iter().enumerate();
@@ -188,7 +190,7 @@ impl ScanState {
     /// Plans the read of a row group. Returns `None` if no row is selected.
     fn row_group(
         &self,
-        file: &Arc<str>,
+        file: &CacheName,
         at: usize,
         access: RowGroupAccess,
         metadata: &ParquetMetaData,
@@ -206,13 +208,14 @@ impl ScanState {
             _ => (all, self.keys(file, at).map(|key| self.cache.get(&key)).collect()),
         };
         let missing = self.columns.iter().zip(&known).filter(|(_, known)| known.is_none()).map(|(at, _)| *at).collect();
-        (rows > 0).then(|| RowGroup { file: Arc::clone(file), at, rows, access, known, missing })
+        (rows > 0).then(|| RowGroup { file: file.clone(), at, rows, access, known, missing })
     }
 
     /// Returns the cache keys of a row group's columns.
-    fn keys(&self, file: &Arc<str>, row_group: usize) -> impl Iterator<Item = ColumnKey> {
-        self.read.fields().iter().map(move |field| ColumnKey {
-            file: Arc::clone(file),
+    fn keys(&self, file: &CacheName, row_group: usize) -> impl Iterator<Item = ColumnKey> {
+        let stored_columns = self.source.table_schema().file_schema().fields().len();
+        self.read.fields().iter().zip(&self.columns).map(move |(field, at)| ColumnKey {
+            file: Arc::clone(if *at < stored_columns { &file.stored } else { &file.constants }),
             row_group,
             name: field.name().clone(),
             data_type: field.data_type().clone(),
@@ -272,10 +275,18 @@ impl ScanState {
     }
 }
 
+/// What the cache calls a file.
+#[derive(Debug, Clone)]
+struct CacheName {
+    stored: Arc<str>,
+    /// For the columns that the table gives the file, which another table or version may give other values.
+    constants: Arc<str>,
+}
+
 /// A row group of which some or all rows are selected.
 #[derive(Debug, Clone)]
 struct RowGroup {
-    file: Arc<str>,
+    file: CacheName,
     at: usize,
     /// The number of selected rows.
     rows: usize,
