@@ -18,12 +18,13 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::table_kind::TableKind;
+use shoal_sql::{TableVersion, table_folder};
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
 use self::sql::SqlFrontEnd;
 
-pub(crate) use self::sql::SqlQuery;
+pub(crate) use self::sql::{Derivation, SqlQuery};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
 pub trait FrontEnd: Send + Sync {
@@ -59,13 +60,25 @@ pub struct TableRequest {
     pub(crate) reference: Reference,
     /// Another name to try if nothing matches the first.
     pub(crate) fallback: Option<String>,
+    /// The folder in which the name would be a stored table or view.
+    pub(crate) folder: Option<String>,
+    pub(crate) version: Option<TableVersion>,
+    /// Whether nothing but a Delta table will do.
+    pub(crate) is_delta: bool,
 }
 
 impl TableRequest {
     /// Requests the files that match `patterns`, as the session's table `name`.
     pub fn new(name: impl Into<String>, patterns: Vec<String>) -> Self {
         let (path, options) = (vec![name.into()], ReadOptions::default());
-        Self { reference: Reference { path, patterns, kind: TableKind::ByName, options }, fallback: None }
+        let folder = if patterns.len() == 1 { table_folder(&patterns) } else { None };
+        let reference = Reference { path, patterns, kind: TableKind::ByName, options };
+        Self { reference, fallback: None, folder, version: None, is_delta: false }
+    }
+
+    /// Whether the name has a schema or is a path, as those of views do.
+    pub(crate) fn may_be_view(&self) -> bool {
+        !self.is_delta && (self.reference.path.len() > 1 || self.reference.path.concat().contains('/'))
     }
 }
 

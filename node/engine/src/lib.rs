@@ -33,12 +33,15 @@
 //!
 //! - `engine` and `config`: [`Engine`] and [`EngineConfig`].
 //! - `front_end`: query languages ([`FrontEnd`]). SQL is built in.
-//! - `statements`: `EXPLAIN`, `DESCRIBE`, `SUMMARIZE` and `SHOW TABLES`.
+//! - `statements`: one file for each statement that is more than a query.
+//! - `catalog`: the tables and views that names stand for.
+//! - `writer`: turns rows into files, and commits them.
 //! - `planner`: turns a query into the stages of a job.
 //! - `task`: runs one task within its memory.
 //! - `session`: DataFusion's settings, rules and functions.
 //! - `tpch`: the TPC-H queries.
 
+mod catalog;
 mod config;
 mod engine;
 mod front_end;
@@ -49,6 +52,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod tpch;
+mod writer;
 
 pub use config::EngineConfig;
 pub use engine::Engine;

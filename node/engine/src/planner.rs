@@ -30,6 +30,7 @@ mod scalar_subqueries;
 mod semi_join_reduction;
 mod session_pool;
 mod single_task;
+mod sink;
 mod stored_options;
 
 use std::sync::Arc;
@@ -45,18 +46,21 @@ use shoal_tables::table::SchemaCorrections;
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 pub(crate) use codec::{ShoalCodec, decode_plan};
+pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
 pub(crate) use plan_cache::PlanCache;
-pub(crate) use prepared_query::PreparedQuery;
+pub(crate) use prepared_query::{PreparedQuery, Target};
 pub(crate) use program::Works;
 pub(crate) use session_pool::Sessions;
+pub(crate) use sink::Sink;
 pub(crate) use stored_options::check_reading;
 pub use stored_options::lines_above_rows;
 
 use self::reuse_stages::ReusedStages;
 use self::session_pool::Session;
+use crate::catalog::Catalog;
 use crate::config::EngineConfig;
-use crate::front_end::FrontEnds;
+use crate::front_end::{Derivation, FrontEnds, SqlQuery};
 
 /// A shuffle has at most this many partitions.
 const SHUFFLE_PARTITIONS_MAX: u64 = 64;
@@ -122,8 +126,12 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
     ) -> Result<JobPlan> {
-        let parsed = self.front_ends.parse(&source)?;
-        self.plan_cached(&self.prepare(source, parsed, planning).await?, task_memory_bytes, planning).await
+        let catalog = Catalog::new(self, planning);
+        let query = match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
+            true => catalog.prepare_sql(&source, Derivation::default(), None).await?.0,
+            false => catalog.prepare(&source, self.front_ends.parse(&source)?, None).await?,
+        };
+        self.plan_cached(&query, task_memory_bytes, planning).await
     }
 
     /// Plans a query, or returns its cached plan if its tables have not changed.
@@ -137,25 +145,25 @@ impl Planner {
         if let Some(job) = self.plans.get(key) {
             return Ok(job);
         }
-        let planned = self.plan_job(query, task_memory_bytes, planning, Works::default()).await?;
+        let planned = self.plan_job(query, task_memory_bytes, planning, Sink::Answer).await?;
         if planned.is_time_independent {
             self.plans.insert(key, planned.job.clone());
         }
         Ok(planned.job)
     }
 
-    /// Plans a query in stages, or else as one task. `works` run on its rows.
+    /// Plans a query in stages, or else as one task. Its rows go to `sink`.
     pub(crate) async fn plan_job(
         &self,
         query: &PreparedQuery,
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
-        works: Works,
+        sink: Sink,
     ) -> Result<Planned> {
-        match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &works)).await {
+        match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &sink)).await {
             Ok(planned) => Ok(planned),
             Err(Fallback::Failed(error)) => Err(error),
-            Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, works),
+            Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink),
         }
     }
 
@@ -164,7 +172,7 @@ impl Planner {
         query: &PreparedQuery,
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
-        works: &Works,
+        sink: &Sink,
     ) -> Result<Planned, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (state, store, logical) = self.logical_plan(query, source, None).await?;
@@ -173,13 +181,13 @@ impl Planner {
         let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
         let is_time_independent = plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let plan = context.physical_plan(logical).await?;
-        let by_ranges = match works.0.is_empty() {
+        let by_ranges = match matches!(sink, Sink::Answer) {
             true => Box::pin(range_sort::plan_range_sort(&context, &plan, task_memory_bytes)).await?,
             false => None,
         };
         let planned = match by_ranges {
             Some(plan) => context.cut_into_job(plan, true)?,
-            None => context.cut_into_job(works.over(plan), false)?,
+            None => context.cut_into_job(sink.over(plan, None).map_err(planning_error)?, false)?,
         };
         Ok(Planned { is_time_independent, ..planned })
     }

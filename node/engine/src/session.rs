@@ -24,6 +24,7 @@ use shoal_tables::snapshot::STORE_URL;
 
 use crate::config::EngineConfig;
 use crate::task::TaskMemory;
+use crate::writer::assign_function;
 
 /// A join's build side up to this size is broadcast instead of shuffling both sides. Each peer builds its hash table
 /// once.
@@ -144,7 +145,7 @@ pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
 
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
-    for function in json::functions() {
+    for function in json::functions().into_iter().chain([assign_function()]) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);
     }

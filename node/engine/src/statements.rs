@@ -1,18 +1,31 @@
 //! SQL statements: one file for each kind that is more than a plain query.
 
+mod alter;
+mod change_rows;
+mod copy;
+mod create_table;
+mod create_view;
 mod describe;
+mod drop;
 mod explain;
+mod history;
+mod insert;
+mod optimize;
+mod show_create;
 mod show_tables;
 mod summarize;
+mod table_statement;
+mod vacuum;
 
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
 use shoal_ports::Planning;
-use shoal_sql::StatementKind;
+use shoal_sql::{Parameters, StatementKind, parse_table_statement};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
-use crate::front_end::SqlQuery;
+use crate::catalog::Catalog;
+use crate::front_end::Derivation;
 use crate::planner::Planner;
 
 /// Plans the job that answers a statement.
@@ -22,8 +35,12 @@ pub(crate) async fn plan_statement(
     task_memory_bytes: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
-    let (parsed, kind) = SqlQuery::parse_source(&source)?;
-    let query = planner.prepare(source, parsed, planning).await?;
+    let catalog = Catalog::new(planner, planning);
+    let (text, parameters) = Parameters::decode(&source)?;
+    if let Some(statement) = parse_table_statement(&text, &parameters)? {
+        return Box::pin(table_statement::plan(&catalog, &source, &text, &statement, task_memory_bytes)).await;
+    }
+    let (query, kind) = catalog.prepare_sql(&source, Derivation::default(), None).await?;
     match kind {
         StatementKind::Query => planner.plan_cached(&query, task_memory_bytes, planning).await,
         StatementKind::Explain => explain::plan(planner, &query, task_memory_bytes, planning).await,
@@ -32,7 +49,7 @@ pub(crate) async fn plan_statement(
             summarize::plan(planner, &query, &subquery, task_memory_bytes, planning).await
         }
         StatementKind::ShowTables { below, like } => {
-            let rows = show_tables::rows(below.as_deref(), like.as_deref(), planning).await?;
+            let rows = show_tables::rows(below.as_deref(), like.as_deref(), &catalog).await?;
             planner.constant_job(query.parsed.text(), &rows, planning)
         }
     }

@@ -30,7 +30,7 @@ use shoal_exec::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
 use shoal_exec::operators::{
     Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_stable_sorts,
 };
-use shoal_exec::programs::{ProgramExec, Runner, Work};
+use shoal_exec::programs::{ProgramExec, Runner};
 use shoal_optimizer::volatile;
 use shoal_ports::TaskIo;
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
@@ -137,8 +137,7 @@ impl TaskRunner {
     async fn bind(&self, part: &FragmentBody) -> Result<Bound> {
         match part {
             FragmentBody::Stage(stage) => self.bind_stage(stage),
-            FragmentBody::SingleTask(whole) => self.bind_whole(whole, &[]).await,
-            FragmentBody::SingleTaskProgram(whole, works) => self.bind_whole(whole, works).await,
+            FragmentBody::SingleTask(whole) => self.bind_whole(whole).await,
         }
     }
 
@@ -184,16 +183,14 @@ impl TaskRunner {
         })
     }
 
-    async fn bind_whole(&self, whole: &SingleTaskFragment, works: &[Work]) -> Result<Bound> {
+    async fn bind_whole(&self, whole: &SingleTaskFragment) -> Result<Bound> {
         let source = ByteSource::Task(Arc::clone(&self.io));
         let seed = volatile::seed(self.task.output.task);
         let planner = &self.worker.planner;
         let (memory, account) = self.memory();
         let (state, store, plan) = planner.plan_in_task(whole, source, &memory, seed).await?;
         let plan = with_cached_columns(plan, &self.worker.columns).map_err(|error| execution_error(error, "a plan"))?;
-        let plan = works
-            .iter()
-            .fold(plan, |plan, work| Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, Some(self.runner()))));
+        let plan = whole.sink.over(plan, Some(&self.runner())).map_err(|error| execution_error(error, "a plan"))?;
         let snapshots: Vec<_> = whole.tables.iter().flat_map(|table| table.snapshots.iter().cloned()).collect();
         Ok(Bound {
             plan,

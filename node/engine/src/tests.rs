@@ -17,3 +17,4 @@ mod slt;
 mod sorts;
 mod stopping;
 mod tpch;
+mod writes;

@@ -1,7 +1,7 @@
 //! The front end for SQL text: the one place where a query is parsed, rewritten and bound.
 //!
 //! ```text
-//! text ─▶ parse ─▶ desugar ─▶ table_refs ─▶ bind ─▶ DataFusion's logical plan ─▶ analyze
+//! text ─▶ parse ─▶ inline views ─▶ desugar ─▶ table_refs ─▶ bind ─▶ DataFusion's logical plan ─▶ analyze
 //! ```
 
 use async_trait::async_trait;
@@ -9,10 +9,12 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement;
+use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_optimizer::analyze;
 use shoal_sql::{
-    ColumnsByTable, Parameters, ParsedStatement, StatementKind, TableRef, bind_names, desugar, parse_with, table_refs,
+    ColumnsByTable, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names, desugar,
+    inline_views, parse_table_statement, parse_with, table_refs,
 };
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
@@ -28,10 +30,30 @@ impl FrontEnd for SqlFrontEnd {
     }
 
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
-        match SqlQuery::parse_source(&QuerySource { front_end: self.0.into(), bytes: bytes.to_vec().into() })? {
+        let source = QuerySource { front_end: self.0.into(), bytes: bytes.to_vec().into() };
+        match SqlQuery::derive(&source, &Derivation::default())? {
             (query, StatementKind::Query) => Ok(query),
             _ => Err(Error::invalid("the statement is not a query", "for example SELECT * FROM 'trips/*.csv'")),
         }
+    }
+}
+
+/// What turns an SQL source into a query, besides its text. A task that plans the query again gets it too.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Derivation {
+    /// Which query of a statement about a table it is.
+    pub part: Option<QueryPart>,
+    pub views: Views,
+}
+
+impl Derivation {
+    pub(crate) fn of(part: QueryPart) -> Self {
+        Self { part: Some(part), views: Views::new() }
+    }
+
+    /// For the query in a CREATE VIEW.
+    pub(crate) fn rows() -> Self {
+        Self::of(QueryPart::Rows)
     }
 }
 
@@ -47,9 +69,17 @@ impl SqlQuery {
     pub(crate) const FRONT_ENDS: [&str; 2] = [QuerySource::SQL, Parameters::FRONT_END];
 
     /// Parses a statement and binds its parameters. Returns the query inside it, and the kind of statement.
-    pub(crate) fn parse_source(source: &QuerySource) -> Result<(Box<Self>, StatementKind)> {
+    pub(crate) fn derive(source: &QuerySource, derivation: &Derivation) -> Result<(Box<Self>, StatementKind)> {
         let (text, parameters) = Parameters::decode(source)?;
-        let ParsedStatement { mut statement, kind } = parse_with(&text, &parameters)?;
+        let ParsedStatement { mut statement, kind } = match &derivation.part {
+            None => parse_with(&text, &parameters)?,
+            Some(part) => {
+                let whole = parse_table_statement(&text, &parameters)?;
+                let whole = whole.ok_or_else(|| Error::invalid("the statement is not about a table", ""))?;
+                ParsedStatement { statement: whole.query(part)?, kind: StatementKind::Query }
+            }
+        };
+        inline_views(&mut statement, &derivation.views)?;
         desugar(&mut statement)?;
         let tables = table_refs(&mut statement)?.into_iter().map(table_request).collect::<Result<_>>()?;
         Ok((Box::new(Self { text, statement, tables }), kind))
@@ -86,7 +116,14 @@ impl ParsedQuery for SqlQuery {
 }
 
 fn table_request(table: TableRef) -> Result<TableRequest> {
-    let TableRef { path, patterns, spelling, kind, function, options } = table;
+    let TableRef { path, patterns, spelling, kind, function, options, folder, version } = table;
+    let is_delta = function == "delta_scan";
     let options = ReadOptions::from_arguments(kind, &function, &options)?;
-    Ok(TableRequest { reference: Reference { path, patterns, kind, options }, fallback: spelling })
+    Ok(TableRequest {
+        reference: Reference { path, patterns, kind, options },
+        fallback: spelling,
+        folder,
+        version,
+        is_delta,
+    })
 }

@@ -33,6 +33,7 @@ use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, wire};
 
 use super::cut_into_stages::orderings;
+use crate::writer::{WriteExec, WriteStep};
 
 /// Encodes Shoal's nodes, and binds decoded ones to a task's store, inputs and seed.
 #[derive(Debug)]
@@ -129,6 +130,7 @@ enum Node {
     Arguments(ArgumentList),
     Rollup,
     DeltaScan(DeltaScan),
+    Write(Box<WriteStep>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -174,6 +176,9 @@ impl PhysicalExtensionCodec for ShoalCodec {
         } else if let Some(exec) = node.downcast_ref::<ProgramExec>() {
             self.is_once.store(true, Ordering::Relaxed);
             Node::Work(Work::clone(&exec.work))
+        } else if let Some(exec) = node.downcast_ref::<WriteExec>() {
+            self.is_once.store(true, Ordering::Relaxed);
+            Node::Write(Box::new(WriteStep::clone(&exec.step)))
         } else if let Some(exec) = node.downcast_ref::<ArgumentsExec>() {
             Node::Arguments(exec.list.clone())
         } else {
@@ -207,6 +212,10 @@ impl PhysicalExtensionCodec for ShoalCodec {
                 None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
             },
             Node::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
+            Node::Write(step) => match inputs {
+                [input] => Ok(Arc::new(WriteExec::new(step.into(), Arc::clone(input), self.runner.clone()))),
+                _ => internal_err!("a write has one input"),
+            },
             Node::Work(work) => match inputs {
                 [input] => Ok(Arc::new(ProgramExec::new(Arc::new(work), Arc::clone(input), self.runner.clone()))),
                 _ => internal_err!("a program has one input"),

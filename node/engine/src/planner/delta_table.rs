@@ -76,9 +76,7 @@ pub(crate) async fn delta_table_snapshot(
         files,
         with_row_ids: selection.with_row_ids,
     };
-    let mut snapshots = stored.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
-    // Cached columns include partition values, which a plain scan of the same file takes from its path instead.
-    snapshots.iter_mut().for_each(|snapshot| snapshot.key.push('d'));
+    let snapshots = stored.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
     Ok(TableSnapshot { reference, snapshots, corrections: Vec::new(), delta: Some(delta) })
 }
 

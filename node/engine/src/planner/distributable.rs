@@ -15,13 +15,14 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use shoal_arrow::batches::has_dictionary;
 
 /// The distributable operators, each with its word in titles. An empty word is left out.
-const KNOWN: [(&str, &str); 34] = [
+const KNOWN: &[(&str, &str)] = &[
     ("AggregateExec", "aggregate"),
     ("ClearEquivalencesExec", ""),
     ("ArgumentsExec", "scan"),
     ("BoundedWindowAggExec", "window"),
     ("CoalesceBatchesExec", ""),
     ("CoalescePartitionsExec", ""),
+    ("CommitExec", "commit"),
     ("CooperativeExec", ""),
     ("CrossJoinExec", "cross join"),
     ("DataSourceExec", "scan"),
@@ -50,6 +51,7 @@ const KNOWN: [(&str, &str); 34] = [
     ("UnionExec", "union"),
     ("UnnestExec", "unnest"),
     ("WindowAggExec", "window"),
+    ("WriteExec", "write"),
 ];
 
 /// Checks that a node may be part of a stage. An error gives the reason why not.

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
-use shoal_exec::programs::Work;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, QuerySource, StagePlan, wire};
@@ -16,7 +15,8 @@ use super::codec::{ShoalCodec, decode_plan, encode_plan};
 use super::cut_into_stages::StageDraft;
 use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
-use super::{Fallback, PlanningContext, distributable};
+use super::{Fallback, PlanningContext, Sink, distributable};
+use crate::front_end::Derivation;
 
 /// A stage in the form that is sent to its tasks.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -30,8 +30,6 @@ pub(crate) struct Fragment {
 pub(crate) enum FragmentBody {
     Stage(StageFragment),
     SingleTask(SingleTaskFragment),
-    /// A single-task plan, and the programs that run on its rows.
-    SingleTaskProgram(SingleTaskFragment, Vec<Work>),
 }
 
 /// One stage of a plan that was cut.
@@ -62,9 +60,11 @@ pub(crate) enum JoinKeys {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct SingleTaskFragment {
     pub source: QuerySource,
+    pub derivation: Derivation,
     pub tables: Vec<TableSnapshot>,
     /// The value of `now()`: the time of planning, in µs since the epoch.
     pub now_us: i64,
+    pub sink: Sink,
 }
 
 /// Encodes a stage, and checks that it decodes to the same plan.

@@ -1,23 +1,27 @@
-//! Fixes what a query reads: the versions of its files, and the time.
+//! Fixes what a query reads: its views, the versions of its tables and files, and the time.
 
 use std::sync::Arc;
 
+use arrow::datatypes::SchemaRef;
 use chrono::Utc;
-use shoal_arrow::error::refuse_remote_tables;
-use shoal_delta::{DeltaLog, SnapshotCache};
+use shoal_arrow::error::{planning_error, refuse_remote_tables};
+use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
-use shoal_tables::snapshot::FileSnapshot;
+use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
+use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot};
-use shoal_types::{Error, QuerySource, Result};
+use shoal_types::{Error, Format, QuerySource, Result};
 
-use super::Planner;
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::stored_options::apply_stored_options;
-use crate::front_end::{ParsedQuery, TableRequest};
+use crate::catalog::{Catalog, Entry, Table};
+use crate::front_end::{Derivation, ParsedQuery, SqlQuery, TableRequest};
 
 /// A query with everything fixed that its answer depends on.
 pub(crate) struct PreparedQuery {
     pub source: QuerySource,
+    /// How the query follows from an SQL source.
+    pub derivation: Derivation,
     pub parsed: Box<dyn ParsedQuery>,
     pub tables: Vec<TableSnapshot>,
     /// The value of `now()`, in µs since the epoch.
@@ -31,46 +35,132 @@ impl PreparedQuery {
     }
 }
 
-impl Planner {
+/// The files that [`TARGET_TABLE`] stands for.
+pub(crate) type Target<'a> = (&'a Table, FileSelection<'a>);
+
+impl Catalog<'_> {
+    /// Parses a query of an SQL statement, resolves its views, and takes snapshots of its tables.
+    pub(crate) async fn prepare_sql(
+        &self,
+        source: &QuerySource,
+        mut derivation: Derivation,
+        target: Option<Target<'_>>,
+    ) -> Result<(PreparedQuery, StatementKind)> {
+        // Each round finds the views that those of the last one read. Inlining bounds their depth.
+        loop {
+            let (parsed, kind) = SqlQuery::derive(source, &derivation)?;
+            let known = derivation.views.len();
+            for request in parsed.tables().iter().filter(|request| request.may_be_view()) {
+                if let Some(folder) = self.folder_of(request)
+                    && let Some(body) = self.view_body(&folder).await?
+                {
+                    derivation.views.insert(request.reference.path.clone(), body);
+                }
+            }
+            if derivation.views.len() == known {
+                return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
+            }
+        }
+    }
+
     /// Takes snapshots of the files of a query's tables.
     pub(crate) async fn prepare(
         &self,
-        source: QuerySource,
+        source: &QuerySource,
         parsed: Box<dyn ParsedQuery>,
-        planning: &Arc<dyn Planning>,
+        mut target: Option<Target<'_>>,
     ) -> Result<PreparedQuery> {
         refuse_remote_tables(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
-        let corrections = self.corrections.of(&source);
+        let corrections = self.planner.corrections.of(source);
         let mut tables = Vec::with_capacity(parsed.tables().len());
         for request in parsed.tables() {
-            tables.push(snapshot_table(request, planning, &corrections, &self.delta_snapshots).await?);
+            let reference = request.reference.clone();
+            let stored = match target.take_if(|_| reference.path == [TARGET_TABLE]) {
+                Some((table, files)) => Some((table.clone(), files)),
+                None => self.stored_table(request).await?.map(|table| (table, FileSelection::default())),
+            };
+            tables.push(match stored {
+                Some((Table { log, snapshot }, files)) => {
+                    delta_table_snapshot(&log, &snapshot, reference, files, self.planning).await?
+                }
+                None => snapshot_files(request, self.planning, &corrections).await?,
+            });
         }
-        Ok(PreparedQuery { source, parsed, tables, now_us: Utc::now().timestamp_micros() })
+        let (source, derivation) = (source.clone(), Derivation::default());
+        Ok(PreparedQuery { source, derivation, parsed, tables, now_us: Utc::now().timestamp_micros() })
+    }
+
+    /// Returns the columns of a query without running it.
+    pub(crate) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
+        let source = ByteSource::Planning(Arc::clone(self.planning));
+        let (state, _, plan) = self.planner.logical_plan(query, source, None).await?;
+        // Only the analyzer settles the type of a UNION's or a CASE's columns.
+        let plan =
+            state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {}).map_err(planning_error)?;
+        Ok(Arc::clone(plan.schema().inner()))
+    }
+
+    /// Returns the folder in which a request may find a table or a view.
+    pub(crate) fn folder_of(&self, request: &TableRequest) -> Option<String> {
+        let [pattern] = &request.reference.patterns[..] else { return None };
+        let (pattern, folder) = match self.planning.alias_target(pattern) {
+            Some(target) => (target.clone(), table_folder(&[target])),
+            None => (pattern.clone(), request.folder.clone()),
+        };
+        // A query of one file pays for no lookup.
+        let is_file = folder.as_ref() == Some(&pattern) && Format::of_name(&pattern) != Format::Bytes;
+        folder.filter(|_| request.is_delta || !is_file)
+    }
+
+    /// Returns the Delta table that a request names, in the version that it asks for.
+    async fn stored_table(&self, request: &TableRequest) -> Result<Option<Table>> {
+        let mut table = None;
+        if let Some(folder) = self.folder_of(request) {
+            let log = || self.log(&folder);
+            let as_of = request.version.map(|version| match version {
+                TableVersion::Number(number) => AsOf::Version(number),
+                TableVersion::Time(ms) => AsOf::TimestampMs(ms),
+            });
+            table = match as_of {
+                Some(as_of) => {
+                    let log = log()?;
+                    log.as_of(&self.planner.delta_snapshots, as_of).await?.map(|snapshot| Table { log, snapshot })
+                }
+                None => match self.entry(&folder).await? {
+                    Some(Entry::Table(table)) => Some(table),
+                    Some(Entry::View(..)) | None => None,
+                },
+            };
+        }
+        if table.is_none() && request.is_delta {
+            let what = format!("there is no Delta table {}", request.reference.patterns.join(", "));
+            return Err(Error::not_found(
+                what,
+                "only a table has versions, not a view or plain files; see SHOW TABLES",
+            ));
+        }
+        Ok(table)
     }
 }
 
-async fn snapshot_table(
+async fn snapshot_files(
     request: &TableRequest,
     planning: &Arc<dyn Planning>,
     corrections: &[SchemaCorrection],
-    delta_snapshots: &SnapshotCache,
 ) -> Result<TableSnapshot> {
     let mut reference = request.reference.clone();
-    if let ([folder], Some(store)) = (&reference.patterns[..], planning.table_store())
-        && !folder.contains('*')
-        && let log = DeltaLog::new(store, folder)
-        && let Some(snapshot) = log.latest(delta_snapshots).await?
-    {
-        return delta_table_snapshot(&log, &snapshot, reference, FileSelection::default(), planning).await;
-    }
     let mut files = Vec::new();
     for pattern in &mut reference.patterns {
         let mut found = files_named(pattern, planning).await;
-        if let (Err(Error::NotFound { .. }), Some(fallback)) = (&found, &request.fallback)
-            && let Ok(others) = files_named(fallback, planning).await
-        {
-            pattern.clone_from(fallback);
-            found = Ok(others);
+        // `schema.table` also stands for the plain files in that folder.
+        let in_schema = request.folder.as_ref().filter(|_| request.reference.path.len() > 1);
+        for fallback in request.fallback.iter().chain(in_schema) {
+            if matches!(found, Err(Error::NotFound { .. }))
+                && let Ok(others) = files_named(fallback, planning).await
+            {
+                pattern.clone_from(fallback);
+                found = Ok(others);
+            }
         }
         let found = found?;
         refuse_lake_folder(pattern, &found, planning).await?;

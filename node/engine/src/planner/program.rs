@@ -16,29 +16,39 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use serde::{Deserialize, Serialize};
 use shoal_arrow::error::planning_error;
-use shoal_exec::programs::{Feed, OutputNames, ProgramExec, Role, Step, StepOutput, Work, records_schema};
+use shoal_exec::programs::{Feed, OutputNames, ProgramExec, Role, Runner, Step, StepOutput, Work, records_schema};
 use shoal_ports::Planning;
 use shoal_sql::StatementKind;
 use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
 
 use self::input::MapInput;
 use self::resume::ExistingOutput;
-use super::{Fallback, Planned, Planner, PlanningContext, title_of};
-use crate::front_end::SqlQuery;
+use super::{Fallback, Planned, Planner, PlanningContext, Sink, title_of};
+use crate::catalog::Catalog;
+use crate::front_end::Derivation;
 use crate::session::SessionResources;
 
 /// What is done to the rows of a plan, one after the other.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Works(pub(super) Vec<Work>);
 
 impl Works {
-    pub(super) fn over(&self, plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+    fn over(&self, plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+        self.over_with(plan, None)
+    }
+
+    pub(super) fn over_with(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        runner: Option<&Arc<Runner>>,
+    ) -> Arc<dyn ExecutionPlan> {
         self.0.iter().fold(plan, |plan, work| {
             // All names are given at once.
             let plan =
                 if matches!(work, Work::Publish(_)) { Arc::new(CoalescePartitionsExec::new(plan)) } else { plan };
-            Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, None))
+            Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, runner.cloned()))
         })
     }
 }
@@ -70,11 +80,11 @@ impl Planner {
     }
 
     async fn over_query(&self, request: Request<'_>, sql: &str, planning: Arc<dyn Planning>) -> Result<Planned> {
-        let (parsed, StatementKind::Query) = SqlQuery::parse_source(&QuerySource::sql(sql))? else {
+        let (catalog, source) = (Catalog::new(self, &planning), QuerySource::sql(sql));
+        let (query, StatementKind::Query) = catalog.prepare_sql(&source, Derivation::default(), None).await? else {
             return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
         };
-        let query = self.prepare(QuerySource::sql(sql), parsed, &planning).await?;
-        self.plan_job(&query, request.job.task_memory_bytes, &planning, request.map_rows()).await
+        self.plan_job(&query, request.job.task_memory_bytes, &planning, Sink::Programs(request.map_rows())).await
     }
 
     async fn over_pieces(

@@ -10,23 +10,20 @@ use shoal_types::{JobPlan, Result, StagePlan, wire};
 
 use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
 use super::session_pool::Session;
-use super::{Planned, Planner, PreparedQuery, Works, physical_rules, title_of};
+use super::{Planned, Planner, PreparedQuery, Sink, physical_rules, title_of};
+use crate::front_end::{Derivation, SqlQuery};
 use crate::task::TaskMemory;
 
 impl Planner {
     /// Returns a job of one task, whose fragment carries the query's source. `EXPLAIN` shows `why`.
-    pub(super) fn single_task_job(&self, query: &PreparedQuery, why: &str, works: Works) -> Result<Planned> {
+    pub(super) fn single_task_job(&self, query: &PreparedQuery, why: &str, sink: Sink) -> Result<Planned> {
         tracing::debug!(why, "query runs whole");
         let mut chunks: Vec<_> = query.snapshots().flat_map(|snapshot| snapshot.chunks(0, snapshot.bytes)).collect();
         chunks.sort_unstable();
         chunks.dedup();
-        let whole =
-            SingleTaskFragment { source: query.source.clone(), tables: query.tables.clone(), now_us: query.now_us };
-        let part = if works.0.is_empty() {
-            FragmentBody::SingleTask(whole)
-        } else {
-            FragmentBody::SingleTaskProgram(whole, works.0)
-        };
+        let (source, derivation, tables) = (query.source.clone(), query.derivation.clone(), query.tables.clone());
+        let part =
+            FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, now_us: query.now_us, sink });
         let fragment = Fragment { engine: self.version.clone(), part };
         let stage = StagePlan {
             title: "the whole query".into(),
@@ -48,8 +45,12 @@ impl Planner {
         memory: &Arc<TaskMemory>,
         seed: u64,
     ) -> Result<(Session, Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
-        let SingleTaskFragment { source, tables, now_us } = whole.clone();
-        let query = PreparedQuery { parsed: self.front_ends.parse(&source)?, source, tables, now_us };
+        let SingleTaskFragment { source, derivation, tables, now_us, .. } = whole.clone();
+        let parsed = match derivation == Derivation::default() {
+            true => self.front_ends.parse(&source)?,
+            false => SqlQuery::derive(&source, &derivation)?.0,
+        };
+        let query = PreparedQuery { source, derivation, parsed, tables, now_us };
         let (state, store, logical) = self.logical_plan(&query, bytes, Some((memory, seed))).await?;
         let logical = state.optimize(&logical).and_then(check_arithmetic).map_err(planning_error)?;
         let plan = state.query_planner().create_physical_plan(&logical, &*state).await.map_err(planning_error)?;

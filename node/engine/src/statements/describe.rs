@@ -6,10 +6,10 @@ use arrow::array::{RecordBatch, StringArray};
 use arrow::datatypes::SchemaRef;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_ports::Planning;
-use shoal_tables::snapshot::ByteSource;
 use shoal_types::{JobPlan, Result};
 
 use super::batch;
+use crate::catalog::Catalog;
 use crate::planner::{Planner, PreparedQuery};
 
 pub(super) async fn plan(planner: &Planner, query: &PreparedQuery, planning: &Arc<dyn Planning>) -> Result<JobPlan> {
@@ -22,8 +22,7 @@ pub(super) async fn schema_of_query(
     query: &PreparedQuery,
     planning: &Arc<dyn Planning>,
 ) -> Result<SchemaRef> {
-    let (_, _, plan) = planner.logical_plan(query, ByteSource::Planning(Arc::clone(planning)), None).await?;
-    Ok(Arc::clone(plan.schema().inner()))
+    Catalog::new(planner, planning).schema_of(query).await
 }
 
 fn column_rows(schema: &SchemaRef) -> Result<RecordBatch> {

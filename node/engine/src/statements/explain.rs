@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_ports::Planning;
 use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan};
 
-use crate::planner::{Planned, Planner, PreparedQuery, Works};
+use crate::planner::{Planned, Planner, PreparedQuery, Sink};
 
 pub(super) async fn plan(
     planner: &Planner,
@@ -15,7 +15,7 @@ pub(super) async fn plan(
     task_memory_bytes: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
-    let planned = planner.plan_job(query, task_memory_bytes, planning, Works::default()).await?;
+    let planned = planner.plan_job(query, task_memory_bytes, planning, Sink::Answer).await?;
     planner.constant_job(query.parsed.text(), &plan_rows(&planned)?, planning)
 }
 

@@ -1,4 +1,4 @@
-//! `SHOW TABLES`: the files and folders that a query can read by name.
+//! `SHOW TABLES`: the tables, views, files and folders that a query can read by name.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,17 +6,24 @@ use std::sync::Arc;
 use arrow::array::{Int64Array, RecordBatch, StringArray};
 use arrow::compute::{filter_record_batch, like};
 use shoal_ports::{Planning, TableFile, TableSource};
+use shoal_sql::TableName;
 use shoal_types::{Error, Format, Result};
 
 use super::batch;
+use crate::catalog::{Catalog, Entry};
 
 /// Lists the tables below a prefix whose names match a `LIKE` pattern.
-pub(super) async fn rows(
-    below: Option<&str>,
-    pattern: Option<&str>,
-    planning: &Arc<dyn Planning>,
-) -> Result<RecordBatch> {
-    let rows = entry_rows(tables(below, planning).await?.into_iter().collect())?;
+pub(super) async fn rows(below: Option<&str>, pattern: Option<&str>, catalog: &Catalog<'_>) -> Result<RecordBatch> {
+    let stored = stored_tables(below, catalog).await?;
+    let mut tables = plain_tables(below, catalog.planning, &stored).await?;
+    tables.extend(stored.into_iter().map(|(folder, entry)| (TableName::of_folder(&folder).shown, entry)));
+    if let (Some(below), true) = (below, tables.is_empty()) {
+        return Err(Error::not_found(
+            format!("there is no table below '{below}'"),
+            "see what there is with: SHOW TABLES",
+        ));
+    }
+    let rows = entry_rows(tables.into_iter().collect())?;
     let Some(pattern) = pattern else { return Ok(rows) };
     like(rows.column(0), &StringArray::new_scalar(pattern))
         .and_then(|matches| filter_record_batch(&rows, &matches))
@@ -33,12 +40,37 @@ struct TableEntry {
     bytes: i64,
 }
 
+/// Lists the tables and views of the catalogue by their folders: those in `below`, or else in all schemas.
+async fn stored_tables(below: Option<&str>, catalog: &Catalog<'_>) -> Result<BTreeMap<String, TableEntry>> {
+    let folders = match below {
+        Some(below) => vec![below.trim_end_matches('/').to_owned()],
+        None => [String::new()].into_iter().chain(catalog.folders("").await?).collect(),
+    };
+    let mut listed = BTreeMap::new();
+    for folder in folders {
+        for (name, entry) in catalog.entries_in(&folder).await? {
+            let (format, files) = match &entry {
+                Entry::Table(table) => ("delta", &table.snapshot.files[..]),
+                Entry::View(view, _) => (if view.is_external { "external" } else { "view" }, &[][..]),
+            };
+            let bytes = files.iter().map(|file| file.bytes).sum::<u64>().cast_signed();
+            let name = if folder.is_empty() { name } else { format!("{folder}/{name}") };
+            listed.insert(name, TableEntry { formats: vec![format], files: files.len() as i64, bytes });
+        }
+    }
+    Ok(listed)
+}
+
 /// The patterns that are listed first: files, and files one folder down.
 const LOCAL_PATTERNS: [&str; 2] = ["*", "*/*"];
 
 /// Lists local files or the mesh's objects by name. Files in a subfolder count as one table, under the folder's
 /// name.
-async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTreeMap<String, TableEntry>> {
+async fn plain_tables(
+    below: Option<&str>,
+    planning: &Arc<dyn Planning>,
+    stored: &BTreeMap<String, TableEntry>,
+) -> Result<BTreeMap<String, TableEntry>> {
     let prefix = below.map_or_else(String::new, |below| format!("{}/", below.trim_end_matches('/')));
     let mut files: Vec<TableFile> = Vec::new();
     let mut patterns: Vec<String> = LOCAL_PATTERNS.iter().map(|pattern| format!("{prefix}{pattern}")).collect();
@@ -58,12 +90,7 @@ async fn tables(below: Option<&str>, planning: &Arc<dyn Planning>) -> Result<BTr
     }
     // A file that a query cannot read by name is not a table.
     files.retain(|file| format_of(file) != Format::Bytes);
-    if let (Some(below), true) = (below, files.is_empty()) {
-        return Err(Error::not_found(
-            format!("there is no table below '{below}'"),
-            "see what there is with: SHOW TABLES",
-        ));
-    }
+    files.retain(|file| !file.name.match_indices('/').any(|(end, _)| stored.contains_key(&file.name[..end])));
     if below.is_none() && files.iter().any(|file| file.manifest().is_some()) {
         depth = 2;
     }

@@ -1,5 +1,7 @@
 //! A mesh in one process: engines as peers, without anything between them.
 
+mod table_store;
+
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -7,10 +9,10 @@ use std::sync::{Arc, Mutex};
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
+use futures::{StreamExt, TryStreamExt};
 use globset::Glob;
-use shoal_ports::{Compute, FrameStream, Planning, TableFile, TableSource, TaskIo};
+use shoal_ports::{ByteStream, Compute, FrameStream, Planning, TableFile, TableSource, TableStore, TaskIo};
 use shoal_types::{
     ChunkId, ChunkRef, Error, Etag, Fingerprint, Format, FragmentId, InputPin, JobId, JobPlan, Manifest, ObjectName,
     OutputId, PeerId, Query, Result, StageId, TaskId, TaskReport, TaskSpec,
@@ -111,7 +113,16 @@ impl Mesh {
     }
 
     pub(super) fn put_cut(&self, name: &str, bytes: impl Into<Bytes>, limits: CutLimits) {
-        let bytes = bytes.into();
+        let manifest = self.store(name, bytes.into(), limits);
+        self.objects.lock().unwrap().insert(name.into(), manifest);
+    }
+
+    pub(super) fn names(&self) -> Vec<String> {
+        self.objects.lock().unwrap().keys().cloned().collect()
+    }
+
+    /// Keeps the chunks of an object, and does not name it.
+    fn store(&self, name: &str, bytes: Bytes, limits: CutLimits) -> Manifest {
         let format = Format::of_name(name);
         let mut cutter = cutter(name, format, limits);
         let mut cuts = cutter.push(bytes.clone()).unwrap();
@@ -126,7 +137,7 @@ impl Mesh {
                 self.chunks.lock().unwrap().insert(id, cut);
             }
         }
-        let manifest = Manifest {
+        Manifest {
             bytes: bytes.len() as u64,
             etag: Etag(blake3::hash(&bytes).to_hex().to_string()),
             md5: None,
@@ -135,8 +146,7 @@ impl Mesh {
             chunks,
             inline,
             reading: None,
-        };
-        self.objects.lock().unwrap().insert(name.into(), manifest);
+        }
     }
 
     pub(super) fn chunks_of(&self, name: &str) -> usize {
@@ -263,6 +273,10 @@ pub(super) fn peer(at: usize) -> PeerId {
 pub(super) struct Asker(pub Arc<Mesh>);
 
 impl Planning for Asker {
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        Some(Arc::new(table_store::Objects(Arc::clone(&self.0))))
+    }
+
     fn resolve(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
         let objects = self.0.objects.lock().unwrap();
         let glob = Glob::new(&table).unwrap().compile_matcher();
@@ -308,6 +322,15 @@ struct PeerIo {
 }
 
 impl TaskIo for PeerIo {
+    fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        Some(Arc::new(table_store::Objects(Arc::clone(&self.mesh))))
+    }
+
+    fn store(&self, _: JobId, _: String, name: String, body: ByteStream) -> BoxFuture<'static, Result<Manifest>> {
+        let mesh = Arc::clone(&self.mesh);
+        async move { Ok(mesh.store(&name, body.try_collect::<Vec<_>>().await?.concat().into(), CUTS)) }.boxed()
+    }
+
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
         let bytes = self.mesh.read(chunk, range);
         let here = chunk.as_bytes()[0] as usize % self.mesh.engines.len() == self.engine;

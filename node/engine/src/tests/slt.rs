@@ -1,12 +1,13 @@
 //! Scripts of sqllogictest, run through the engine.
 //!
-//! A plain DataFusion session keeps the tables of a script, as the engine
-//! only reads. They are put into a mesh as Parquet files whenever a query
+//! A plain DataFusion session keeps the tables of a script, so that
+//! they are plain files. They are put into a mesh as Parquet files whenever a query
 //! names them, and the mesh answers it.
 
 mod compare;
 mod ours;
 mod upstream;
+mod writes;
 
 use std::collections::HashSet;
 use std::path::Path;

@@ -1,5 +1,6 @@
 //! Runs a statement and writes its answer.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use shoal_cli::answer::{OutputFormat, Sink, WriteOptions};
@@ -27,8 +28,18 @@ pub(super) async fn define_named_query(
 ) -> Result<bool, Failure> {
     let mut after = named.clone();
     match after.take(statement)? {
-        None => return Ok(false),
-        Some(Named::Query(tried)) => drop(session.answer(&tried, None).await?),
+        None => {
+            *named = after;
+            return Ok(false);
+        }
+        Some(Named::Query(tried)) => {
+            session.answer(&tried, None).await?;
+            if std::io::stderr().is_terminal() {
+                eprintln!(
+                    "nothing is stored: a name without a schema lasts for this script; to keep the rows, write SCHEMA.NAME"
+                );
+            }
+        }
         Some(Named::Dropped) => {}
     }
     *named = after;

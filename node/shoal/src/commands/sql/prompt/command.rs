@@ -35,7 +35,16 @@ impl Command {
         let line = line.trim().trim_end_matches(';').trim_end();
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         let rest = rest.trim().trim_matches(['\'', '"']);
-        let table = |verb: &str| Ok(Self::Run(format!("{verb} '{}'", rest.replace('\'', "''"))));
+        let is_word = |part: &str| {
+            part.starts_with(|c: char| c.is_ascii_lowercase())
+                && part.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+        };
+        // Without quotes, `a.b` is a table of a schema, or else the file.
+        let table =
+            |verb: &str| match rest.split_once('.').is_some_and(|(schema, name)| is_word(schema) && is_word(name)) {
+                true => Ok(Self::Run(format!("{verb} {rest}"))),
+                false => Ok(Self::Run(format!("{verb} '{}'", rest.replace('\'', "''")))),
+            };
         let tables = || match rest {
             "" => Ok(Self::Run("SHOW TABLES".into())),
             below => Ok(Self::Run(format!("SHOW TABLES FROM '{below}'"))),

@@ -1,0 +1,40 @@
+//! The stored definition of a view or an external table.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use shoal_ports::{StoredFile, TableStore};
+use shoal_types::{Error, Result};
+
+/// The content of `_shoal_view.json`. Later releases may add keys.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ViewDefinition {
+    /// The CREATE statement as its author wrote it.
+    pub statement: String,
+    pub is_external: bool,
+    pub comment: Option<String>,
+    #[serde(default)]
+    pub column_comments: BTreeMap<String, String>,
+}
+
+impl ViewDefinition {
+    pub(crate) fn file_name(folder: &str) -> String {
+        format!("{folder}/_shoal_view.json")
+    }
+
+    pub(super) async fn read(store: &Arc<dyn TableStore>, folder: &str) -> Result<Option<(Self, StoredFile)>> {
+        let Some(file) = store.find(&Self::file_name(folder)).await? else { return Ok(None) };
+        let view = serde_json::from_slice(&store.read(&file).await?).map_err(|error| Error::BadData {
+            object: file.file.name.clone(),
+            what: format!("it does not define a view: {error}"),
+            hint: "remove it, and create the view again".into(),
+        })?;
+        Ok(Some((view, file)))
+    }
+
+    pub(crate) fn to_bytes(&self) -> Result<Bytes> {
+        serde_json::to_vec_pretty(self).map(Bytes::from).map_err(|error| Error::bug(format!("writing a view: {error}")))
+    }
+}

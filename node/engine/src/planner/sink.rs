@@ -1,0 +1,34 @@
+//! What becomes of the rows of a query.
+
+use std::sync::Arc;
+
+use datafusion::common::Result as DfResult;
+use datafusion::physical_plan::ExecutionPlan;
+use serde::{Deserialize, Serialize};
+use shoal_exec::programs::Runner;
+
+use super::Works;
+use crate::writer::Write;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Sink {
+    /// They are the job's answer.
+    Answer,
+    Programs(Works),
+    Write(Box<Write>),
+}
+
+impl Sink {
+    /// Puts the sink's operators on top of a plan. `runner` is given where the plan runs as it is, in one task.
+    pub(crate) fn over(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        runner: Option<&Arc<Runner>>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match self {
+            Self::Answer => Ok(plan),
+            Self::Programs(works) => Ok(works.over_with(plan, runner)),
+            Self::Write(write) => write.over(plan, runner),
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! `CREATE [OR REPLACE] TABLE`, with columns, a query, or both.
+
+use std::collections::HashMap;
+
+use arrow::datatypes::{Field, Schema};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_delta::{Isolation, TableMetadata, storable_type};
+use shoal_sql::{Columns, CreateTable, IfExists, QueryPart};
+use shoal_types::{Error, JobPlan, Result};
+
+use super::table_statement::{ColumnMapping, Request, begin, names, new_id, rows_in};
+use crate::catalog::Entry;
+use crate::planner::Sink;
+use crate::writer::{RowCounts, change_summary};
+
+/// The properties of the Delta format that a new table may set. The others need features that Shoal does not write.
+const DELTA_PROPERTIES: [&str; 3] = ["delta.appendOnly", "delta.checkpointInterval", super::vacuum::RETENTION];
+
+pub(super) async fn plan(request: &Request<'_>, create: &CreateTable) -> Result<JobPlan> {
+    let replaced = match (request.catalog.entry(&request.name.folder).await?, create.if_exists) {
+        (Some(Entry::Table(table)), IfExists::Keep) => return request.summary(Some(table.snapshot.version)),
+        (Some(Entry::Table(table)), IfExists::Replace) => Some(table.snapshot),
+        (Some(entry), _) => return Err(name_is_taken(request, &entry)),
+        (None, _) => {
+            claim_folder(request).await?;
+            None
+        }
+    };
+    let query = if create.has_query() { Some(request.prepare(QueryPart::Rows, None).await?) } else { None };
+    let given = match &query {
+        Some(query) => Some(request.schema_of(query).await?),
+        None => None,
+    };
+    let fields = match (&create.columns, &given) {
+        (Some(columns), _) => declared_fields(request, columns).await?,
+        (None, given) => {
+            given.iter().flat_map(|given| given.fields()).map(|field| storable_field(field)).collect::<Result<_>>()?
+        }
+    };
+    let schema = Schema::new(fields);
+    if let Some(given) = given.filter(|given| given.fields().len() != schema.fields().len()) {
+        let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(&given));
+        return Err(Error::invalid(what, "give as many; they meet by position"));
+    }
+    let metadata = metadata(request, create, &schema)?;
+    let operation = if replaced.is_some() { "REPLACE TABLE" } else { "CREATE TABLE" };
+    let operation = if query.is_some() { format!("{operation} AS SELECT") } else { operation.to_owned() };
+    let mut transaction = begin(&operation, replaced.as_deref(), Isolation::Replaces);
+    if let Some(replaced) = &replaced {
+        replaced.check_writable(true)?;
+        transaction.removed.clone_from(&replaced.files);
+    }
+    transaction.metadata = Some(metadata.clone());
+    let deleted = rows_in(&transaction.removed);
+    let Some(query) = query else {
+        let version = request.catalog.log(&request.name.folder)?.commit(&transaction, &[], &[]).await?;
+        let counts = RowCounts { deleted, ..RowCounts::default() };
+        return request.answer(&change_summary(&request.name.shown, Some(version), counts)?);
+    };
+    let write = request.table_write(&metadata, ColumnMapping::in_order(schema.fields().len()), transaction, deleted)?;
+    request.job(&query, Sink::Write(write.into())).await
+}
+
+fn metadata(request: &Request<'_>, create: &CreateTable, schema: &Schema) -> Result<TableMetadata> {
+    let is_refused =
+        |key: &&String| key.to_lowercase().starts_with("delta.") && !DELTA_PROPERTIES.contains(&key.as_str());
+    if let Some(key) = create.properties.keys().find(is_refused) {
+        let hint = format!("of Delta's properties it writes: {}", DELTA_PROPERTIES.join(", "));
+        return Err(Error::invalid(format!("Shoal does not write tables with the property {key}"), hint));
+    }
+    let as_declared = |name: &String| Ok(schema.field(request.column(schema, name)?).name().clone());
+    let partition_columns = create.partition_columns.iter().map(as_declared).collect::<Result<_>>()?;
+    let mut metadata = TableMetadata::new(&new_id(), schema, partition_columns)?;
+    metadata.comment.clone_from(&create.comment);
+    metadata.properties.clone_from(&create.properties);
+    Ok(metadata)
+}
+
+/// Returns the columns that a statement declares.
+pub(super) async fn declared_fields(request: &Request<'_>, columns: &Columns) -> Result<Vec<Field>> {
+    let schema = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
+    let declared = schema.fields().iter().zip(&columns.is_nullable).zip(&columns.comments);
+    declared
+        .map(|((field, is_nullable), comment)| {
+            let metadata: HashMap<_, _> = comment.iter().map(|text| ("comment".to_owned(), text.clone())).collect();
+            Ok(storable_field(field)?.with_nullable(*is_nullable).with_metadata(metadata))
+        })
+        .collect()
+}
+
+fn storable_field(field: &Field) -> Result<Field> {
+    let (name, data_type) = (field.name(), field.data_type());
+    storable_type(data_type).map(|stored| Field::new(name, stored, true)).ok_or_else(|| {
+        Error::invalid(
+            format!("the column {name} is {}, which a Delta table cannot hold", sql_type_name(data_type)),
+            format!("store it as text or as a number, for example CAST({name} AS VARCHAR)"),
+        )
+    })
+}
+
+pub(super) fn name_is_taken(request: &Request<'_>, by: &Entry) -> Error {
+    let (name, kind) = (request.name, by.kind());
+    let word = kind.to_uppercase();
+    let hint = format!(
+        "replace it with CREATE OR REPLACE {word}, or remove it with DROP {}",
+        word.trim_start_matches("EXTERNAL ")
+    );
+    Error::invalid(format!("the {kind} {name} exists already"), hint)
+}
+
+/// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.
+pub(super) async fn claim_folder(request: &Request<'_>) -> Result<()> {
+    let folder = &request.name.folder;
+    request.catalog.log(folder)?.finish_drop().await?;
+    if request.catalog.has_plain_files(folder).await? {
+        let what = format!("there are files by the name {} already, in '{folder}'", request.name);
+        return Err(Error::invalid(what, "choose another name, or remove them"));
+    }
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! `CREATE VIEW`, `CREATE EXTERNAL TABLE` and `CREATE SCHEMA`: each writes one small file.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use shoal_sql::{CreateView, IfExists, QueryPart, table_folder};
+use shoal_types::{Error, JobPlan, QuerySource, Result};
+
+use super::create_table::{claim_folder, name_is_taken};
+use super::table_statement::Request;
+use crate::catalog::{Entry, SCHEMA_FILE, ViewDefinition};
+
+pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<JobPlan> {
+    let (name, store) = (request.name, request.catalog.store()?);
+    if request.source.front_end != QuerySource::SQL {
+        return Err(Error::invalid("a view cannot have parameters", "write the values into its query"));
+    }
+    match (request.catalog.entry(&name.folder).await?, create.if_exists) {
+        (Some(Entry::View(..)), IfExists::Keep) => return request.summary(None),
+        (Some(Entry::View(..)), IfExists::Replace) => {}
+        (Some(entry), _) => return Err(name_is_taken(request, &entry)),
+        (None, _) => claim_folder(request).await?,
+    }
+    let query = request.prepare(QueryPart::Rows, None).await?;
+    if query.derivation.views.keys().any(|path| table_folder(path).as_ref() == Some(&name.folder)) {
+        return Err(Error::invalid(
+            format!("the view {name} would read itself"),
+            "define it over tables or other views",
+        ));
+    }
+    let mut tables = query.tables.iter().flat_map(|table| &table.reference.patterns);
+    if let Some(table) = tables.find(|table| request.catalog.planning.alias_target(table).is_some()) {
+        return Err(Error::invalid(format!("{table} lasts for this statement only"), "store it with CREATE TABLE"));
+    }
+    // A view that cannot be planned is refused now, and not when somebody reads it.
+    request.schema_of(&query).await?;
+    let (statement, comment) = (request.text.trim().to_owned(), create.comment.clone());
+    let view = ViewDefinition { statement, is_external: create.is_external, comment, column_comments: BTreeMap::new() };
+    let (file, content) = (ViewDefinition::file_name(&name.folder), view.to_bytes()?);
+    if create.if_exists == IfExists::Replace {
+        store.replace(&file, content).await?;
+    } else if !store.create(&file, content).await? && create.if_exists == IfExists::Fail {
+        return Err(Error::Conflict {
+            name: name.shown.clone(),
+            found: "another statement has just created it".into(),
+        });
+    }
+    request.summary(None)
+}
+
+pub(super) async fn schema(request: &Request<'_>, if_not_exists: bool) -> Result<JobPlan> {
+    let name = request.name;
+    let has_tables = !request.catalog.entries_in(&name.folder).await?.is_empty();
+    let file = format!("{}/{SCHEMA_FILE}", name.folder);
+    let is_new = !has_tables && request.catalog.store()?.create(&file, Bytes::from_static(b"{}\n")).await?;
+    if !is_new && !if_not_exists {
+        return Err(Error::invalid(format!("the schema {name} exists already"), "say CREATE SCHEMA IF NOT EXISTS"));
+    }
+    request.summary(None)
+}

@@ -1,0 +1,55 @@
+//! Scripts whose statements the engine runs itself, in one partition and in many.
+
+use std::path::Path;
+
+use sqllogictest::{DefaultColumnType, Record, SortMode, StatementExpect};
+
+use super::check;
+use super::compare::cells;
+use crate::EngineConfig;
+use crate::tests::mesh::Mesh;
+
+async fn run(file: &str) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/tables").join(file);
+    let mut wrong = String::new();
+    for target in [1 << 30, 512] {
+        let mesh =
+            Mesh::with(2, |config| EngineConfig { scan_bytes_target: target, shuffle_bytes_target: target, ..config });
+        mesh.put("raw/people.csv", "id;name\n1;Ada\n2;Ivo\n");
+        for record in sqllogictest::parse_file::<DefaultColumnType>(&path).unwrap() {
+            let rows = async |sql: &str| {
+                mesh.sql(sql).await.map(|answer| cells(&answer.batches)).map_err(|error| error.to_string())
+            };
+            let (outcome, place, sql) = match record {
+                Record::Query { sql, expected, loc, .. } => {
+                    (check(rows(&sql).await, &expected, SortMode::NoSort), loc, sql)
+                }
+                Record::Statement { sql, expected, loc, .. } => match (rows(&sql).await, expected) {
+                    (Err(error), StatementExpect::Error(wanted)) if wanted.is_match(&error, None) => continue,
+                    (Ok(_), StatementExpect::Ok) => continue,
+                    (got, _) => (Err(format!("{got:?}")), loc, sql),
+                },
+                _ => continue,
+            };
+            if let Err(got) = outcome {
+                wrong += &format!("{file}:{} (partitions of {target} bytes): {sql}\n    {got}\n", place.line());
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "\n{wrong}");
+}
+
+#[tokio::test]
+async fn tables_are_created_and_filled() {
+    run("create_insert.slt").await;
+}
+
+#[tokio::test]
+async fn rows_are_deleted_updated_and_merged() {
+    run("change_rows.slt").await;
+}
+
+#[tokio::test]
+async fn the_catalogue_knows_tables_views_and_comments() {
+    run("catalog.slt").await;
+}

@@ -1,0 +1,76 @@
+//! Writes that race, or whose tasks run twice.
+
+use std::sync::Arc;
+
+use shoal_ports::Compute;
+use shoal_types::{Error, JobPlan, Query};
+
+use super::mesh::{Asker, Mesh};
+
+async fn planned(mesh: &Arc<Mesh>, sql: &str) -> JobPlan {
+    mesh.engines[0].plan(Query::new(sql), Arc::new(Asker(Arc::clone(mesh)))).await.unwrap()
+}
+
+async fn value(mesh: &Arc<Mesh>, sql: &str) -> String {
+    arrow::util::display::array_value_to_string(mesh.sql(sql).await.unwrap().table().column(0), 0).unwrap()
+}
+
+#[tokio::test]
+async fn a_job_that_runs_twice_commits_once() {
+    let mesh = Mesh::new(2);
+    for sql in ["CREATE TABLE shop.t AS SELECT 1 AS n", "INSERT INTO shop.t VALUES (2)", "UPDATE shop.t SET n = n * 10"]
+    {
+        let plan = planned(&mesh, sql).await;
+        let first = mesh.run(plan.clone(), Query::TASK_MEMORY_BYTES).await.unwrap();
+        assert_eq!(mesh.run(plan, Query::TASK_MEMORY_BYTES).await.unwrap().text(), first.text(), "{sql}");
+    }
+    assert_eq!(value(&mesh, "SELECT sum(n) FROM shop.t").await, "30");
+    assert_eq!(value(&mesh, "DESCRIBE HISTORY shop.t").await, "2");
+}
+
+#[tokio::test]
+async fn of_two_updates_from_one_version_the_second_conflicts_and_leaves_no_file() {
+    let mesh = Mesh::new(2);
+    mesh.sql("CREATE TABLE shop.t AS SELECT 1 AS n").await.unwrap();
+    let (update, insert) = ("UPDATE shop.t SET n = n + 1", "INSERT INTO shop.t VALUES (100)");
+    let plans = [planned(&mesh, update).await, planned(&mesh, insert).await, planned(&mesh, update).await];
+    let [first, insert, second] = plans.map(|plan| mesh.run(plan, Query::TASK_MEMORY_BYTES));
+    first.await.unwrap();
+    insert.await.unwrap();
+    let names = mesh.names();
+    assert!(matches!(second.await, Err(Error::Conflict { .. })));
+    assert_eq!(mesh.names(), names);
+    assert_eq!(value(&mesh, "SELECT sum(n) FROM shop.t").await, "102");
+}
+
+#[tokio::test]
+async fn many_tasks_with_few_rows_make_one_file_and_each_partition_value_gets_one() {
+    let mesh = Mesh::new(2);
+    let rows: String = (0..20_000).map(|id| format!("{id},{}\n", id % 50)).collect();
+    mesh.put("raw/rows.csv", format!("id,k\n{rows}"));
+    let files_in = |folder: &str| {
+        mesh.names().iter().filter(|name| name.starts_with(folder) && name.ends_with(".parquet")).count()
+    };
+
+    let plain = mesh.sql("CREATE TABLE shop.plain AS FROM 'raw/rows.csv'").await.unwrap();
+    assert!(plain.plan.stages[0].partitions > 1, "{:?}", plain.plan.stages[0].title);
+    assert_eq!(files_in("shop/plain/"), 1);
+    assert_eq!(value(&mesh, "SELECT id FROM shop.plain LIMIT 1").await, "0");
+
+    let parts = mesh.sql("CREATE TABLE shop.parts PARTITIONED BY (k) AS FROM 'raw/rows.csv'").await.unwrap();
+    assert!(parts.plan.stages.len() == 3 && parts.plan.stages[1].partitions > 1);
+    assert_eq!(files_in("shop/parts/"), 50);
+    assert_eq!(value(&mesh, "SELECT count(*) FROM shop.parts WHERE id % 50 = k").await, "20000");
+}
+
+#[tokio::test]
+async fn a_value_that_a_late_task_cannot_store_leaves_nothing() {
+    let mesh = Mesh::new(2);
+    let rows: String = (0..20_000).map(|id| format!("{id}\n")).collect();
+    mesh.put("raw/rows.csv", format!("id\n{rows}many\n"));
+    mesh.sql("CREATE TABLE shop.t (id INT, k INT) PARTITIONED BY (k)").await.unwrap();
+    let names = mesh.names();
+    let error = mesh.sql("INSERT INTO shop.t SELECT id, 1 FROM 'raw/rows.csv'").await.err().unwrap().to_string();
+    assert!(error.contains("'many'") && error.contains("column id"), "{error}");
+    assert_eq!(mesh.names(), names);
+}

@@ -1,0 +1,119 @@
+//! Writes the rows of a query into files, and makes them visible at once.
+//!
+//! ```text
+//! CommitExec                      one task: names the files, then writes the table's next log entry
+//!   CoalescePartitionsExec
+//!     WriteExec                   a task for each partition: stores files, which have no names yet
+//!       SortExec                  ┐ for a partitioned table: each value goes to one task,
+//!         RepartitionExec         ┘ which has one file open at a time
+//!           query
+//! ```
+//!
+//! Files without a name are given up with their job, so a statement that fails leaves nothing. See
+//! `docs/design/writes.md`.
+
+mod assign;
+mod commit;
+mod encoder;
+mod exec;
+mod files;
+
+use std::sync::Arc;
+
+use arrow::compute::SortOptions;
+use datafusion::common::Result as DfResult;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, PhysicalSortExpr};
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use serde::{Deserialize, Serialize};
+use shoal_delta::Transaction;
+use shoal_exec::programs::Runner;
+
+pub(crate) use self::assign::assign_function;
+pub(crate) use self::commit::{RowCounts, change_summary};
+pub(crate) use self::encoder::FileFormat;
+pub(crate) use self::exec::{WriteExec, WriteStep};
+
+/// The rows of a partitioned table are spread over at most this many tasks.
+const PARTITIONED_WRITERS_MAX: usize = 64;
+
+/// All that a job needs to write its rows.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Write {
+    pub files: FileLayout,
+    pub destination: Destination,
+    /// Whether one task writes all rows of a table without partitions.
+    pub is_gathered: bool,
+}
+
+/// How rows become files.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FileLayout {
+    pub folder: String,
+    /// The columns that are written, with the partition columns, encoded.
+    pub schema: Vec<u8>,
+    /// For each of them the query's column that it takes, or none for NULL.
+    pub sources: Vec<Option<usize>>,
+    /// The query's column that holds each row's [`RowAction`](shoal_sql::RowAction). Without it all are inserted.
+    pub action: Option<usize>,
+    /// The columns whose values name folders, and which are not in the files.
+    pub partition_columns: Vec<usize>,
+    pub format: FileFormat,
+    pub names: FileNames,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum FileNames {
+    /// Parts whose names hold this id, and are thus never used twice. They get statistics for a log.
+    Unique(String),
+    Parts,
+    /// All rows go into the file of this name.
+    One(String),
+}
+
+/// What makes the files visible.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Destination {
+    Table {
+        name: String,
+        transaction: Box<Transaction>,
+        /// To be added to the deleted rows that the tasks count: whole files are dropped unread.
+        deleted: i64,
+    },
+    /// Plain files. Unless it `overwrites`, a folder must be empty.
+    Files { overwrites: bool },
+}
+
+impl Write {
+    /// Puts the writing operators on top of a query's plan. `runner` is given where the plan runs as it is.
+    pub(crate) fn over(
+        &self,
+        mut plan: Arc<dyn ExecutionPlan>,
+        runner: Option<&Arc<Runner>>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let (schema, partitions) = (plan.schema(), plan.output_partitioning().partition_count());
+        let sources = self.files.partition_columns.iter().filter_map(|at| self.files.sources[*at]);
+        let keys: Vec<_> =
+            sources.map(|at| Arc::new(Column::new(schema.field(at).name(), at)) as Arc<dyn PhysicalExpr>).collect();
+        let sorts = keys.iter().map(|key| PhysicalSortExpr::new(Arc::clone(key), SortOptions::default()));
+        if let Some(ordering) = LexOrdering::new(sorts) {
+            if partitions > 1 {
+                let by_value = Partitioning::Hash(keys, partitions.min(PARTITIONED_WRITERS_MAX));
+                plan = Arc::new(RepartitionExec::try_new(plan, by_value)?);
+            }
+            plan = Arc::new(SortExec::new(ordering, plan).with_preserve_partitioning(true));
+        } else if self.is_gathered {
+            plan = gather(plan);
+        }
+        let step = |step, input| Arc::new(WriteExec::new(Arc::new(step), input, runner.cloned()));
+        let written = gather(step(WriteStep::Files(self.files.clone()), plan));
+        Ok(step(WriteStep::Commit(self.clone()), written))
+    }
+}
+
+fn gather(plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+    if plan.output_partitioning().partition_count() > 1 { Arc::new(CoalescePartitionsExec::new(plan)) } else { plan }
+}

@@ -1,0 +1,167 @@
+//! Converts values to the type of a table's column, as CAST does, and names the value that does not fit.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Float64Array, ListArray, StringArray, StructArray, new_null_array};
+use arrow::compute::{CastOptions, cast, cast_with_options};
+use arrow::datatypes::{DataType, Fields, Float32Type, Float64Type};
+use arrow::error::ArrowError;
+use arrow::util::display::array_value_to_string;
+use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
+use shoal_arrow::error::external;
+use shoal_arrow::type_names::sql_type_name;
+use shoal_sql::RowAction;
+use shoal_types::{Error, Result};
+
+/// An error shows this many characters of a value.
+const SHOWN_CHARS_MAX: usize = 80;
+
+/// Returns `values` in the type of the column `name`.
+pub(super) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> {
+    convert(values, to).map_err(|error| {
+        // Conversion is by row, so halving finds the first value that fails.
+        let mut rows = Arc::clone(values);
+        while rows.len() > 1 {
+            let (half, rest) = (rows.len() / 2, rows.len() - rows.len() / 2);
+            let first = rows.slice(0, half);
+            rows = if convert(&first, to).is_err() { first } else { rows.slice(half, rest) };
+        }
+        let value = (!rows.is_empty()).then(|| array_value_to_string(&rows, 0).ok()).flatten().unwrap_or_default();
+        let value: String = value.chars().take(SHOWN_CHARS_MAX).collect();
+        let (from, to) = (sql_type_name(values.data_type()), sql_type_name(to));
+        let reason = if let ArrowError::SchemaError(reason) = error { format!(": {reason}") } else { String::new() };
+        Error::invalid(
+            format!("the {from} value '{value}' does not fit the column {name}, which is {to}{reason}"),
+            format!("nothing was changed; correct the value, or let it become NULL with TRY_CAST(… AS {to})"),
+        )
+    })
+}
+
+fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
+    let from = values.data_type();
+    let strictly = |values: &dyn Array, to: &DataType| {
+        cast_with_options(values, to, &CastOptions { safe: false, ..CastOptions::default() })
+    };
+    match (from, to) {
+        _ if from == to => Ok(Arc::clone(values)),
+        _ if values.logical_null_count() == values.len() => Ok(new_null_array(to, values.len())),
+        (DataType::Dictionary(_, plain), _) => convert(&cast(values, plain)?, to),
+        (DataType::Struct(_), DataType::Struct(fields)) => convert_struct(values.as_struct(), fields),
+        (DataType::List(_), DataType::List(item)) => {
+            let lists = values.as_list::<i32>();
+            let (start, end) = (lists.offsets()[0], lists.offsets()[lists.len()]);
+            let items = convert(&lists.values().slice(start as usize, (end - start) as usize), item.data_type())?;
+            let offsets = arrow::buffer::OffsetBuffer::from_lengths(lists.offsets().lengths());
+            Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, items, lists.nulls().cloned())?))
+        }
+        // Arrow would cut the fraction off.
+        _ if from.is_floating() && to.is_integer() => {
+            let doubles = cast(values, &DataType::Float64)?;
+            let rounded: Float64Array = doubles.as_primitive::<Float64Type>().unary(f64::round_ties_even);
+            strictly(&rounded, to)
+        }
+        // By its shortest digits, 1.255 rounds up as it does on paper.
+        (DataType::Float64, _) if to.is_decimal() => {
+            let digits = values.as_primitive::<Float64Type>().iter().map(|value| value.map(|value| value.to_string()));
+            strictly(&digits.collect::<StringArray>(), to)
+        }
+        _ if from.is_decimal() && to.is_integer() => strictly(&strictly(values, &DataType::Decimal128(38, 0))?, to),
+        (DataType::Float64, DataType::Float32) => {
+            let floats = strictly(values, to)?;
+            let mut pairs = values.as_primitive::<Float64Type>().iter().zip(floats.as_primitive::<Float32Type>());
+            match pairs
+                .any(|pair| matches!(pair, (Some(wide), Some(narrow)) if wide.is_finite() && narrow.is_infinite()))
+            {
+                true => Err(ArrowError::CastError("out of range".into())),
+                false => Ok(floats),
+            }
+        }
+        // Arrow would take a number for days or microseconds, and a value for a list of one.
+        _ if from.is_numeric() && to.is_temporal() || from.is_temporal() && to.is_numeric() => Err(unrelated()),
+        _ if to.is_nested() && !from.is_nested() => Err(unrelated()),
+        _ => strictly(values, to),
+    }
+}
+
+fn unrelated() -> ArrowError {
+    ArrowError::CastError("the types are unrelated".into())
+}
+
+/// Fields meet by name. One that the value lacks is NULL; one that the column lacks would be lost.
+fn convert_struct(values: &StructArray, fields: &Fields) -> Result<ArrayRef, ArrowError> {
+    let position = |within: &Fields, name: &str| {
+        let exact = within.iter().position(|field| field.name() == name);
+        exact.or_else(|| within.iter().position(|field| field.name().eq_ignore_ascii_case(name)))
+    };
+    if let Some(extra) = values.fields().iter().find(|field| position(fields, field.name()).is_none()) {
+        return Err(ArrowError::SchemaError(format!("it has no field {}", extra.name())));
+    }
+    let column = |field: &Arc<arrow::datatypes::Field>| match position(values.fields(), field.name()) {
+        Some(at) => convert(values.column(at), field.data_type()),
+        None => Ok(new_null_array(field.data_type(), values.len())),
+    };
+    let columns = fields.iter().map(column).collect::<Result<_, _>>()?;
+    Ok(Arc::new(StructArray::try_new_with_length(fields.clone(), columns, values.nulls().cloned(), values.len())?))
+}
+
+/// The function [`RowAction::ASSIGN`]. It gives a new value the column's type before a CASE sees both, which
+/// would otherwise convert the values that stay, too.
+pub(crate) fn assign_function() -> Arc<ScalarUDF> {
+    Arc::new(ScalarUDF::from(Assign(Signature::any(3, Volatility::Immutable))))
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Assign(Signature);
+
+impl ScalarUDFImpl for Assign {
+    fn name(&self) -> &'static str {
+        RowAction::ASSIGN
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.0
+    }
+
+    fn return_type(&self, types: &[DataType]) -> DfResult<DataType> {
+        Ok(types.get(1).cloned().unwrap_or(DataType::Null))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let [value, _, ColumnarValue::Scalar(name)] = &args.args[..] else {
+            return exec_err!("{} takes a value, a column and a name", RowAction::ASSIGN);
+        };
+        let assigned = |rows| assign(&value.to_array(rows)?, args.return_type(), &name.to_string()).map_err(external);
+        match value {
+            ColumnarValue::Scalar(_) if args.number_rows > 0 => {
+                Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&assigned(1)?, 0)?))
+            }
+            _ => Ok(ColumnarValue::Array(assigned(args.number_rows)?)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{Int32Array, Int64Array};
+
+    use super::*;
+
+    #[test]
+    fn the_first_value_that_does_not_fit_is_named() {
+        let texts: ArrayRef = Arc::new(StringArray::from(vec![Some("1"), None, Some("many"), Some("few")]));
+        let error = assign(&texts, &DataType::Int32, "n").unwrap_err().to_string();
+        assert_eq!(error, "the VARCHAR value 'many' does not fit the column n, which is INTEGER");
+        let large: ArrayRef = Arc::new(Int64Array::from(vec![1, 1 << 40]));
+        assert!(assign(&large, &DataType::Int32, "n").unwrap_err().to_string().contains("1099511627776"));
+        assert!(assign(&large, &DataType::Date32, "day").is_err());
+    }
+
+    #[test]
+    fn fractions_are_rounded_and_overflow_is_no_infinity() {
+        let doubles: ArrayRef = Arc::new(Float64Array::from(vec![1.6, -1.6]));
+        assert_eq!(assign(&doubles, &DataType::Int32, "n").unwrap().as_ref(), &Int32Array::from(vec![2, -2]));
+        let huge: ArrayRef = Arc::new(Float64Array::from(vec![1e300]));
+        assert!(assign(&huge, &DataType::Float32, "x").is_err());
+    }
+}

@@ -1,0 +1,184 @@
+//! Makes the files of all writing tasks visible: by a table's next log entry, or by their names.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringArray};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use arrow::ipc::reader::StreamReader;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::SendableRecordBatchStream;
+use futures::{StreamExt, TryStreamExt, stream};
+use serde::{Deserialize, Serialize};
+use shoal_arrow::error::external;
+use shoal_delta::{DeltaLog, NewFile, Transaction};
+use shoal_exec::programs::Runner;
+use shoal_ports::TableStore;
+use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
+
+use super::files::{FileWriter, Written, WrittenFile};
+use super::{Destination, FileLayout, FileNames, Write};
+
+/// The files that get their names, or lose them, at the same time.
+const FILES_AT_ONCE: usize = 16;
+
+/// The rows that a statement has changed.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct RowCounts {
+    pub inserted: i64,
+    pub updated: i64,
+    pub deleted: i64,
+}
+
+impl RowCounts {
+    pub(super) fn add(&mut self, more: Self) {
+        self.inserted += more.inserted;
+        self.updated += more.updated;
+        self.deleted += more.deleted;
+    }
+}
+
+/// The answer of a statement that changes a table. Views and schemas have no version.
+pub(crate) fn change_summary(table: &str, version: Option<u64>, counts: RowCounts) -> Result<RecordBatch> {
+    let numbers = [version.map(u64::cast_signed), Some(counts.inserted), Some(counts.updated), Some(counts.deleted)];
+    let mut columns: Vec<ArrayRef> = vec![Arc::new(StringArray::from(vec![table]))];
+    columns.extend(numbers.map(|number| Arc::new(Int64Array::from(vec![number])) as ArrayRef));
+    RecordBatch::try_new(summary_schema(), columns).map_err(|error| Error::bug(error.to_string()))
+}
+
+fn summary_schema() -> SchemaRef {
+    schema_of("table", &["version", "inserted", "updated", "deleted"])
+}
+
+pub(super) fn answer_schema(destination: &Destination) -> SchemaRef {
+    match destination {
+        Destination::Table { .. } => summary_schema(),
+        Destination::Files { .. } => schema_of("file", &["rows", "bytes"]),
+    }
+}
+
+fn schema_of(text: &str, numbers: &[&str]) -> SchemaRef {
+    let numbers = numbers.iter().map(|name| Field::new(*name, DataType::Int64, true));
+    Arc::new(Schema::new([Field::new(text, DataType::Utf8, true)].into_iter().chain(numbers).collect::<Vec<_>>()))
+}
+
+/// Commits what the writing tasks report, and returns the statement's answer. It may run more than once.
+pub(super) async fn commit(
+    write: &Write,
+    runner: &Runner,
+    reports: SendableRecordBatchStream,
+) -> DfResult<RecordBatch> {
+    let is_plain = matches!(write.destination, Destination::Files { .. });
+    let (files, mut counts) = collect_files(&write.files, runner, reports, is_plain).await?;
+    let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
+    let folder = &write.files.folder;
+    match &write.destination {
+        Destination::Table { name, transaction, deleted } => {
+            counts.deleted += deleted;
+            let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
+            let version = table.commit(runner, files).await.map_err(external)?;
+            change_summary(name, Some(version), counts).map_err(external)
+        }
+        Destination::Files { overwrites } => {
+            let names = StringArray::from_iter_values(files.iter().map(|it| format!("{folder}/{}", it.file.path)));
+            let rows = Int64Array::from_iter_values(files.iter().map(|it| it.rows.cast_signed()));
+            let bytes = Int64Array::from_iter_values(files.iter().map(|it| it.file.bytes.cast_signed()));
+            let job = runner.output.task.job;
+            let published = match write.files.names {
+                FileNames::One(_) => publish(&store, job, folder, &files).await,
+                FileNames::Unique(_) | FileNames::Parts => {
+                    let ending = write.files.format.ending().to_owned();
+                    let output = ProgramOutput { folder: folder.clone(), overwrites: *overwrites, ending };
+                    runner
+                        .io
+                        .publish(job, output, files.into_iter().map(|it| (it.file.path, it.content)).collect())
+                        .await
+                }
+            };
+            published.map_err(external)?;
+            let columns: Vec<ArrayRef> = vec![Arc::new(names), Arc::new(rows), Arc::new(bytes)];
+            Ok(RecordBatch::try_new(answer_schema(&write.destination), columns)?)
+        }
+    }
+}
+
+/// Reads the reports of the writing tasks, and writes the rows that they have left over.
+async fn collect_files(
+    layout: &FileLayout,
+    runner: &Runner,
+    mut reports: SendableRecordBatchStream,
+    needs_file: bool,
+) -> DfResult<(Vec<WrittenFile>, RowCounts)> {
+    let (mut files, mut counts) = (Vec::new(), RowCounts::default());
+    // The label sorts behind those of the tasks.
+    let mut rest = FileWriter::new(layout, runner, "rest".into())?;
+    while let Some(batch) = reports.try_next().await? {
+        for report in batch.column(0).as_binary::<i32>().iter().flatten() {
+            match wire::decode(report).map_err(external)? {
+                Written::File(file) => files.push(*file),
+                Written::Counts(more) => counts.add(more),
+                Written::FewRows(bytes) => {
+                    for rows in StreamReader::try_new(bytes.as_ref(), None)? {
+                        rest.write(&rows?).await?;
+                    }
+                }
+            }
+        }
+    }
+    if needs_file && files.is_empty() {
+        // Without a log, only a file can tell the columns of no rows.
+        rest.write(&RecordBatch::new_empty(Arc::clone(&rest.schema))).await?;
+    }
+    files.extend(rest.finish().await?);
+    Ok((files, counts))
+}
+
+async fn publish(store: &Arc<dyn TableStore>, job: JobId, folder: &str, files: &[WrittenFile]) -> Result<()> {
+    let names: Vec<_> = files.iter().map(|it| store.publish(job, folder, &it.file.path, it.content.clone())).collect();
+    stream::iter(names).buffer_unordered(FILES_AT_ONCE).try_collect().await
+}
+
+struct TableCommit<'a> {
+    log: DeltaLog,
+    store: Arc<dyn TableStore>,
+    transaction: &'a Transaction,
+    counts: RowCounts,
+}
+
+impl TableCommit<'_> {
+    /// Returns the version that holds the transaction.
+    async fn commit(&self, runner: &Runner, files: Vec<WrittenFile>) -> Result<u64> {
+        if runner.output.attempt > 0
+            && let Some(version) = self.log.find_commit(self.transaction).await?
+        {
+            return Ok(version);
+        }
+        publish(&self.store, runner.output.task.job, self.log.folder(), &files).await?;
+        let rows = files.iter().map(|it| it.rows).sum();
+        let added: Vec<NewFile> = files.into_iter().map(|it| it.file).collect();
+        let RowCounts { inserted, updated, deleted } = self.counts;
+        let metrics = [
+            ("numAddedFiles", added.len() as u64),
+            ("numRemovedFiles", self.transaction.removed.len() as u64),
+            ("numOutputRows", rows),
+            ("numInsertedRows", inserted.unsigned_abs()),
+            ("numUpdatedRows", updated.unsigned_abs()),
+            ("numDeletedRows", deleted.unsigned_abs()),
+        ];
+        let committed = self.log.commit(self.transaction, &added, &metrics).await;
+        // After any other failure the entry may exist, and with it the need for these files.
+        if committed.as_ref().is_err_and(|error| matches!(error, Error::Conflict { .. }) && !error.is_in_doubt()) {
+            let removals: Vec<_> = added.iter().map(|file| self.remove(&file.path)).collect();
+            if let Err(error) = stream::iter(removals).buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await {
+                tracing::warn!(%error, table = self.log.folder(), "files of a failed write stay until VACUUM");
+            }
+        }
+        committed
+    }
+
+    async fn remove(&self, path: &str) -> Result<()> {
+        match self.store.find(&format!("{}/{path}", self.log.folder())).await? {
+            Some(file) => self.store.remove(&file).await,
+            None => Ok(()),
+        }
+    }
+}

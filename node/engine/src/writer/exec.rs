@@ -1,0 +1,125 @@
+//! The two operators of a write: one stores files, the other commits them.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::array::{BinaryArray, RecordBatch};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_plan::execution_plan::{Boundedness, ChildrenPropertiesMode, EmissionType};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
+    ReplaceChildrenOptions,
+};
+use serde::{Deserialize, Serialize};
+use shoal_arrow::error::external;
+use shoal_exec::programs::Runner;
+use shoal_types::{Result, wire};
+
+use super::commit::{answer_schema, commit};
+use super::files::write_partition;
+use super::{FileLayout, Write};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum WriteStep {
+    Files(FileLayout),
+    Commit(Write),
+}
+
+/// Performs one step of a write on each partition of its input.
+#[derive(Debug)]
+pub(crate) struct WriteExec {
+    pub step: Arc<WriteStep>,
+    input: Arc<dyn ExecutionPlan>,
+    /// `None` while it is planned.
+    runner: Option<Arc<Runner>>,
+    properties: Arc<PlanProperties>,
+}
+
+impl WriteExec {
+    pub(crate) fn new(step: Arc<WriteStep>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> Self {
+        let schema = match step.as_ref() {
+            WriteStep::Files(_) => reports_schema(),
+            WriteStep::Commit(write) => answer_schema(&write.destination),
+        };
+        let properties = Arc::new(PlanProperties::new(
+            EquivalenceProperties::new(schema),
+            Partitioning::UnknownPartitioning(input.output_partitioning().partition_count()),
+            EmissionType::Final,
+            Boundedness::Bounded,
+        ));
+        Self { step, input, runner, properties }
+    }
+}
+
+/// One column of encoded [`Written`](super::files::Written) values.
+fn reports_schema() -> SchemaRef {
+    Arc::new(Schema::new(vec![Field::new("written", DataType::Binary, false)]))
+}
+
+impl DisplayAs for WriteExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (WriteStep::Files(files) | WriteStep::Commit(Write { files, .. })) = self.step.as_ref();
+        write!(f, "{}: {:?}", self.name(), files.folder)
+    }
+}
+
+impl ExecutionPlan for WriteExec {
+    fn name(&self) -> &'static str {
+        match self.step.as_ref() {
+            WriteStep::Files(_) => "WriteExec",
+            WriteStep::Commit(_) => "CommitExec",
+        }
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![&self.input]
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn replace_children(
+        self: Arc<Self>,
+        mut children: Vec<Arc<dyn ExecutionPlan>>,
+        _: ReplaceChildrenOptions,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match children.pop() {
+            Some(input) => Ok(Arc::new(Self::new(Arc::clone(&self.step), input, self.runner.clone()))),
+            None => internal_err!("{} has one input", self.name()),
+        }
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let runner =
+            self.runner.clone().ok_or_else(|| internal_datafusion_err!("{} runs in tasks only", self.name()))?;
+        let (step, input) = (Arc::clone(&self.step), self.input.execute(partition, context)?);
+        let output = async move {
+            match step.as_ref() {
+                WriteStep::Files(layout) => {
+                    let written = write_partition(layout, &runner, partition, input).await?;
+                    let reports = written.iter().map(wire::encode).collect::<Result<Vec<_>>>().map_err(external)?;
+                    Ok(RecordBatch::try_new(reports_schema(), vec![Arc::new(BinaryArray::from_iter_values(reports))])?)
+                }
+                WriteStep::Commit(write) => commit(write, &runner, input).await,
+            }
+        };
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), futures::stream::once(output))))
+    }
+}

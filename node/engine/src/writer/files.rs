@@ -1,0 +1,237 @@
+//! Turns the rows of one task into stored files.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, new_null_array};
+use arrow::compute::{cast, filter_record_batch, partition};
+use arrow::datatypes::{DataType, Int64Type, SchemaRef};
+use arrow::ipc::writer::StreamWriter;
+use bytes::Bytes;
+use datafusion::common::Result as DfResult;
+use datafusion::common::runtime::SpawnedTask;
+use datafusion::execution::SendableRecordBatchStream;
+use futures::channel::mpsc;
+use futures::{SinkExt, StreamExt, TryStreamExt};
+use serde::{Deserialize, Serialize};
+use shoal_arrow::error::external;
+use shoal_arrow::schema_codec::decode_schema;
+use shoal_delta::{NewFile, file_statistics, partition_folder, partition_value};
+use shoal_exec::programs::Runner;
+use shoal_sql::RowAction;
+use shoal_types::{Error, Manifest, Result};
+
+use super::assign::assign;
+use super::commit::RowCounts;
+use super::encoder::Encoder;
+use super::{FileLayout, FileNames};
+
+/// A file is closed once it has this many bytes.
+const FILE_BYTES_TARGET: u64 = 128 << 20;
+
+/// A task whose rows take less memory than this hands them to the committing task, which writes those of all
+/// tasks into one file.
+const FEW_ROWS_BYTES: usize = 4 << 20;
+
+/// What a writing task tells the committing one.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Written {
+    File(Box<WrittenFile>),
+    /// Rows that are not in a file yet, as an Arrow stream.
+    FewRows(Bytes),
+    Counts(RowCounts),
+}
+
+/// A file that is stored and has no name yet.
+#[derive(Serialize, Deserialize)]
+pub(super) struct WrittenFile {
+    pub file: NewFile,
+    pub rows: u64,
+    pub content: Manifest,
+}
+
+/// Writes the rows of one partition of a query.
+pub(super) async fn write_partition(
+    layout: &FileLayout,
+    runner: &Runner,
+    partition: usize,
+    mut input: SendableRecordBatchStream,
+) -> DfResult<Vec<Written>> {
+    let mut files = FileWriter::new(layout, runner, format!("{partition:05}"))?;
+    let (mut counts, mut few, mut few_bytes) = (RowCounts::default(), Vec::new(), 0);
+    let mut has_few = layout.partition_columns.is_empty();
+    while let Some(rows) = input.try_next().await? {
+        let rows = conform(&written_rows(rows, layout.action, &mut counts)?, layout, &files.schema)?;
+        if has_few {
+            few_bytes += rows.get_array_memory_size();
+            has_few = few_bytes < FEW_ROWS_BYTES;
+        }
+        few.extend((rows.num_rows() > 0).then_some(rows));
+        if !has_few {
+            for rows in few.drain(..) {
+                files.write(&rows).await?;
+            }
+        }
+    }
+    let mut written = vec![Written::Counts(counts)];
+    if !few.is_empty() {
+        let mut stream = StreamWriter::try_new(Vec::new(), &files.schema)?;
+        few.iter().try_for_each(|rows| stream.write(rows))?;
+        written.push(Written::FewRows(stream.into_inner()?.into()));
+    }
+    written.extend(files.finish().await?.into_iter().map(|file| Written::File(Box::new(file))));
+    Ok(written)
+}
+
+/// Counts rows by their action, and returns those that are written.
+fn written_rows(rows: RecordBatch, action: Option<usize>, counts: &mut RowCounts) -> DfResult<RecordBatch> {
+    let Some(action) = action else {
+        counts.inserted += rows.num_rows() as i64;
+        return Ok(rows);
+    };
+    let actions = cast(rows.column(action), &DataType::Int64)?;
+    let actions = actions.as_primitive::<Int64Type>().values();
+    let count = |action: RowAction| actions.iter().filter(|code| **code == action as i64).count() as i64;
+    let (inserted, updated, deleted) = (count(RowAction::Insert), count(RowAction::Update), count(RowAction::Delete));
+    counts.add(RowCounts { inserted, updated, deleted });
+    let is_written = |code: &i64| *code != RowAction::Delete as i64 && *code != RowAction::Skip as i64;
+    Ok(filter_record_batch(&rows, &BooleanArray::from(actions.iter().map(is_written).collect::<Vec<_>>()))?)
+}
+
+/// Gives rows the columns and types of the table.
+fn conform(rows: &RecordBatch, layout: &FileLayout, schema: &SchemaRef) -> DfResult<RecordBatch> {
+    let mut columns = Vec::with_capacity(layout.sources.len());
+    for (field, source) in schema.fields().iter().zip(&layout.sources) {
+        let values = match source {
+            Some(at) => assign(rows.column(*at), field.data_type(), field.name()).map_err(external)?,
+            None => new_null_array(field.data_type(), rows.num_rows()),
+        };
+        if !field.is_nullable() && values.logical_null_count() > 0 {
+            let what = format!("the value NULL does not fit the column {}, which is NOT NULL", field.name());
+            return Err(external(Error::invalid(what, "nothing was changed; give a value, or leave those rows out")));
+        }
+        columns.push(values);
+    }
+    Ok(RecordBatch::try_new(Arc::clone(schema), columns)?)
+}
+
+/// Writes rows into one file after the other. A new one begins where the partition values change.
+pub(super) struct FileWriter<'a> {
+    layout: &'a FileLayout,
+    runner: &'a Runner,
+    /// Tells this writer's files from those of other tasks.
+    label: String,
+    pub schema: SchemaRef,
+    /// The columns that are in the files.
+    stored_columns: Vec<usize>,
+    open: Option<OpenFile>,
+    finished: Vec<WrittenFile>,
+}
+
+struct OpenFile {
+    path: String,
+    partition_values: Vec<Option<String>>,
+    schema: SchemaRef,
+    encoder: Encoder,
+    rows: u64,
+    bytes: u64,
+    body: mpsc::Sender<Result<Bytes>>,
+    stored: SpawnedTask<Result<Manifest>>,
+}
+
+impl<'a> FileWriter<'a> {
+    pub(super) fn new(layout: &'a FileLayout, runner: &'a Runner, label: String) -> DfResult<Self> {
+        let schema = decode_schema(&layout.schema)?;
+        let stored_columns = (0..schema.fields().len()).filter(|at| !layout.partition_columns.contains(at)).collect();
+        Ok(Self { layout, runner, label, schema, stored_columns, open: None, finished: Vec::new() })
+    }
+
+    /// Writes rows that have the table's columns. Even no rows begin a file, unless there are partitions.
+    pub(super) async fn write(&mut self, rows: &RecordBatch) -> DfResult<()> {
+        let keys: Vec<ArrayRef> = self.layout.partition_columns.iter().map(|at| Arc::clone(rows.column(*at))).collect();
+        let stored = rows.project(&self.stored_columns)?;
+        if keys.is_empty() {
+            return self.write_run(Vec::new(), &stored).await;
+        }
+        for run in partition(&keys)?.ranges() {
+            let value = |(key, name): (&ArrayRef, String)| {
+                partition_value(key, run.start).map_err(|error| {
+                    external(Error::invalid(format!("the partition column {name}: {error}"), error.hint()))
+                })
+            };
+            let values = keys.iter().zip(self.partition_names()).map(value).collect::<DfResult<_>>()?;
+            self.write_run(values, &stored.slice(run.start, run.len())).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn finish(mut self) -> DfResult<Vec<WrittenFile>> {
+        self.close().await?;
+        Ok(self.finished)
+    }
+
+    fn partition_names(&self) -> Vec<String> {
+        self.layout.partition_columns.iter().map(|at| self.schema.field(*at).name().clone()).collect()
+    }
+
+    async fn write_run(&mut self, partition_values: Vec<Option<String>>, rows: &RecordBatch) -> DfResult<()> {
+        let may_split = !matches!(self.layout.names, FileNames::One(_));
+        let is_over = |open: &OpenFile| open.partition_values != partition_values || open.bytes >= FILE_BYTES_TARGET;
+        if may_split && self.open.as_ref().is_some_and(is_over) {
+            self.close().await?;
+        }
+        let mut open = match self.open.take() {
+            Some(open) => open,
+            None => self.begin(partition_values, rows.schema())?,
+        };
+        let bytes = open.encoder.write(rows)?;
+        (open.rows, open.bytes) = (open.rows + rows.num_rows() as u64, open.bytes + bytes.len() as u64);
+        let is_refused = !bytes.is_empty() && open.body.send(Ok(bytes)).await.is_err();
+        self.open = Some(open);
+        // The store has failed, and closing gives its error.
+        if is_refused { self.close().await } else { Ok(()) }
+    }
+
+    fn begin(&self, partition_values: Vec<Option<String>>, schema: SchemaRef) -> DfResult<OpenFile> {
+        let (output, ending) = (self.runner.output, self.layout.format.ending());
+        let folder = partition_folder(&self.partition_names(), &partition_values);
+        let part = format!("{folder}part-{}-{:04}", self.label, self.finished.len());
+        let path = match &self.layout.names {
+            FileNames::Unique(id) => format!("{part}-{id}-{}.{ending}", output.attempt),
+            FileNames::Parts => format!("{part}.{ending}"),
+            FileNames::One(name) => name.clone(),
+        };
+        let (body, pieces) = mpsc::channel(0);
+        let stored = self.runner.io.store(output.task.job, self.layout.folder.clone(), path.clone(), pieces.boxed());
+        let encoder = Encoder::new(&self.layout.format, Arc::clone(&schema))?;
+        Ok(OpenFile {
+            path,
+            partition_values,
+            schema,
+            encoder,
+            rows: 0,
+            bytes: 0,
+            body,
+            stored: SpawnedTask::spawn(stored),
+        })
+    }
+
+    async fn close(&mut self) -> DfResult<()> {
+        let Some(OpenFile { path, partition_values, schema, encoder, rows, mut body, stored, .. }) = self.open.take()
+        else {
+            return Ok(());
+        };
+        let (last, footer) = encoder.finish()?;
+        if !last.is_empty() {
+            // If the store has failed, its error follows.
+            let _ = body.send(Ok(last)).await;
+        }
+        drop(body);
+        let content = stored.join_unwind().await.unwrap_or(Err(Error::Cancelled)).map_err(external)?;
+        let footer = footer.filter(|_| matches!(self.layout.names, FileNames::Unique(_)));
+        let statistics = footer.map(|footer| file_statistics(&footer, &schema)).unwrap_or_default();
+        let partition_values = self.partition_names().into_iter().zip(partition_values).collect();
+        let file = NewFile { path, bytes: content.bytes, partition_values, statistics };
+        self.finished.push(WrittenFile { file, rows, content });
+        Ok(())
+    }
+}
