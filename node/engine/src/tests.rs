@@ -4,6 +4,7 @@
 mod blocks;
 mod compressed;
 mod csv;
+mod delta_scans;
 mod formats;
 mod front_end;
 mod json;

@@ -1,0 +1,173 @@
+//! Scans of Delta tables whose logs are written by hand.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use arrow::array::{
+    Array, ArrayRef, AsArray, Float64Array, Int32Array, Int64Array, RecordBatch, StringArray, StructArray,
+};
+use arrow::datatypes::{Field, Int64Type, Schema};
+use arrow::util::display::array_value_to_string;
+use parquet::arrow::{ArrowWriter, PARQUET_FIELD_ID_META_KEY};
+use parquet::file::properties::WriterProperties;
+use serde_json::{Value, json};
+
+use super::mesh::Mesh;
+
+/// An inline deletion vector of the rows 3, 4, 7, 11, 18 and 29, as in the tests of other engines.
+const SIX_ROWS: &str = "^Bg9^0rr910000000000iXQKl0rr91000f55c8Xg0@@D72lkbi5=-{L";
+
+fn column(name: &str, data_type: impl Into<Value>) -> Value {
+    json!({ "name": name, "type": data_type.into(), "nullable": true, "metadata": {} })
+}
+
+/// Puts a data file into `b/t` and returns its `add`, with the members of `more`.
+fn add(mesh: &Mesh, path: &str, batch: &RecordBatch, group_rows: usize, more: Value) -> Value {
+    let properties = WriterProperties::builder().set_max_row_group_row_count(Some(group_rows)).build();
+    let mut writer = ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties)).unwrap();
+    writer.write(batch).unwrap();
+    let bytes = writer.into_inner().unwrap();
+    let mut add =
+        json!({ "path": path, "size": bytes.len(), "partitionValues": {}, "modificationTime": 1, "dataChange": true });
+    add.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    mesh.put(&format!("b/t/{path}"), bytes);
+    json!({ "add": add })
+}
+
+fn put_log(mesh: &Mesh, columns: &[Value], partitions: &[&str], mapping: &str, adds: &[Value]) {
+    let features = ["columnMapping", "deletionVectors", "typeWidening"];
+    let protocol =
+        json!({ "minReaderVersion": 3, "minWriterVersion": 7, "readerFeatures": features, "writerFeatures": features });
+    let metadata = json!({
+        "id": "id", "format": { "provider": "parquet", "options": {} }, "partitionColumns": partitions,
+        "schemaString": json!({ "type": "struct", "fields": columns }).to_string(),
+        "configuration": { "delta.columnMapping.mode": mapping },
+    });
+    let head = [json!({ "protocol": protocol }), json!({ "metaData": metadata })];
+    let lines: Vec<_> = head.iter().chain(adds).map(Value::to_string).collect();
+    mesh.put(&format!("b/t/_delta_log/{:020}.json", 0), lines.join("\n"));
+}
+
+fn numbers(range: Range<i64>) -> RecordBatch {
+    RecordBatch::try_from_iter([("n", Arc::new(Int64Array::from_iter_values(range)) as ArrayRef)]).unwrap()
+}
+
+/// The answer's rows, with `|` between values and `;` between rows.
+async fn rows(mesh: &Arc<Mesh>, sql: &str) -> String {
+    let table = mesh.sql(sql).await.unwrap().table();
+    let row =
+        |row| table.columns().iter().map(|column| array_value_to_string(column, row).unwrap()).collect::<Vec<_>>();
+    (0..table.num_rows()).map(|at| row(at).join("|")).collect::<Vec<_>>().join(";")
+}
+
+#[tokio::test]
+async fn the_log_gives_files_columns_and_partition_values() {
+    let mesh = Mesh::new(2);
+    let columns = [column("day", "date"), column("n", "decimal(22,1)"), column("later", "string")];
+    put_log(&mesh, &columns, &["day"], "none", &[]);
+    assert_eq!(rows(&mesh, "SELECT count(*), max(later) FROM 'b/t'").await, "0|");
+
+    add(&mesh, "never-committed.parquet", &numbers(7..9), 9, json!({}));
+    let file = |path, n, day: &str| add(&mesh, path, &numbers(n), 9, json!({ "partitionValues": { "day": day } }));
+    put_log(&mesh, &columns, &["day"], "none", &[file("a", 1..2, "2026-01-31"), file("b", 2..3, "")]);
+    assert_eq!(rows(&mesh, "SELECT * FROM 'b/t'").await, "2026-01-31|1.0|;|2.0|");
+    assert_eq!(rows(&mesh, "SELECT n FROM 'b/t' WHERE day IS NULL").await, "2.0");
+
+    put_log(&mesh, &columns, &["day"], "none", &[file("a", 1..2, "someday")]);
+    assert!(mesh.sql("SELECT * FROM 'b/t'").await.err().unwrap().to_string().contains("'day'"));
+}
+
+#[tokio::test]
+async fn statistics_skip_files_but_hide_no_row() {
+    let mesh = Mesh::new(2);
+    let columns: [(&str, ArrayRef); 3] = [
+        ("n", Arc::new(Int64Array::from(vec![1, 2]))),
+        ("x", Arc::new(Float64Array::from(vec![1.0, f64::NAN]))),
+        ("s", Arc::new(StringArray::from(vec!["a", "truncated"]))),
+    ];
+    let loose = json!({
+        "numRecords": 2, "minValues": { "n": 0, "x": 1.0, "s": "a" }, "maxValues": { "n": 5, "x": 1.0, "s": "trunc" },
+    });
+    let loose = json!({ "stats": loose.to_string() });
+    let near = add(&mesh, "a", &RecordBatch::try_from_iter(columns).unwrap(), 9, loose);
+    let columns = [column("n", "long"), column("x", "double"), column("s", "string")];
+    put_log(&mesh, &columns, &[], "none", std::slice::from_ref(&near));
+    assert_eq!(rows(&mesh, "SELECT min(n), max(n), max(s) FROM 'b/t'").await, "1|2|truncated");
+    assert_eq!(rows(&mesh, "SELECT n FROM 'b/t' WHERE x > 7 AND s = 'truncated'").await, "2");
+
+    let far = json!({ "stats": r#"{"numRecords":1,"minValues":{"n":100},"maxValues":{"n":100}}"# });
+    put_log(&mesh, &columns, &[], "none", &[near, add(&mesh, "b", &numbers(100..101), 9, far)]);
+    mesh.put("b/t/b", "a scan that reads this file fails");
+    assert_eq!(rows(&mesh, "SELECT sum(n) FROM 'b/t' WHERE n < 100").await, "3");
+    assert!(mesh.sql("SELECT sum(n) FROM 'b/t' WHERE n <= 100").await.is_err());
+}
+
+#[tokio::test]
+async fn a_deletion_vector_hides_rows_in_any_row_group_and_task() {
+    let vector = json!({ "storageType": "i", "pathOrInlineDv": SIX_ROWS, "sizeInBytes": 44, "cardinality": 6 });
+    // A task has one row group, several, or the whole file.
+    for (group_rows, scan_bytes_target) in [(4, 1), (2, 400), (100, 1 << 20)] {
+        let mesh = Mesh::with(3, |config| crate::EngineConfig { scan_bytes_target, ..config });
+        let more = json!({ "deletionVector": vector, "stats": r#"{"numRecords":40}"# });
+        put_log(&mesh, &[column("n", "long")], &[], "none", &[add(&mesh, "a", &numbers(0..40), group_rows, more)]);
+        let answer = mesh.sql("SELECT n FROM 'b/t' ORDER BY n").await.unwrap();
+        let kept: Vec<_> = (0..40).filter(|n| ![3, 4, 7, 11, 18, 29].contains(n)).collect();
+        assert_eq!(answer.table().column(0).as_primitive::<Int64Type>().values(), &kept);
+        assert!(!answer.is_whole());
+        assert_eq!(answer.plan.stages[0].partitions > 1, group_rows < 40);
+        assert_eq!(rows(&mesh, "SELECT count(*) FROM 'b/t'").await, "34");
+        assert_eq!(rows(&mesh, "SELECT count(*) FROM 'b/t' WHERE random() < 2").await, "34");
+    }
+}
+
+#[tokio::test]
+async fn mapped_columns_are_found_by_physical_name_or_id() {
+    let mapped = |name: &str, data_type: Value, id: u8| {
+        let metadata = json!({ "delta.columnMapping.id": id, "delta.columnMapping.physicalName": format!("c{id}") });
+        json!({ "name": name, "type": data_type, "nullable": true, "metadata": metadata })
+    };
+    let inner = [mapped("added", json!("string"), 5), mapped("inner", json!("long"), 4)];
+    let columns = [
+        mapped("key", json!("integer"), 1),
+        mapped("c3", json!("long"), 2),
+        mapped("outer", json!({ "type": "struct", "fields": inner }), 3),
+    ];
+    for mode in ["name", "id"] {
+        let field = |id: u8, values: &dyn Array| {
+            let (name, its_id) = if mode == "name" { (id, 9 - id) } else { (9 - id, id) };
+            let id = std::collections::HashMap::from([(PARQUET_FIELD_ID_META_KEY.to_owned(), its_id.to_string())]);
+            Arc::new(Field::new(format!("c{name}"), values.data_type().clone(), true).with_metadata(id))
+        };
+        let number = |n| Arc::new(Int32Array::from(vec![n])) as ArrayRef;
+        let outer = StructArray::from(vec![(field(4, &number(4)), number(4))]);
+        let schema = Arc::new(Schema::new(vec![field(3, &outer), field(2, &number(2))]));
+        let batch = RecordBatch::try_new(schema, vec![Arc::new(outer), number(2)]).unwrap();
+        let mesh = Mesh::new(2);
+        let file = add(&mesh, "a", &batch, 9, json!({ "partitionValues": { "c1": "1" } }));
+        put_log(&mesh, &columns, &["key"], mode, &[file]);
+        let sql = "SELECT key, c3, t.\"outer\"['inner'], t.\"outer\"['added'] IS NULL FROM 'b/t' t WHERE c3 = 2";
+        assert_eq!(rows(&mesh, sql).await, "1|2|4|true", "{mode}");
+    }
+}
+
+#[tokio::test]
+async fn the_files_of_a_lake_table_are_read_only_when_they_are_named() {
+    for (marker, named) in [
+        ("_delta_log/0.json", "'b/t'"),
+        (".hoodie/hoodie.properties", "Hudi"),
+        ("metadata/v1.metadata.json", "Iceberg"),
+    ] {
+        let mesh = Mesh::new(1);
+        let folder = if named == "Iceberg" { "data/k=1" } else { "k=1" };
+        add(&mesh, &format!("{folder}/a.parquet"), &numbers(0..3), 9, json!({}));
+        assert_eq!(rows(&mesh, "SELECT count(*) FROM 'b/**/*.parquet'").await, "3");
+        mesh.put(&format!("b/t/{marker}"), "{}");
+        for glob in ["b/**/*.parquet", "b/t/**/*.parquet"] {
+            let error = mesh.sql(&format!("SELECT * FROM '{glob}'")).await.err().unwrap();
+            assert!(error.to_string().contains(named), "{error}");
+        }
+        for file in ["*.parquet", "a.parquet"] {
+            assert_eq!(rows(&mesh, &format!("SELECT count(*) FROM 'b/t/{folder}/{file}'")).await, "3");
+        }
+    }
+}
