@@ -34,7 +34,9 @@ pub(crate) use min_max::min;
 pub(crate) use normalize::{normalize, normalize_nan};
 pub(crate) use only_value::only_value;
 pub use only_value::several_rows_error;
-pub(crate) use timestamp_casts::{clamped_nanoseconds, exact_microseconds, with_unit};
+pub(crate) use timestamp_casts::{
+    TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit,
+};
 
 use std::sync::Arc;
 

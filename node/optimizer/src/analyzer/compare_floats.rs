@@ -10,9 +10,9 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::DataType;
 use async_trait::async_trait;
 use datafusion::catalog::Session;
+use datafusion::common::float_semantics::has_float_leaf;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::execution::context::QueryPlanner;
@@ -21,9 +21,22 @@ use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Ope
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 
-use super::operands::{Operand, compared, join_keys, keys, merged, node_keys};
+use super::operands::{Operand, compared, join_keys, keys, node_keys};
 use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
 use crate::functions::{normalize, normalize_nan};
+
+/// The scalar functions that compare their arguments, or the elements of lists.
+const COMPARING: [&str; 9] = [
+    "greatest",
+    "least",
+    "nullif",
+    "array_sort",
+    "array_min",
+    "array_max",
+    "array_distinct",
+    "array_has",
+    "array_position",
+];
 
 /// DataFusion's physical planner, after normalizing the floats that a plan compares.
 #[derive(Debug)]
@@ -47,7 +60,7 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
         let computes = |expr: &Expr| matches!(expr, Expr::BinaryExpr(_) | Expr::Negative(_) | Expr::ScalarFunction(_));
         let varies = |expr: &Expr| Ok(!computes(expr) && !matches!(expr, Expr::Literal(..) | Expr::Cast(_)));
         let is_constant = computes(&expr) && !expr.exists(varies)? && !expr.is_volatile();
-        Ok(match is_constant && expr.get_type(inputs).is_ok_and(|of| is_float(&of)) {
+        Ok(match is_constant && expr.get_type(inputs).is_ok_and(|of| of.is_floating()) {
             true => Transformed::yes(normalize_nan().call(vec![expr])),
             false => Transformed::no(expr),
         })
@@ -79,8 +92,10 @@ fn normalize_operands(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed
     if !tests_for_plain_number(&expr) {
         is_changed |= normalize_all(compared(&mut expr, inputs));
     }
-    if matches!(&expr, Expr::ScalarFunction(call) if matches!(call.name(), "greatest" | "least" | "nullif")) {
-        is_changed |= normalize_all(merged(&mut expr, inputs));
+    if let Expr::ScalarFunction(call) = &mut expr
+        && COMPARING.contains(&call.name())
+    {
+        is_changed |= normalize_all(call.args.iter_mut().map(|arg| Operand::new(arg, inputs)));
     }
     Ok(Transformed::new_transformed(expr, is_changed))
 }
@@ -93,7 +108,7 @@ fn tests_for_plain_number(expr: &Expr) -> bool {
 
 fn normalize_all<'a>(operands: impl IntoIterator<Item = Operand<'a>>) -> bool {
     let mut is_changed = false;
-    for mut operand in operands.into_iter().filter(|operand| is_float(&operand.of)) {
+    for mut operand in operands.into_iter().filter(|operand| has_float_leaf(&operand.of)) {
         match &mut *operand.expr {
             // A constant stays one, so that a list of them is still searched as a set.
             Expr::Literal(ScalarValue::Float64(Some(x)), _) => *x = if x.is_nan() { f64::NAN } else { *x + 0.0 },
@@ -104,8 +119,4 @@ fn normalize_all<'a>(operands: impl IntoIterator<Item = Operand<'a>>) -> bool {
         is_changed = true;
     }
     is_changed
-}
-
-fn is_float(of: &DataType) -> bool {
-    matches!(of, DataType::Float32 | DataType::Float64)
 }

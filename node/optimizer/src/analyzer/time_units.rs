@@ -17,11 +17,14 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
-use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator, Projection, Union, cast};
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, Projection, Union, cast};
 
 use super::operands::{Operand, compared, join_keys, merged, rewrite_in_subquery};
 use super::rewrite_expressions::rewrite_node;
-use crate::functions::{TIMESTAMP, clamped_nanoseconds, exact_microseconds, scaled_interval, with_unit};
+use crate::functions::{
+    TIMESTAMP, TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, scaled_interval,
+    with_unit,
+};
 
 const NANOSECONDS: DataType = DataType::Timestamp(TimeUnit::Nanosecond, None);
 
@@ -41,6 +44,11 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 
 fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
     let mut is_changed = match &mut expr {
+        Expr::ScalarFunction(call) if call.name() == TIMESTAMP_CAST => {
+            let from = call.args.first().map_or(Ok(DataType::Null), |value| value.get_type(inputs))?;
+            expr = expand_timestamp_cast(std::mem::take(&mut call.args), &from)?;
+            true
+        }
         Expr::Cast(cast) if is_timestamp(cast.field.data_type()) => append_seconds(&mut cast.expr),
         Expr::TryCast(cast) if is_timestamp(cast.field.data_type()) => append_seconds(&mut cast.expr),
         Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::Plus | Operator::Minus), right }) => {

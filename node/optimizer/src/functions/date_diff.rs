@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use arrow::array::{Array, AsArray, Int64Array};
-use arrow::datatypes::{DataType, TimeUnit, TimestampMicrosecondType};
+use arrow::datatypes::{DataType, TimeUnit};
 use arrow::temporal_conversions::timestamp_us_to_datetime;
 use chrono::Datelike;
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 
-const MICROSECONDS: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
+use super::clock::{TIMESTAMP, ticks_of};
 
 const DAY_US: i64 = 86_400_000_000;
 
@@ -41,8 +41,14 @@ impl ScalarUDFImpl for DateDiff {
     fn coerce_types(&self, types: &[DataType]) -> DfResult<Vec<DataType>> {
         let is_time = |of: &DataType| of.is_temporal() || of.is_string() || of.is_null();
         match types {
+            [unit, DataType::Time32(_) | DataType::Time64(_), DataType::Time32(_) | DataType::Time64(_)]
+                if unit.is_string() =>
+            {
+                let time = DataType::Time64(TimeUnit::Microsecond);
+                Ok(vec![DataType::Utf8, time.clone(), time])
+            }
             [unit, from, to] if unit.is_string() && is_time(from) && is_time(to) => {
-                Ok(vec![DataType::Utf8, MICROSECONDS, MICROSECONDS])
+                Ok(vec![DataType::Utf8, TIMESTAMP, TIMESTAMP])
             }
             _ => plan_err!("date_diff takes a unit and two times, as in date_diff('day', ordered, shipped)"),
         }
@@ -58,8 +64,7 @@ impl ScalarUDFImpl for DateDiff {
         let rows = if constant { 1 } else { args.number_rows };
         let (unit, from, to) = (unit.to_array(rows)?, from.to_array(rows)?, to.to_array(rows)?);
         let units = unit.as_string::<i32>();
-        let (from, to) =
-            (from.as_primitive::<TimestampMicrosecondType>(), to.as_primitive::<TimestampMicrosecondType>());
+        let (from, to) = (ticks_of(&from)?, ticks_of(&to)?);
         let one = |at: usize| -> DfResult<Option<i64>> {
             if units.is_null(at) || from.is_null(at) || to.is_null(at) {
                 return Ok(None);

@@ -267,7 +267,7 @@ fn flip_negative32(bits: i32) -> i32 {
     bits ^ (((bits >> 31) as u32) >> 1) as i32
 }
 
-fn flip_negative64(bits: i64) -> i64 {
+pub(super) fn flip_negative64(bits: i64) -> i64 {
     bits ^ (((bits >> 63) as u64) >> 1) as i64
 }
 

@@ -5,8 +5,11 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, IntervalMonthDayNanoArray, PrimitiveArray};
+use arrow::array::{
+    Array, ArrayData, ArrayRef, ArrowPrimitiveType, AsArray, IntervalMonthDayNanoArray, PrimitiveArray, make_array,
+};
 use arrow::datatypes::{DataType, Field, FieldRef, Float32Type, Float64Type, IntervalMonthDayNanoType};
+use datafusion::common::float_semantics::has_float_leaf;
 use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
@@ -15,7 +18,7 @@ use datafusion::logical_expr::{
 use super::intervals::{INTERVAL, in_days, length_ns};
 use super::kernel::over_arrays;
 
-/// Normalizes floats and intervals. It copies floats only if one of them changes.
+/// Normalizes intervals, and floats at any depth. It copies floats only if one of them changes.
 pub(crate) fn normalize() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(Normalize { keeps_zeros: false, signature: Signature::any(1, Volatility::Immutable) }))
 }
@@ -51,27 +54,36 @@ impl ScalarUDFImpl for Normalize {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         // Adding 0.0 turns -0.0 into 0.0. Adding -0.0 changes nothing.
-        let zero: f32 = if self.keeps_zeros { -0.0 } else { 0.0 };
-        over_arrays(&args.args, |arrays| {
-            let values = &arrays[0];
-            Ok(match values.data_type() {
-                DataType::Float32 => {
-                    let normal = |value: f32| if value.is_nan() { f32::NAN } else { value + zero };
-                    replace::<Float32Type>(values, normal, |value| value.to_bits().into())
-                }
-                DataType::Float64 => {
-                    let normal = |value: f64| if value.is_nan() { f64::NAN } else { value + f64::from(zero) };
-                    replace::<Float64Type>(values, normal, f64::to_bits)
-                }
-                of if *of == INTERVAL => {
-                    let intervals = values.as_primitive::<IntervalMonthDayNanoType>();
-                    let normal: IntervalMonthDayNanoArray = intervals.try_unary(|span| in_days(length_ns(span)))?;
-                    Arc::new(normal)
-                }
-                _ => Arc::clone(values),
-            })
-        })
+        over_arrays(&args.args, |arrays| normalize_array(&arrays[0], if self.keeps_zeros { -0.0 } else { 0.0 }))
     }
+}
+
+fn normalize_array(values: &ArrayRef, zero: f32) -> DfResult<ArrayRef> {
+    Ok(match values.data_type() {
+        DataType::Float32 => {
+            let normal = |value: f32| if value.is_nan() { f32::NAN } else { value + zero };
+            replace::<Float32Type>(values, normal, |value| value.to_bits().into())
+        }
+        DataType::Float64 => {
+            let normal = |value: f64| if value.is_nan() { f64::NAN } else { value + f64::from(zero) };
+            replace::<Float64Type>(values, normal, f64::to_bits)
+        }
+        of if *of == INTERVAL => {
+            let intervals = values.as_primitive::<IntervalMonthDayNanoType>();
+            let normal: IntervalMonthDayNanoArray = intervals.try_unary(|span| in_days(length_ns(span)))?;
+            Arc::new(normal)
+        }
+        of if of.is_nested() => {
+            let data = values.to_data();
+            let normal = |child: &ArrayData| match has_float_leaf(child.data_type()) {
+                true => Ok(normalize_array(&make_array(child.clone()), zero)?.to_data()),
+                false => Ok(child.clone()),
+            };
+            let children = data.child_data().iter().map(normal).collect::<DfResult<_>>()?;
+            make_array(data.into_builder().child_data(children).build()?)
+        }
+        _ => Arc::clone(values),
+    })
 }
 
 fn replace<T: ArrowPrimitiveType>(

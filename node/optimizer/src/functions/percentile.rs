@@ -20,6 +20,8 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::expressions::Literal;
 
+use super::sliding::sliding_percentile;
+
 pub(super) fn percentile() -> Arc<AggregateUDF> {
     let collects = percentile_cont_udaf();
     let signature = collects.signature().clone();
@@ -128,14 +130,12 @@ impl AggregateUDFImpl for HolisticAggregate {
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
-        let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
-        let is_emptied = self.is_emptied(&args);
-        Ok(Box::new(HolisticAccumulator {
-            lists: self.collects.accumulator(self.collector_args(args))?,
-            end,
-            to,
-            is_emptied,
-        }))
+        if let Statistic::Percentile(share) = self.end(&args)?
+            && let Some(sliding) = sliding_percentile(&args, share)
+        {
+            return Ok(sliding);
+        }
+        self.accumulator(args)
     }
 
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
@@ -281,7 +281,7 @@ impl Statistic {
 }
 
 /// Interpolates linearly between the two values nearest to the percentile.
-fn percentile_of(values: &mut [f64], share: f64) -> Option<f64> {
+pub(super) fn percentile_of(values: &mut [f64], share: f64) -> Option<f64> {
     let place = share * values.len().checked_sub(1)? as f64;
     let (_, low, above) = values.select_nth_unstable_by(place.floor() as usize, f64::total_cmp);
     let low = *low;
@@ -290,7 +290,15 @@ fn percentile_of(values: &mut [f64], share: f64) -> Option<f64> {
         return Some(low);
     }
     let high = above.iter().copied().min_by(f64::total_cmp).unwrap_or(low);
-    Some(low + (high - low) * part)
+    Some(interpolate(low, high, part))
+}
+
+/// Returns the value at `part` of the way from `low` to `high`.
+pub(super) fn interpolate(low: f64, high: f64, part: f64) -> f64 {
+    if part == 0.0 {
+        return low;
+    }
+    if low.is_infinite() { low + high } else { low + (high - low) * part }
 }
 
 /// Returns the index of the discrete percentile, ignoring NULLs.

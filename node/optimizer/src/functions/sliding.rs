@@ -6,8 +6,10 @@
 //! constant time on average, whatever the size of the frame.
 
 mod moments;
+mod percentile;
 
 pub(super) use moments::{STATISTICS, with_sliding_frames};
+pub(super) use percentile::sliding_percentile;
 
 use std::fmt::Debug;
 

@@ -19,11 +19,29 @@ use super::UTC;
 use super::clock::ticks_of;
 use super::kernel::{Kernel, argument_type, value_type};
 
+pub(crate) const TIMESTAMP_CAST: &str = "timestamp_cast";
+
 /// `CAST(x AS TIMESTAMP)`, called with `x`, whether it is a `TRY_CAST`, and whether the type has a zone.
 ///
 /// The result has microseconds, unless `x` has nanoseconds. A number counts seconds since 1970.
 pub(super) fn timestamp_cast() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(TimestampCast { signature: Signature::any(3, Volatility::Immutable) }))
+}
+
+/// Returns the casts that a call of [`timestamp_cast`] stands for. `from` is the type of its value.
+pub(crate) fn expand_timestamp_cast(args: Vec<Expr>, from: &DataType) -> DfResult<Expr> {
+    let Ok([value, is_try, has_zone]) = <[Expr; 3]>::try_from(args) else {
+        return plan_err!("{TIMESTAMP_CAST} takes three arguments");
+    };
+    let convert: fn(Expr, DataType) -> Expr = if is_true(is_try.as_literal()) { try_cast } else { cast };
+    let value = if from.is_integer() {
+        cast(convert(value, DataType::Int64), DataType::Timestamp(TimeUnit::Second, None))
+    } else if from.is_numeric() {
+        convert(round().call(vec![cast(value, DataType::Float64) * lit(1e6)]), DataType::Int64)
+    } else {
+        value
+    };
+    Ok(convert(value, target_type(from, is_true(has_zone.as_literal()))))
 }
 
 /// Converts microseconds to nanoseconds for a comparison. A time out of range becomes the first or
@@ -86,7 +104,7 @@ fn is_true(flag: Option<&ScalarValue>) -> bool {
 
 impl ScalarUDFImpl for TimestampCast {
     fn name(&self) -> &'static str {
-        "timestamp_cast"
+        TIMESTAMP_CAST
     }
 
     fn signature(&self) -> &Signature {
@@ -102,20 +120,10 @@ impl ScalarUDFImpl for TimestampCast {
         Ok(Arc::new(Field::new(self.name(), target_type(&argument_type(&args, 0), has_zone), true)))
     }
 
+    /// The arguments of a table function are simplified before the plan is analyzed.
     fn simplify(&self, args: Vec<Expr>, info: &SimplifyContext) -> DfResult<ExprSimplifyResult> {
-        let Ok([value, is_try, has_zone]) = <[Expr; 3]>::try_from(args) else {
-            return plan_err!("{} takes three arguments", self.name());
-        };
-        let convert: fn(Expr, DataType) -> Expr = if is_true(is_try.as_literal()) { try_cast } else { cast };
-        let from = info.get_data_type(&value)?;
-        let value = if from.is_integer() {
-            cast(convert(value, DataType::Int64), DataType::Timestamp(TimeUnit::Second, None))
-        } else if from.is_numeric() {
-            convert(round().call(vec![cast(value, DataType::Float64) * lit(1e6)]), DataType::Int64)
-        } else {
-            value
-        };
-        Ok(ExprSimplifyResult::Simplified(convert(value, target_type(&from, is_true(has_zone.as_literal())))))
+        let from = args.first().map_or(Ok(DataType::Null), |value| info.get_data_type(value))?;
+        Ok(ExprSimplifyResult::Simplified(expand_timestamp_cast(args, &from)?))
     }
 
     fn invoke_with_args(&self, _: ScalarFunctionArgs) -> DfResult<ColumnarValue> {

@@ -10,9 +10,9 @@ use datafusion::sql::sqlparser::ast::{Expr, Function, WindowType};
 use crate::walk::rewrite_expressions;
 
 const ARG_MAX: &str =
-    "get_field(max(CASE WHEN x IS NOT NULL AND y IS NOT NULL THEN struct(y, x) END) OVER __window, 'c1')";
+    "get_field(max(CASE WHEN x IS NOT NULL AND y IS NOT NULL THEN struct(comparable(y), x) END) OVER __window, 'c1')";
 const ARG_MIN: &str =
-    "get_field(min(CASE WHEN x IS NOT NULL AND y IS NOT NULL THEN struct(y, x) END) OVER __window, 'c1')";
+    "get_field(min(CASE WHEN x IS NOT NULL AND y IS NOT NULL THEN struct(comparable(y), x) END) OVER __window, 'c1')";
 const JOINED: &str =
     "CASE WHEN count(s) OVER __window > 0 THEN array_to_string(array_agg(CAST(s AS VARCHAR)) OVER __window, p) END";
 const LISTED: &str =

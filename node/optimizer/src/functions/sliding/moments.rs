@@ -11,12 +11,12 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, ReversedUDAF, Signature,
 };
 
-use super::{SlidingAccumulator, Summary};
+use super::{SlidingAccumulator, Summary, sliding_percentile};
 
 type Finish = fn(Moments) -> Option<f64>;
 
 /// DataFusion's aggregates that need [`with_sliding_frames`].
-pub(in crate::functions) const STATISTICS: [&str; 17] = [
+pub(in crate::functions) const STATISTICS: [&str; 18] = [
     "var",
     "var_pop",
     "stddev",
@@ -32,6 +32,7 @@ pub(in crate::functions) const STATISTICS: [&str; 17] = [
     "regr_sxx",
     "regr_syy",
     "regr_sxy",
+    "median",
     "bool_and",
     "bool_or",
 ];
@@ -148,6 +149,7 @@ impl AggregateUDFImpl for Statistic {
         let takes_floats = args.expr_fields.iter().all(|field| *field.data_type() == DataType::Float64);
         match (self.name(), finish(self.name())) {
             (_, Some(finish)) if takes_floats && !args.is_distinct => Ok(SlidingAccumulator::boxed(finish)),
+            ("median", _) => sliding_percentile(&args, 0.5).map_or_else(|| self.plain.accumulator(args), Ok),
             ("bool_and", _) => min_udaf().create_sliding_accumulator(args),
             ("bool_or", _) => max_udaf().create_sliding_accumulator(args),
             _ => self.plain.create_sliding_accumulator(args),
