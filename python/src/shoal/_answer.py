@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+import os
+from collections.abc import Generator, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Callable
 
 import pyarrow as pa
 
 from ._display import html_table, text_table
+from ._error import Error
 from ._records import Batches
+from ._tables import Mode, Target
 
 if TYPE_CHECKING:
     import pandas
     import polars
+
+    from ._session import Session
 
 #: An answer that is only looked at is read up to so many bytes, to count its rows.
 PREVIEW_BYTES_MAX = 64 << 20
@@ -29,8 +34,18 @@ class Answer:
 
     _is_shoal_answer = True
 
-    def __init__(self, run: Callable[[], Batches], *, is_lazy: bool = False) -> None:
+    def __init__(
+        self,
+        run: Callable[[], Batches],
+        *,
+        is_lazy: bool = False,
+        session: Session | None = None,
+        write: Callable[[Target], Answer] | None = None,
+    ) -> None:
         self._run = run
+        self._session = session
+        #: Has the peers write the rows into a table, if they can.
+        self._write = write
         self._batches: Batches | None = None if is_lazy else run()
         self._schema: pa.Schema | None = self._batches.schema if self._batches else None
         self._table: pa.Table | None = None
@@ -99,6 +114,21 @@ class Answer:
         finally:
             batches.close()
 
+    def save(
+        self, table: str | os.PathLike[str], *, mode: Mode = "create", partition_by: str | Sequence[str] = ()
+    ) -> Answer:
+        """Stores the rows in a Delta table, ``"shop.orders"`` or a path, in one commit.
+
+        ``mode`` is ``"create"``, which refuses a table that exists, ``"replace"``,
+        or ``"append"``, which matches columns by name and creates a missing table.
+        ``partition_by`` applies to a table that is created or replaced.
+
+        Rows that the answer has kept are stored as they are. Otherwise the query
+        runs again, and its rows stay with the peers. The result is one row, with
+        the new version and the number of rows inserted.
+        """
+        return self._save_table(Target(table, mode, partition_by))
+
     def __iter__(self) -> Iterator[tuple[Any, ...]]:
         """The rows as they come, as tuples."""
         return _rows_of(self.batches())
@@ -121,6 +151,16 @@ class Answer:
     def _repr_html_(self) -> str:
         table, is_whole = self._preview()
         return html_table(table, is_whole)
+
+    def _save_table(self, target: Target) -> Answer:
+        if self._session is None:
+            raise Error("this answer belongs to no mesh or folder", "store it with: mesh.put(answer, table=…)")
+        if self._write is None or self._table is not None:
+            return target.write_source(self._session, self.arrow())
+        if self._batches is not None:
+            self._batches.close()
+            self._batches = None
+        return self._write(target)
 
     def _read_all(self) -> pa.Table:
         batches = list(self.batches())

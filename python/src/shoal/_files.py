@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import uuid
 from pathlib import Path
 from typing import Any, Callable
 
@@ -55,6 +56,11 @@ def target_of(source: Any, name: str) -> str:
     if not isinstance(source, (str, os.PathLike)):
         raise Error(f"'{name}' is a folder, and what is put there has no name", f"say one: '{name}NAME.parquet'")
     return name + os.path.basename(os.fspath(source))
+
+
+def temporary_name(path: str) -> str:
+    """A new name with the endings of a file, which say its format and compression."""
+    return uuid.uuid4().hex + "".join(ending for ending in Path(path).suffixes[-2:] if ending[1:].isalnum())
 
 
 def existing_file(source: Any) -> str:

@@ -13,7 +13,7 @@ from typing import Any, Callable
 import pyarrow as pa
 
 from ._error import Error
-from ._files import existing_file, target_of, write_arrow, writer_of
+from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
 from ._http import Gateway
 from ._listing import Job, Listing, Object, Status, job_of, status_of
@@ -33,17 +33,6 @@ class Folder(Session):
 
     def __repr__(self) -> str:
         return f"the folder {os.getcwd()}"
-
-    def put(self, source: Any, name: str) -> Object:
-        """Copies a file, or writes a frame as the name's ending says; see :meth:`Mesh.put`."""
-        name = target_of(source, name)
-        if isinstance(source, (str, os.PathLike)):
-            path = existing_file(source)
-            _write(name, lambda partial: shutil.copyfile(path, partial))
-        else:
-            write, table = writer_of(name), to_arrow(source)
-            _write(name, lambda partial: write(table, partial))
-        return _file(name)
 
     def get(self, name: str | Object, path: str | os.PathLike[str] | None = None) -> bytes | None:
         """Copies a file, or gives its bytes; see :meth:`Mesh.get`."""
@@ -88,11 +77,27 @@ class Folder(Session):
     def _exists(self, table: str) -> bool:
         return os.path.exists(table)
 
+    def _put(self, source: Any, name: str) -> Object:
+        if isinstance(source, (str, os.PathLike)):
+            path = existing_file(source)
+            _write(name, lambda partial: shutil.copyfile(path, partial))
+        else:
+            write, table = writer_of(name), to_arrow(source)
+            _write(name, lambda partial: write(table, partial))
+        return _file(name)
+
     def _upload_frame(self, gateway: Gateway, table: pa.Table, cleanup: ExitStack) -> str:
         path = os.path.join(os.path.dirname(gateway.address), f"{uuid.uuid4().hex}.arrow")
         cleanup.callback(_unlink, path)
         write_arrow(table, path)
         return path
+
+    def _upload_file(self, path: str, cleanup: ExitStack) -> str:
+        # The file's own name might be taken for a glob.
+        link = str(engine(os.getcwd()).scratch.absolute() / temporary_name(path))
+        cleanup.callback(_unlink, link)
+        os.symlink(os.path.abspath(path), link)
+        return link
 
     def _store_blob(self, data: bytes) -> str:
         path = engine(os.getcwd()).scratch.absolute() / f"{uuid.uuid4().hex}.bin"

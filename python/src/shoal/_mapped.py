@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import tempfile
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import IO, TYPE_CHECKING, Any, Callable
+from typing import IO, TYPE_CHECKING, Any, Callable, overload
 
 import pyarrow as pa
 
@@ -23,6 +24,7 @@ from ._printed import Printed
 from ._raised import exception_of, explained, refusal_of
 from ._records import Batches, Records
 from ._run import Work, run, stream_of, tables_of
+from ._tables import Mode, Target, choose_target
 from ._worker.tables import Columns
 
 if TYPE_CHECKING:
@@ -42,20 +44,44 @@ class Mapped(Answer):
     :class:`Answer`, or stored with :meth:`save`.
     """
 
+    _session: Session
+
     def __init__(self, session: Session, function: Function, head: dict[str, Any], table: bytes = b"") -> None:
-        self._session = session
         self._function = function
         blobs: dict[Blob, None] = {}
         file = Blob(pickle.dumps(function.packed.wire(blobs), pickle.HIGHEST_PROTOCOL))
         self._work = Work("tables", head, [*blobs, file], table, {"name": function.name, "function": file.id})
-        super().__init__(lambda: self._ask(self._work, MappedBatches), is_lazy=True)
+        super().__init__(lambda: self._ask(self._work, MappedBatches), is_lazy=True, session=session)
 
-    def save(self, folder: str, *, overwrite: bool = False) -> Listing[Object]:
+    @overload  # type: ignore[override]
+    def save(self, folder: str, *, overwrite: bool = False) -> Listing[Object]: ...
+
+    @overload
+    def save(
+        self, *, table: str | os.PathLike[str], mode: Mode = "create", partition_by: str | Sequence[str] = ()
+    ) -> Answer: ...
+
+    def save(
+        self,
+        folder: str | None = None,
+        *,
+        overwrite: bool = False,
+        table: str | os.PathLike[str] | None = None,
+        mode: Mode = "create",
+        partition_by: str | Sequence[str] = (),
+    ) -> Listing[Object] | Answer:
         """Stores the rows below ``folder`` as Parquet, a file a task, which appear once all are there.
 
         A folder that has something is refused, unless ``overwrite`` says to replace that.
+
+        With ``table``, the rows go through this program into a Delta table; see :meth:`Answer.save`.
         """
-        folder = folder if folder.endswith("/") else f"{folder}/"
+        target = choose_target(folder, table, mode, partition_by)
+        if isinstance(target, Target):
+            if overwrite:
+                raise Error("overwrite applies only to a folder", "say mode='replace'")
+            return self._save_table(target)
+        folder = target if target.endswith("/") else f"{target}/"
 
         def store(records: Records, printed: Printed) -> None:
             for _ in Batches(records):

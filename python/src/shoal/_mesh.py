@@ -16,7 +16,7 @@ from typing import IO, Any
 import pyarrow as pa
 
 from ._error import Error
-from ._files import existing_file, target_of, write_arrow, writer_of
+from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
 from ._http import Gateway, PeerLost, object_path
 from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
@@ -45,21 +45,6 @@ class Mesh(Session):
 
     def __repr__(self) -> str:
         return f"the mesh of the peer at {self._peer.address}"
-
-    def put(self, source: Any, name: str) -> Object:
-        """Stores a file, or a frame as the name's ending says (``.parquet``, ``.arrow``, ``.csv``).
-
-        A ``name`` that ends in a slash is a folder, where a file keeps its own
-        name. It returns once the object is safe against the loss of a peer.
-        """
-        name = target_of(source, name)
-        if not isinstance(source, (str, os.PathLike)):
-            write, table = writer_of(name), to_arrow(source)
-            with tempfile.TemporaryDirectory(prefix="shoal-") as folder:
-                path = os.path.join(folder, "frame")
-                write(table, path)
-                return self._put_file(path, name)
-        return self._put_file(existing_file(source), name)
 
     def get(self, name: str | Object, path: str | os.PathLike[str] | None = None) -> bytes | None:
         """Fetches an object: into a file, or where no path is named, as bytes.
@@ -143,14 +128,26 @@ class Mesh(Session):
         page = self._json("GET", "objects", {"prefix": f"{table}/", "limit": 1})
         return bool(page["objects"])
 
+    def _put(self, source: Any, name: str) -> Object:
+        if not isinstance(source, (str, os.PathLike)):
+            write, table = writer_of(name), to_arrow(source)
+            with tempfile.TemporaryDirectory(prefix="shoal-") as folder:
+                path = os.path.join(folder, "frame")
+                write(table, path)
+                return self._put_file(path, name)
+        return self._put_file(existing_file(source), name)
+
     def _upload_frame(self, gateway: Gateway, table: pa.Table, cleanup: ExitStack) -> str:
-        self._remove_stale_frames()
-        there = f"{FRAMES_BUCKET}/{uuid.uuid4().hex}.arrow"
         with tempfile.TemporaryDirectory(prefix="shoal-") as folder:
-            path = os.path.join(folder, "frame")
+            path = os.path.join(folder, "frame.arrow")
             write_arrow(table, path)
-            cleanup.callback(self._remove_quietly, there)
-            self._put_file(path, there)
+            return self._upload_file(path, cleanup)
+
+    def _upload_file(self, path: str, cleanup: ExitStack) -> str:
+        self._remove_stale_frames()
+        there = f"{FRAMES_BUCKET}/{temporary_name(path)}"
+        cleanup.callback(self._remove_quietly, there)
+        self._put_file(path, there)
         return there
 
     def _store_blob(self, data: bytes) -> str:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-_READING = {"SELECT", "FROM", "VALUES", "TABLE", "PIVOT", "UNPIVOT", "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "EXPLAIN"}
+_QUERIES = {"SELECT", "FROM", "VALUES"}
+_READING = {*_QUERIES, "TABLE", "PIVOT", "UNPIVOT", "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "EXPLAIN"}
 #: The statements that PostgreSQL allows inside `WITH`.
 _WRITING = {"INSERT", "UPDATE", "DELETE", "MERGE"}
 
@@ -18,12 +19,22 @@ _COMMENT_MARK = re.compile(r"/\*|\*/")
 
 
 def only_reads(query: str) -> bool:
-    """Whether a statement is known to only read, by its first keyword after comments and a `WITH` clause."""
+    """Whether a statement is known to only read."""
+    return _first_keyword(query) in _READING
+
+
+def is_plain_query(query: str) -> bool:
+    """Whether a statement is a query that can give its rows to `INSERT` or `CREATE TABLE … AS`."""
+    return _first_keyword(query) in _QUERIES
+
+
+def _first_keyword(query: str) -> str:
+    """The first keyword after comments and a `WITH` clause."""
     tokens = _tokens(query)
     first = next(tokens, "")
     while first in ("(", "WITH"):
         first = next(tokens, "") if first == "(" else _after_named_queries(tokens)
-    return first in _READING
+    return first
 
 
 def _after_named_queries(tokens: Iterator[str]) -> str:

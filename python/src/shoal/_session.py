@@ -7,23 +7,25 @@ import os
 import sys
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Callable, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, TypeVar, overload
 
 import pyarrow as pa
 
 from ._answer import Answer
 from ._blobs import BlobStore
 from ._error import Error
+from ._files import target_of
 from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost, PeersLost
 from ._listing import Listing, Object, Status
 from ._params import Params, encode_params
 from ._python import Python
-from ._read_only import only_reads
+from ._read_only import is_plain_query, only_reads
 from ._records import Batches, Records
+from ._tables import Mode, Target, choose_target
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
@@ -110,6 +112,40 @@ class Session(ABC):
 
         return map_over(self, function, source, sql)
 
+    @overload
+    def put(self, source: Any, name: str) -> Object: ...
+
+    @overload
+    def put(
+        self,
+        source: Any,
+        *,
+        table: str | os.PathLike[str],
+        mode: Mode = "create",
+        partition_by: str | Sequence[str] = (),
+    ) -> Answer: ...
+
+    def put(
+        self,
+        source: Any,
+        name: str | None = None,
+        *,
+        table: str | os.PathLike[str] | None = None,
+        mode: Mode = "create",
+        partition_by: str | Sequence[str] = (),
+    ) -> Object | Answer:
+        """Stores a file, or a frame as the name's ending says (``.parquet``, ``.arrow``, ``.csv``).
+
+        A ``name`` that ends in a slash is a folder, where a file keeps its own
+        name. In a mesh it returns once the object is safe against the loss of a peer.
+
+        With ``table``, the rows of the file or frame go into a Delta table; see :meth:`Answer.save`.
+        """
+        target = choose_target(name, table, mode, partition_by)
+        if isinstance(target, Target):
+            return target.write_source(self, source)
+        return self._put(source, target_of(source, target))
+
     @abstractmethod
     def ls(self, prefix: str = "") -> Listing[Object]:
         """What is stored under names that begin so."""
@@ -117,6 +153,10 @@ class Session(ABC):
     @abstractmethod
     def status(self) -> Status:
         """The members, and what is wrong."""
+
+    @abstractmethod
+    def _put(self, source: Any, name: str) -> Object:
+        """Stores a file or a frame under exactly this name."""
 
     @abstractmethod
     def _gateway(self, before: Gateway | None = None) -> Gateway:
@@ -165,6 +205,10 @@ class Session(ABC):
         """Brings a frame to where it can be read, until the cleanup; gives its name there."""
 
     @abstractmethod
+    def _upload_file(self, path: str, cleanup: ExitStack) -> str:
+        """The same for a file of this machine. Its name there has the same ending."""
+
+    @abstractmethod
     def _store_blob(self, data: bytes) -> str:
         """Brings bytes to where workers get them; gives their name there."""
 
@@ -201,6 +245,20 @@ class Session(ABC):
         found = referenced_frames(words, seen, tables_read, self._exists)
         # Taken as they are now: the program may change them before the query runs again.
         frames = {name: to_arrow(frame, name) for name, frame in {**found, **given}.items()}
+        return self._run(query, values, frames, task_memory, gateway)
+
+    def _run(
+        self,
+        query: str,
+        values: Mapping[str, Any],
+        frames: Mapping[str, pa.Table],
+        task_memory: int | None,
+        gateway: Gateway,
+    ) -> Answer:
+        """Runs a statement with encoded parameters, and with frames under the names that it has for them."""
+
+        def write(target: Target) -> Answer:
+            return target.write_query(query, lambda sql: self._run(sql, values, frames, task_memory, gateway))
 
         def ask(now: Gateway) -> Batches:
             cleanup = ExitStack()
@@ -220,9 +278,11 @@ class Session(ABC):
 
         if only_reads(query):
             # No row has been given out yet, so another peer can answer instead.
-            return Answer(lambda: self._with_failover(ask, gateway))
+            return Answer(
+                lambda: self._with_failover(ask, gateway), session=self, write=write if is_plain_query(query) else None
+            )
         try:
-            answer = Answer(lambda: self._with_failover(ask, gateway, is_repeatable=False))
+            answer = Answer(lambda: self._with_failover(ask, gateway, is_repeatable=False), session=self)
             # An answer that keeps its rows never runs its statement again.
             answer.arrow()
         except PeerLost as lost:

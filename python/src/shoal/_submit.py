@@ -194,7 +194,7 @@ class Calls:
         for call in calls:
             call._attempts += 1
         watch = _Watch(calls)
-        losses = list(max((call._losses for call in calls), key=len))
+        losses = max((call._losses for call in calls), key=len).copy()
         for call in calls:
             call._losses = losses
         try:
