@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::buffer::Buffer;
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{DataType, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::convert::try_fb_to_schema;
 use arrow::ipc::reader::read_record_batch;
@@ -78,9 +78,17 @@ impl AnswerReader {
         }
         let rows = message.header_as_record_batch().ok_or_else(|| invalid("a message that is no batch"))?;
         let schema = self.schema.clone().ok_or_else(|| invalid("a batch before the schema"))?;
-        let body = bytes.slice(PREFIX_BYTES + metadata);
+        let mut body = bytes.slice(PREFIX_BYTES + metadata);
+        // Arrow aligns all buffers but the offsets of a union, on which it panics.
+        if !body.as_ptr().cast::<i32>().is_aligned() && has_union(&schema) {
+            body = Buffer::from_slice_ref(body.as_slice());
+        }
         read_record_batch(&body, rows, schema, &HashMap::new(), None, &message.version()).map(Some)
     }
+}
+
+fn has_union(schema: &Schema) -> bool {
+    schema.flattened_fields().iter().any(|field| matches!(field.data_type(), DataType::Union(..)))
 }
 
 /// Returns the lengths of a message's metadata and body, once the metadata is complete.
@@ -126,4 +134,27 @@ pub fn read_frames(frames: impl IntoIterator<Item = Bytes>) -> Result<(SchemaRef
     let schema = reader.schema().ok_or_else(|| Error::BadFrame { what: "an answer without a schema".into() })?;
     reader.finish()?;
     Ok((schema, batches))
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{ArrayRef, UnionBuilder};
+    use arrow::datatypes::Int32Type;
+    use arrow::ipc::writer::StreamWriter;
+
+    use super::*;
+
+    #[test]
+    fn a_union_is_read_from_a_frame_at_any_address() {
+        let mut union = UnionBuilder::new_dense();
+        union.append::<Int32Type>("n", 7).unwrap();
+        let batch = RecordBatch::try_from_iter([("u", Arc::new(union.build().unwrap()) as ArrayRef)]).unwrap();
+        let mut writer = StreamWriter::try_new(Vec::new(), &batch.schema()).unwrap();
+        let schema = Bytes::from(std::mem::take(writer.get_mut()));
+        writer.write(&batch).unwrap();
+        for shift in 0..4 {
+            let frame = Bytes::from([&vec![0; shift][..], writer.get_ref()].concat()).slice(shift..);
+            assert_eq!(read_frames(vec![schema.clone(), frame]).unwrap().1, std::slice::from_ref(&batch));
+        }
+    }
 }

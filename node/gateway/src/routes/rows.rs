@@ -74,7 +74,8 @@ impl Rows {
     }
 
     fn push(&mut self, frame: Bytes) -> Result<(), ArrowError> {
-        let mut left = Buffer::from(frame);
+        // The copy is aligned: Arrow panics on the offsets of a union that are not.
+        let mut left = Buffer::from_slice_ref(frame);
         while !left.is_empty() {
             if let Some(batch) = self.decoder.decode(&mut left)? {
                 self.read(&batch)?;
