@@ -102,7 +102,8 @@ impl ParquetCutter {
     /// Returns the extents of each row group's columns. Fails if one does not lie before the footer.
     fn extents(&self, metadata: &ParquetMetaData, footer: u64) -> Result<Vec<Vec<Extent>>> {
         let mut groups = Vec::with_capacity(metadata.num_row_groups());
-        for (number, group) in metadata.row_groups().iter().enumerate() {
+        // A row group without rows has no data page, and so no offset of one.
+        for (number, group) in metadata.row_groups().iter().enumerate().filter(|(_, group)| group.num_rows() != 0) {
             let mut columns = Vec::with_capacity(group.num_columns());
             for column in group.columns() {
                 // Some writers store 0 when there is no dictionary.

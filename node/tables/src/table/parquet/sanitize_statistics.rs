@@ -35,6 +35,9 @@ use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
 
+use super::checksums::verify_pages;
+use super::row_count::with_counted_rows;
+
 /// Wraps DataFusion's Parquet readers, which trust all statistics, so that they see only sanitized ones.
 #[derive(Debug)]
 pub(crate) struct SanitizingReaderFactory(CachedParquetFileReaderFactory);
@@ -67,7 +70,8 @@ impl AsyncFileReader for SanitizingReader {
     }
 
     fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, ParquetResult<Vec<Bytes>>> {
-        self.0.get_byte_ranges(ranges)
+        let read = self.0.get_byte_ranges(ranges);
+        read.map(|ranges| ranges.and_then(|ranges| verify_pages(&ranges).map(|()| ranges))).boxed()
     }
 
     fn get_metadata<'a>(
@@ -102,6 +106,7 @@ pub fn with_sanitized_statistics(
 
 /// Removes the minimum and maximum from the columns where they may be wrong.
 pub(super) fn sanitize_metadata(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<ParquetMetaData>> {
+    let metadata = with_counted_rows(metadata);
     if !metadata.row_groups().iter().any(|group| group.columns().iter().any(is_doubted)) {
         return Ok(metadata);
     }
