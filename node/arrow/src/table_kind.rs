@@ -14,6 +14,7 @@ pub enum TableKind {
     Text,
     Lines,
     Words,
+    Workbook,
 }
 
 impl TableKind {
@@ -24,6 +25,7 @@ impl TableKind {
             "read_avro" => Self::Avro,
             "read_csv" | "read_csv_auto" => Self::Csv,
             "read_json" | "read_json_auto" | "read_ndjson" | "read_ndjson_auto" => Self::Json,
+            "read_xlsx" | "read_excel" | "read_xls" | "read_ods" => Self::Workbook,
             "read_text" => Self::Text,
             "lines" => Self::Lines,
             "words" => Self::Words,

@@ -32,6 +32,7 @@ mod session_pool;
 mod single_task;
 mod sink;
 mod stored_options;
+mod text_columns;
 
 use std::sync::Arc;
 

@@ -19,7 +19,6 @@ use object_store::ObjectStore;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_exec::operators::DemoteBroadcast;
 use shoal_optimizer::{JoinOrder, volatile};
-use shoal_tables::json;
 use shoal_tables::snapshot::STORE_URL;
 
 use crate::config::EngineConfig;
@@ -145,7 +144,7 @@ pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
 
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
-    for function in json::functions().into_iter().chain([assign_function()]) {
+    for function in shoal_tables::functions().chain([assign_function()]) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);
     }

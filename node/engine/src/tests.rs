@@ -16,6 +16,8 @@ mod several;
 mod shapes;
 mod slt;
 mod sorts;
+mod spellings;
 mod stopping;
 mod tpch;
 mod writes;
+mod zipped;

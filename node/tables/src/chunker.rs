@@ -36,6 +36,8 @@ pub(crate) use quotes::Quotes;
 use crate::csv::separator;
 use records::RecordCutter;
 use scan::{Rule, Scan};
+#[cfg(feature = "avro")]
+pub(crate) use units::avro_block;
 pub(crate) use units::avro_bytes;
 use units::{UnitScan, Units};
 

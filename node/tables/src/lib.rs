@@ -17,7 +17,8 @@
 //! - [`scan`] decodes CSV, JSON, text, Avro and Arrow.
 //! - [`parquet_scan`] reads Parquet through a cache of decoded columns.
 //! - [`delta_scan`] reads Delta tables with column mapping or deletion vectors.
-//! - [`csv`] and [`json`] parse those formats and infer their types.
+//! - [`csv`], [`json`] and [`workbook`] parse those formats and infer their types.
+//! - [`spelling`] recognises dates and numbers that a file spells in a local way.
 //!
 //! `docs/design/tables.md` describes the design.
 
@@ -28,4 +29,11 @@ pub mod json;
 pub mod parquet_scan;
 pub mod scan;
 pub mod snapshot;
+pub mod spelling;
 pub mod table;
+pub mod workbook;
+
+/// Returns the SQL functions that read files' values: those for JSON, and those that tables and the planner call.
+pub fn functions() -> impl Iterator<Item = std::sync::Arc<datafusion::logical_expr::ScalarUDF>> {
+    json::functions().chain(spelling::functions().chain([table::uuid_text()]).map(std::sync::Arc::new))
+}

@@ -1,4 +1,4 @@
-//! Scans record-oriented files: CSV, JSON, lines, words, Avro and Arrow.
+//! Scans record-oriented files: CSV, JSON, lines, words, Avro, Arrow and workbooks.
 //!
 //! A partition consists of byte ranges that start and end at record boundaries, as chunks do, so it reads nothing of
 //! its neighbours. Parquet uses DataFusion's reader instead.
@@ -24,12 +24,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::csv::Dialect;
 use crate::json::NewMembers;
+use crate::workbook::Region;
 
 pub(crate) use avro::avro_schema;
 pub use bytes::{Compression, MAGIC_BYTES, read_prefix};
 pub use encoding::Encoding;
 pub(crate) use encoding::encoding_hint;
 pub use exec::RecordScanExec;
+pub(crate) use ipc::arrow_schema;
 pub(crate) use locate::lines_before;
 
 /// The serializable description of a scan.
@@ -65,6 +67,8 @@ pub enum Reader {
     Avro,
     /// Arrow IPC, file or stream.
     Arrow,
+    /// A sheet of a workbook.
+    Workbook,
     /// Raw decompressed bytes: each row is the file's name and a piece of the file. Slices end at line ends if
     /// `is_lines`; otherwise files are read whole.
     Pieces {
@@ -84,6 +88,8 @@ pub struct ScanFile {
     pub encoding: Encoding,
     /// The values, as text, that the file's path gives the table's last columns.
     pub path_values: Vec<Option<String>>,
+    /// The place of the table in a workbook.
+    pub region: Option<Region>,
 }
 
 /// A range of a file's bytes.
@@ -98,6 +104,12 @@ pub struct Slice {
 pub(crate) trait Decode: Send {
     /// Takes the next bytes; complete batches go to `out`.
     fn push(&mut self, bytes: &[u8], out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError>;
+
+    /// Decodes a batch from bytes that were pushed earlier. A decoder of compressed blocks holds its input back, so
+    /// that only one batch is unpacked at a time. It adds nothing to `out` once it needs more bytes.
+    fn resume(&mut self, _out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError> {
+        Ok(())
+    }
 
     /// Returns the number of bytes received of the incomplete record.
     fn unfinished_bytes(&self) -> usize;

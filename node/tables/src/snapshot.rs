@@ -1,5 +1,6 @@
 //! Snapshots: the exact file versions that a job reads, and access to their bytes.
 
+mod member;
 mod source;
 mod store;
 
@@ -7,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::{TableFile, TableSource};
 use shoal_types::{ChunkId, Error, Manifest, Result};
 
+pub use member::Member;
 pub use source::{ByteSource, ScanCounters};
 pub use store::{STORE_URL, SnapshotStore};
 
@@ -25,7 +27,12 @@ pub struct FileSnapshot {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotSource {
     Object(Manifest),
-    Local { path: String, modified_ns: u128 },
+    Local {
+        path: String,
+        modified_ns: u128,
+    },
+    /// A file in a zip archive.
+    Member(Box<Member>),
 }
 
 impl FileSnapshot {
@@ -59,6 +66,9 @@ impl FileSnapshot {
     pub fn chunks(&self, start: u64, end: u64) -> Vec<ChunkId> {
         match &self.source {
             SnapshotSource::Local { .. } => Vec::new(),
+            SnapshotSource::Member(member) => {
+                member.archive.chunks(member.header_start, member.header_start.saturating_add(member.packed_bytes))
+            }
             SnapshotSource::Object(manifest) => manifest
                 .offsets()
                 .filter(|(at, chunk)| *at < end && start < at + u64::from(chunk.bytes))

@@ -5,12 +5,14 @@
 //! ```
 
 mod align;
+mod archive;
 mod blocks;
 mod csv;
 mod delta;
 mod group;
 mod hive_partitions;
 mod json;
+mod nested;
 mod options;
 mod parquet;
 mod provider;
@@ -20,6 +22,10 @@ mod schema_corrections;
 mod supertype;
 mod text_fallback;
 mod types;
+mod unions;
+mod uuids;
+mod view;
+mod workbooks;
 
 use std::sync::Arc;
 
@@ -32,8 +38,13 @@ use shoal_types::{Error, Format, Result};
 
 use crate::scan::{Compression, Reader, ScanFile};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::spelling::SpelledColumn;
+use crate::workbook;
 
 pub use align::align_to_records;
+pub use archive::{expand_archives, split_archive_path};
+pub(crate) use blocks::column_names;
+pub(crate) use csv::unique_names;
 pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
 pub(crate) use hive_partitions::PathColumns;
 pub use options::ReadOptions;
@@ -42,8 +53,11 @@ pub use parquet::with_sanitized_statistics;
 pub use provider::MeshTable;
 pub use reference::Reference;
 pub use schema_corrections::{SchemaCorrection, SchemaCorrections};
-pub use text_fallback::{TextFallback, explain_text_fallback};
+pub use text_fallback::TextFallback;
 pub(crate) use types::{table_type, widen};
+pub(crate) use unions::flatten_unions;
+pub(crate) use uuids::uuid_text;
+pub use view::ComputedColumns;
 
 /// A table has at most this many files.
 pub const TABLE_FILES_MAX: usize = 100_000;
@@ -121,6 +135,18 @@ pub struct Guesses {
     pub may_have_more: bool,
     /// The reasons why columns that look numeric are text.
     pub text_fallbacks: Vec<TextFallback>,
+    /// The text columns that spell dates or numbers.
+    pub spelled: Vec<SpelledColumn>,
+    pub computed: ComputedColumns,
+}
+
+impl Guesses {
+    /// Forgets the spelling of columns that are not text, or that the query wants as text.
+    fn keep_spelled_texts(&mut self, schema: &Schema, told: &ReadOptions) {
+        let is_text = |name: &str| schema.field_with_name(name).is_ok_and(|field| field.data_type().is_string());
+        self.spelled
+            .retain(|column| !told.csv.is_all_text && is_text(&column.name) && !self.told.contains(&column.name));
+    }
 }
 
 /// The way a table's files are scanned.
@@ -163,6 +189,8 @@ pub async fn open_table(
         TableKind::Text => Reader::Lines { with_file: false },
         TableKind::Lines => Reader::Lines { with_file: true },
         TableKind::Words => Reader::Words,
+        TableKind::Workbook => Reader::Workbook,
+        TableKind::ByName if has_workbooks(table, store).await? => Reader::Workbook,
         TableKind::ByName => match common_format(table)? {
             (_, Format::Parquet) => return parquet::open(table, store, footers).await,
             (_, Format::Csv) => Reader::Csv,
@@ -180,17 +208,37 @@ pub async fn open_table(
     };
     let open = match reader {
         Reader::Avro | Reader::Arrow => blocks::open(table, reader, store).await?,
+        Reader::Workbook => workbooks::open(table, store).await?,
         _ => records::open(table, reader, store, split_bytes).await?,
     };
     let in_files: Vec<Vec<String>> = match &open.scan_format {
         ScanFormat::Records { reader: Reader::Csv, files } => files.iter().map(|file| file.columns.clone()).collect(),
-        ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow, .. } => {
+        ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow | Reader::Workbook, .. } => {
             vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
         }
         // The functions for lines and words have fixed columns.
         _ => return Ok(open),
     };
     Ok(open.with_paths(&table.reference.options, |name| in_files.iter().all(|file| file.iter().any(|its| its == name))))
+}
+
+/// Whether a table is one of workbooks, by the names of its files or else by the first bytes of the first.
+async fn has_workbooks(table: &TableSnapshot, store: &SnapshotStore) -> Result<bool> {
+    let is_workbook = |file: &&FileSnapshot| workbook::is_named(&file.name) && format_of(file) == Format::Bytes;
+    let other = table.snapshots.iter().find(|file| format_of(file) != Format::Bytes);
+    match (table.snapshots.iter().find(is_workbook), other, table.snapshots.first()) {
+        (Some(one), Some(other), _) => Err(Error::invalid(
+            format!(
+                "{} is a workbook, and {} is {}: no table of both",
+                one.name,
+                other.name,
+                format_of(other).as_str()
+            ),
+            "name those of one format, as in 'b/*.xlsx'",
+        )),
+        (None, None, Some(first)) => Ok(workbook::has_magic(&store.read(first, 0..first.bytes.min(4)).await?)),
+        (one, ..) => Ok(one.is_some()),
+    }
 }
 
 /// Returns a table's format and the first file that has it. Files of unknown format, such as `a.log.1` or parts without

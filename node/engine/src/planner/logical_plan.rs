@@ -15,10 +15,11 @@ use shoal_arrow::error::planning_error;
 use shoal_optimizer::volatile;
 use shoal_sql::ONLY_QUERIES;
 use shoal_tables::snapshot::{ByteSource, SnapshotStore};
-use shoal_tables::table::{MeshTable, TableSnapshot, TextFallback, explain_text_fallback, open_table};
+use shoal_tables::table::{MeshTable, TableSnapshot, open_table};
 use shoal_types::{Error, Result};
 
 use super::session_pool::Session;
+use super::text_columns::{Findings, TextColumns};
 use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
 use crate::session::SessionResources;
 use crate::task::TaskMemory;
@@ -37,19 +38,17 @@ impl Planner {
         // Columns without any value are tried as text first, then as integers.
         for unseen in [DataType::Utf8View, DataType::Int64] {
             let memory = task.map(|(memory, _)| Arc::clone(memory));
-            let (mut state, store, text_fallbacks, has_unseen) =
+            let (mut state, store, mut texts, has_unseen) =
                 self.open_session(&query.tables, source.clone(), memory, query.now_us, &unseen).await?;
             if let Some((_, seed)) = task {
                 volatile::register(&mut state, seed);
             }
-            match query.parsed.logical_plan(&state).await {
+            match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
                 Ok(plan) => return check_is_query(&plan).map(|()| (state, store, plan)),
                 Err(error) if failure.is_none() => {
                     missing = infer_missing_columns::unknown_names(&error);
-                    let error = planning_error(error);
-                    failure = Some(
-                        explain_text_fallback(error, query.parsed.text(), &query.tables, &text_fallbacks, &store).await,
-                    );
+                    let explained = Box::pin(texts.explain(&error, query.parsed.as_ref(), &state, &store)).await;
+                    failure = Some(explained.unwrap_or_else(|| planning_error(error)));
                 }
                 Err(_) => {}
             }
@@ -75,7 +74,7 @@ impl Planner {
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
-    ) -> Result<(Session, Arc<SnapshotStore>, Vec<TextFallback>, bool)> {
+    ) -> Result<(Session, Arc<SnapshotStore>, TextColumns, bool)> {
         let whole = memory.is_some();
         let snapshots = tables.iter().flat_map(|table| table.snapshots.iter().cloned());
         let store = Arc::new(SnapshotStore::new(snapshots, source));
@@ -94,15 +93,15 @@ impl Planner {
         };
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
         let state = self.sessions.open(&resources, partitions, now).map_err(planning_error)?;
-        let (mut text_fallbacks, mut has_unseen) = (Vec::new(), false);
+        let (mut texts, mut has_unseen) = (TextColumns::default(), false);
         for (reference, mut open) in opened {
-            text_fallbacks.append(&mut open.guesses.text_fallbacks);
+            let findings = Findings::take_from(&mut open.guesses);
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(unseen);
             let table = MeshTable::new(open, Arc::clone(&store), self.config.scan_bytes_target, whole);
-            register(&state, reference, Arc::new(table)).map_err(planning_error)?;
+            texts.register(&state, reference, Arc::new(table), findings).map_err(planning_error)?;
         }
-        Ok((state, store, text_fallbacks, has_unseen))
+        Ok((state, store, texts, has_unseen))
     }
 }
 

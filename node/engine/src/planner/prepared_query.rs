@@ -9,7 +9,7 @@ use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
 use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
-use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot};
+use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path};
 use shoal_types::{Error, Format, QuerySource, Result};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
@@ -149,9 +149,15 @@ async fn snapshot_files(
     corrections: &[SchemaCorrection],
 ) -> Result<TableSnapshot> {
     let mut reference = request.reference.clone();
-    let mut files = Vec::new();
+    // For each pattern, `members` has the number of its files and the names that it wants of zips.
+    let (mut files, mut members) = (Vec::new(), Vec::new());
     for pattern in &mut reference.patterns {
-        let mut found = files_named(pattern, planning).await;
+        let (mut found, mut wanted) = (files_named(pattern, planning).await, String::new());
+        if let (Err(_), Some((archives, within))) = (&found, split_archive_path(pattern))
+            && let Ok(archives) = files_named(archives, planning).await
+        {
+            (found, wanted) = (Ok(archives), within.to_owned());
+        }
         // `schema.table` also stands for the plain files in that folder.
         let in_schema = request.folder.as_ref().filter(|_| request.reference.path.len() > 1);
         for fallback in request.fallback.iter().chain(in_schema) {
@@ -164,6 +170,7 @@ async fn snapshot_files(
         }
         let found = found?;
         refuse_lake_folder(pattern, &found, planning).await?;
+        members.push((found.len(), wanted));
         files.extend(found);
     }
     if files.len() > TABLE_FILES_MAX {
@@ -174,7 +181,12 @@ async fn snapshot_files(
         ));
     }
     apply_stored_options(&mut reference, &files)?;
-    let snapshots = files.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
+    let (mut files, mut snapshots) = (files.into_iter(), Vec::new());
+    let source = ByteSource::Planning(Arc::clone(planning));
+    for (count, wanted) in members {
+        let found = files.by_ref().take(count).map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
+        snapshots.extend(expand_archives(found, &wanted, reference.kind, &source).await?);
+    }
     let corrections = corrections
         .iter()
         .filter(|correction| snapshots.iter().any(|snapshot| snapshot.key == correction.file))

@@ -133,6 +133,12 @@ impl ColumnAggregates {
                     ..extremes
                 }
             }
+            // The cast keeps the order of texts, also where they spell dates.
+            data_type if data_type.is_string() => Self {
+                min: Some(format!("min(CAST({column} AS VARCHAR))")),
+                max: Some(format!("max(CAST({column} AS VARCHAR))")),
+                ..extremes
+            },
             DataType::Date32 | DataType::Timestamp(_, _) => {
                 let whole = if *data_type == DataType::Date32 { "Int32" } else { "Int64" };
                 let value = format!("CAST(arrow_cast({column}, '{whole}') AS DOUBLE)");

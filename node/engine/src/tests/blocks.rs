@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Date32Array, Decimal128Array, Int64Array, RecordBatch, StringArray, StructArray};
 use arrow::datatypes::{DataType, Field};
-use arrow::ipc::writer::{FileWriter, StreamWriter};
+use arrow::ipc::CompressionType;
+use arrow::ipc::writer::{FileWriter, IpcWriteOptions, StreamWriter};
 use shoal_types::Error;
 
 use super::mesh::Mesh;
@@ -69,4 +70,70 @@ async fn an_arrow_file_without_rows_has_its_columns() {
     let answer = mesh.sql("SELECT id, price FROM 'b/none.arrow'").await.unwrap();
     assert_eq!(answer.batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 0);
     assert_eq!(answer.schema.fields().len(), 2);
+}
+
+/// Writes an Avro file with one column, `v`, and one block.
+#[cfg(feature = "avro")]
+fn avro_file(column: &str, codec: &str, rows: usize, block: &[u8]) -> Vec<u8> {
+    let long = |count: usize| {
+        let mut bytes = Vec::new();
+        prost::encoding::encode_varint(count as u64 * 2, &mut bytes);
+        bytes
+    };
+    let text = |bytes: &[u8]| [&long(bytes.len()), bytes].concat();
+    let schema = format!(r#"{{"type":"record","name":"r","fields":[{{"name":"v","type":{column}}}]}}"#);
+    let header = ["avro.schema", &schema, "avro.codec", codec].map(|part| text(part.as_bytes())).concat();
+    [&b"Obj\x01\x04"[..], &header, &[0], &[7; 16], &long(rows), &text(block), &[7; 16]].concat()
+}
+
+#[cfg(feature = "avro")]
+#[tokio::test]
+async fn avro_unions_and_uuids_are_plain_columns() {
+    const UUID: &str = "0a1b2c3d-0000-4000-8000-00000000abcd";
+    for (column, rows, block, wanted) in [
+        (r#"["null","long","string"]"#, 3, b"\x02\x0a\x04\x02x\0".to_vec(), &["5", "x"][..]),
+        (r#"["int","double"]"#, 1, b"\0\x0a".to_vec(), &["5.0"]),
+        (r#"{"type":"string","logicalType":"uuid"}"#, 1, [&[72], UUID.as_bytes()].concat(), &[UUID]),
+    ] {
+        let file = avro_file(column, "null", rows, &block);
+        super::csv::check(&[("b/t.avro", &file)], "SELECT v FROM 'b/t.avro' WHERE v IS NOT NULL", wanted).await;
+    }
+}
+
+#[cfg(feature = "avro")]
+#[tokio::test]
+async fn an_avro_block_that_is_too_large_or_miscounted_is_refused() {
+    let large = super::compressed::packed("zst", &vec![0; 65 << 20]).await;
+    for (file, wanted) in [
+        (avro_file(r#""long""#, "zstandard", 65 << 20, &large), "more than 64 MiB"),
+        (avro_file(r#""long""#, "null", 1, &[2, 4, 6, 8]), "more rows than it says"),
+    ] {
+        let error = super::csv::refusal(&[("b/t.avro", &file)], "SELECT * FROM 'b/t.avro'").await;
+        assert!(error.to_string().contains(wanted), "{error}");
+    }
+}
+
+fn arrow_stream(batch: &RecordBatch, compression: Option<CompressionType>) -> Vec<u8> {
+    let options = IpcWriteOptions::default().try_with_compression(compression).unwrap();
+    let mut stream = StreamWriter::try_new_with_options(Vec::new(), &batch.schema(), options).unwrap();
+    stream.write(batch).unwrap();
+    stream.into_inner().unwrap()
+}
+
+#[tokio::test]
+async fn the_second_arrow_column_of_a_name_gets_a_number() {
+    let column = |value: i64| ("a", Arc::new(Int64Array::from(vec![value])) as ArrayRef);
+    let file = arrow_stream(&RecordBatch::try_from_iter([column(1), column(2)]).unwrap(), None);
+    super::csv::check(&[("b/t.arrows", &file)], "SELECT a, a_2 FROM 'b/t.arrows'", &["1,2"]).await;
+}
+
+#[tokio::test]
+async fn an_arrow_batch_that_unpacks_past_the_limit_is_refused() {
+    let zeros = RecordBatch::try_from_iter([("a", Arc::new(Int64Array::from(vec![0; 12_345])) as ArrayRef)]).unwrap();
+    let mut file = arrow_stream(&zeros, Some(CompressionType::ZSTD));
+    super::csv::check(&[("b/t.arrows", &file)], "SELECT count(a) FROM 'b/t.arrows'", &["12345"]).await;
+    let size = memchr::memmem::rfind(&file, &(12_345u64 * 8).to_le_bytes()).unwrap();
+    file[size + 4] = 1;
+    let error = super::csv::refusal(&[("b/t.arrows", &file)], "SELECT * FROM 'b/t.arrows'").await;
+    assert!(error.to_string().contains("more than 256 MiB"), "{error}");
 }

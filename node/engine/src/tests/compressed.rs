@@ -82,3 +82,9 @@ async fn a_record_that_does_not_end_is_refused_before_it_takes_all_memory() {
     assert_eq!(mesh.sql("SELECT count(*) FROM 'b/many.txt.zst'").await.unwrap().text().matches("66560").count(), 1);
     assert_eq!(mesh.sql("SELECT a FROM 'b/blank.csv.zst'").await.unwrap().rows(), 1);
 }
+
+#[tokio::test]
+async fn padding_and_empty_files_are_no_damage() {
+    let padded = [packed("gz", b"v\n1\n").await, vec![0; 700], packed("gz", b"2\n").await, vec![0; 3]].concat();
+    super::csv::check(&[("b/1.csv.gz", &padded), ("b/2.csv.gz", b"")], "SELECT sum(v) FROM 'b/*.gz'", &["3"]).await;
+}

@@ -22,7 +22,7 @@ fn lines(answer: &Answer) -> Vec<String> {
 }
 
 /// Puts files into meshes of several kinds, and compares the rows that a query gives.
-async fn check(files: &[(&str, &[u8])], sql: &str, wanted: &[&str]) {
+pub(super) async fn check(files: &[(&str, &[u8])], sql: &str, wanted: &[&str]) {
     for mesh in meshes() {
         for (name, bytes) in files {
             mesh.put_cut(name, bytes.to_vec(), CUTS);
@@ -32,7 +32,7 @@ async fn check(files: &[(&str, &[u8])], sql: &str, wanted: &[&str]) {
     }
 }
 
-async fn refusal(files: &[(&str, &[u8])], sql: &str) -> Error {
+pub(super) async fn refusal(files: &[(&str, &[u8])], sql: &str) -> Error {
     let mesh = Mesh::new(1);
     files.iter().for_each(|(name, bytes)| mesh.put(name, bytes.to_vec()));
     let failed: Result<Vec<String>> = mesh.sql(sql).await.map(|answer| lines(&answer));

@@ -17,7 +17,7 @@ use shoal_types::Error;
 use super::mesh::{Answer, Mesh};
 use crate::EngineConfig;
 
-fn file(columns: Vec<(&str, ArrayRef)>) -> Bytes {
+pub(super) fn file(columns: Vec<(&str, ArrayRef)>) -> Bytes {
     let batch = RecordBatch::try_from_iter(columns).unwrap();
     // A row group for every two rows.
     let properties = WriterProperties::builder().set_max_row_group_row_count(Some(2)).build();
@@ -185,4 +185,28 @@ async fn columns_are_read_once_and_give_the_same_rows() {
         assert_eq!(again.fingerprint, expected.fingerprint, "{sql}");
         assert_eq!(read(&again) == 0, are_whole, "{sql}");
     }
+}
+
+#[tokio::test]
+async fn the_row_groups_count_where_the_footer_says_no_rows() {
+    let mut bytes = file(vec![("v", ints([1, 2, 4]))]).to_vec();
+    // The file's number of rows, before the list of its two row groups.
+    let rows = memchr::memmem::find(&bytes, b"\x16\x06\x19\x2c").unwrap();
+    bytes[rows + 1] = 0;
+    super::csv::check(&[("b/t.parquet", &bytes)], "SELECT count(*), sum(v) FROM 'b/t.parquet'", &["3,7"]).await;
+}
+
+#[tokio::test]
+async fn uuids_are_text_and_a_row_group_may_be_empty() {
+    let schema = Arc::new(parse_message_type("message m { required fixed_len_byte_array(16) id (UUID); }").unwrap());
+    let mut writer = SerializedFileWriter::new(Vec::new(), schema, Arc::default()).unwrap();
+    for values in [vec![], vec![vec![0xab; 16].into()]] {
+        let mut group = writer.next_row_group().unwrap();
+        let mut column = group.next_column().unwrap().unwrap();
+        column.typed::<parquet::data_type::FixedLenByteArrayType>().write_batch(&values, None, None).unwrap();
+        column.close().unwrap();
+        group.close().unwrap();
+    }
+    let (bytes, sql) = (writer.into_inner().unwrap(), "SELECT id FROM 'b/t.parquet' WHERE id LIKE 'ab%'");
+    super::csv::check(&[("b/t.parquet", &bytes)], sql, &["abababab-abab-abab-abab-abababababab"]).await;
 }

@@ -11,6 +11,8 @@ use super::scan::{CutDecision, FindCut, NearestBoundaries};
 
 pub(super) use self::arrow::Arrow;
 pub(super) use self::avro::Avro;
+#[cfg(feature = "avro")]
+pub(crate) use self::avro::avro_block;
 pub(crate) use self::avro::avro_bytes;
 pub(super) use self::bgzf::Bgzf;
 pub(super) use self::bzip2::Bzip2;

@@ -1,66 +1,180 @@
-//! Decodes Avro files into batches.
+//! Decodes Avro files into batches, a few blocks at a time.
 
-use std::io::{BufRead, Read};
+use std::io::Read;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
+use arrow_avro::compression::CompressionCodec;
 use arrow_avro::reader::ReaderBuilder;
-use shoal_arrow::batches::BATCH_ROWS;
+use async_compression::tokio::bufread::{BzDecoder, XzDecoder, ZstdDecoder};
+use bytes::BytesMut;
+use futures::FutureExt;
+use shoal_arrow::batches::{BATCH_ROWS, RECORD_BYTES_MAX};
+use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::Decode;
+use super::fault::BadRecord;
 use super::ipc::as_table;
-use crate::chunker::avro_bytes;
+use crate::chunker::{avro_block, avro_bytes};
+
+/// A batch takes no further block once its blocks have unpacked to this many bytes.
+const BATCH_BYTES_MAX: usize = 8 << 20;
+
+/// A block may unpack to this many bytes.
+const BLOCK_BYTES_MAX: usize = RECORD_BYTES_MAX;
 
 /// Reads an Avro file's schema from its header.
 pub(crate) fn avro_schema(head: &[u8]) -> Result<SchemaRef, ArrowError> {
-    Ok(avro(head)?.schema())
+    Ok(ReaderBuilder::new().build(head)?.schema())
 }
 
-fn avro<R: BufRead>(bytes: R) -> Result<arrow_avro::reader::Reader<R>, ArrowError> {
-    ReaderBuilder::new().with_batch_size(BATCH_ROWS).build(bytes)
-}
-
-/// Decodes the blocks of an Avro file.
+/// Decodes the blocks of an Avro file. It unpacks them itself, because Arrow's reader would do so without a limit.
 struct AvroDecode {
     schema: SchemaRef,
-    head: Vec<u8>,
-    /// The bytes of an incomplete header or block.
-    rest: Vec<u8>,
+    header: Option<Header>,
+    /// The bytes that are not unpacked yet.
+    rest: BytesMut,
+    /// The unpacked records that are not in a batch yet, and their number.
+    records: Vec<u8>,
+    rows: usize,
+}
+
+struct Header {
+    codec: Option<CompressionCodec>,
+    marker: [u8; 16],
+    /// The header of a file with the same schema and no compression.
+    plain: Vec<u8>,
 }
 
 pub(super) fn avro_decoder(table: &Schema, projection: &[usize]) -> Result<Box<dyn Decode>, ArrowError> {
-    Ok(Box::new(AvroDecode { schema: Arc::new(table.project(projection)?), head: Vec::new(), rest: Vec::new() }))
+    let schema = Arc::new(table.project(projection)?);
+    Ok(Box::new(AvroDecode { schema, header: None, rest: BytesMut::new(), records: Vec::new(), rows: 0 }))
+}
+
+impl AvroDecode {
+    /// Makes one batch of the unpacked records.
+    fn flush(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        let (records, rows) = (std::mem::take(&mut self.records), std::mem::take(&mut self.rows));
+        let Some(header) = self.header.as_ref().filter(|_| !records.is_empty()) else { return Ok(()) };
+        // Arrow's reader never returns from a block with bytes behind its last row. With twice the rows declared, it
+        // reads such bytes as a second batch instead.
+        let sizes = [long(rows.saturating_mul(2)), long(records.len())].concat();
+        let file =
+            Read::chain(Read::chain(Read::chain(&header.plain[..], &sizes[..]), &records[..]), &header.marker[..]);
+        let mut reader = ReaderBuilder::new().with_batch_size(rows.max(1)).build(file)?;
+        let batch = if rows > 0 { reader.next().transpose()? } else { None };
+        match batch {
+            Some(batch) if reader.next().is_none() => out.push(as_table(&batch, &self.schema)?),
+            _ => return Err(broken("a block has more rows than it says")),
+        }
+        Ok(())
+    }
 }
 
 impl Decode for AvroDecode {
-    fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+    fn push(&mut self, bytes: &[u8], _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.rest.extend_from_slice(bytes);
-        if self.head.is_empty() {
-            let Some(head) = avro_bytes(&self.rest, true).map_err(broken)? else { return Ok(()) };
-            self.head = self.rest.drain(..head).collect();
+        if self.header.is_none()
+            && let Some(end) = avro_bytes(&self.rest, true).map_err(broken)?
+        {
+            self.header = Some(Header::of(&self.rest.split_to(end))?);
         }
-        let mut end = 0;
-        while let Some(block) = avro_bytes(&self.rest[end..], false).map_err(broken)? {
-            end += block;
-        }
-        if end > 0 {
-            for batch in avro((&self.head[..]).chain(&self.rest[..end]))? {
-                out.push(as_table(&batch?, &self.schema)?);
+        Ok(())
+    }
+
+    fn resume(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        while let Some(header) = &self.header
+            && let Some(end) = avro_bytes(&self.rest, false).map_err(broken)?
+        {
+            let block = self.rest.split_to(end);
+            let (rows, packed) = avro_block(&block)
+                .filter(|_| block.ends_with(&header.marker))
+                .ok_or_else(|| broken("a block does not end with the file's sync marker"))?;
+            self.records.extend_from_slice(&unpack(header.codec, packed)?);
+            self.rows = self.rows.saturating_add(rows);
+            if self.rows >= BATCH_ROWS || self.records.len() >= BATCH_BYTES_MAX {
+                self.flush(out)?;
             }
-            self.rest.drain(..end);
+            if !out.is_empty() {
+                break;
+            }
         }
         Ok(())
     }
 
     fn unfinished_bytes(&self) -> usize {
-        self.rest.len()
+        if matches!(avro_bytes(&self.rest, self.header.is_none()), Ok(None)) { self.rest.len() } else { 0 }
     }
 
-    fn finish(&mut self, _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(broken("it ends within a block")) }
+    fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        if self.rest.is_empty() { self.flush(out) } else { Err(broken("it ends within a block")) }
     }
+}
+
+impl Header {
+    fn of(bytes: &[u8]) -> Result<Self, ArrowError> {
+        const SCHEMA: &[u8] = b"avro.schema";
+        let reader = ReaderBuilder::new().build(bytes)?;
+        let header = reader.avro_header();
+        let (schema, marker) = (header.get(SCHEMA).unwrap_or_default(), header.sync());
+        let parts: [&[u8]; 8] =
+            [b"Obj\x01", &long(1), &long(SCHEMA.len()), SCHEMA, &long(schema.len()), schema, &long(0), &marker];
+        Ok(Self { codec: header.compression()?, marker, plain: parts.concat() })
+    }
+}
+
+/// Encodes a count as a zigzag varint.
+fn long(count: usize) -> Vec<u8> {
+    let (mut rest, mut bytes) = ((count as u64).min(u64::MAX >> 1) << 1, Vec::new());
+    while rest > 0x7f {
+        bytes.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    bytes.push(rest as u8);
+    bytes
+}
+
+fn unpack(codec: Option<CompressionCodec>, packed: &[u8]) -> Result<Vec<u8>, ArrowError> {
+    let (mut block, limit) = (Vec::new(), BLOCK_BYTES_MAX as u64 + 1);
+    let mut read = |decoder: &mut (dyn AsyncRead + Unpin)| {
+        // A decoder over a slice never waits.
+        let read = decoder.take(limit).read_to_end(&mut block).now_or_never();
+        read.unwrap_or_else(|| Err(std::io::ErrorKind::WouldBlock.into()))
+    };
+    let unpacked = match codec {
+        None => return Ok(packed.to_vec()),
+        Some(CompressionCodec::Snappy) => return unpack_snappy(packed),
+        Some(CompressionCodec::ZStandard) => read(&mut ZstdDecoder::new(packed)),
+        Some(CompressionCodec::Bzip2) => read(&mut BzDecoder::new(packed)),
+        Some(CompressionCodec::Xz) => read(&mut XzDecoder::new(packed)),
+        Some(CompressionCodec::Deflate) => {
+            flate2::bufread::DeflateDecoder::new(packed).take(limit).read_to_end(&mut block)
+        }
+    };
+    if unpacked.map_err(undecodable)? > BLOCK_BYTES_MAX { Err(too_large()) } else { Ok(block) }
+}
+
+/// Unpacks a Snappy block, which ends with the checksum of its content.
+fn unpack_snappy(packed: &[u8]) -> Result<Vec<u8>, ArrowError> {
+    let (packed, checksum) = packed.split_last_chunk::<4>().ok_or_else(|| broken("a block has no checksum"))?;
+    if snap::raw::decompress_len(packed).map_err(undecodable)? > BLOCK_BYTES_MAX {
+        return Err(too_large());
+    }
+    let block = snap::raw::Decoder::new().decompress_vec(packed).map_err(undecodable)?;
+    let mut crc = flate2::Crc::new();
+    crc.update(&block);
+    if crc.sum() == u32::from_be_bytes(*checksum) { Ok(block) } else { Err(broken("a block fails its checksum")) }
+}
+
+fn too_large() -> ArrowError {
+    let what = format!("a block unpacks to more than {} MiB", BLOCK_BYTES_MAX >> 20);
+    BadRecord::new(0, what, "write the file with smaller blocks: a lower sync interval").into()
+}
+
+fn undecodable(error: impl std::fmt::Display) -> ArrowError {
+    broken(&format!("a block cannot be decompressed: {error}"))
 }
 
 fn broken(what: &str) -> ArrowError {

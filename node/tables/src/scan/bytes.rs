@@ -9,7 +9,7 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_types::{Error, Result};
-use tokio::io::AsyncRead;
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt};
 use tokio_util::io::{ReaderStream, StreamReader};
 
 use super::Encoding;
@@ -74,38 +74,61 @@ impl Compression {
         }
     }
 
-    /// The content of all members, frames or streams that the bytes are.
-    fn unpacked(self, packed: BoxStream<'static, DfResult<Bytes>>) -> BoxStream<'static, DfResult<Bytes>> {
+    /// The content of all members, frames or streams in the file `name`.
+    fn unpacked(self, packed: BoxStream<'static, DfResult<Bytes>>, name: &str) -> BoxStream<'static, DfResult<Bytes>> {
         if self == Self::None {
             return packed;
         }
-        let packed = StreamReader::new(packed.map_err(io::Error::from));
-        let reader: Box<dyn AsyncRead + Send + Unpin> = match self {
-            Self::None => Box::new(packed),
-            Self::Gzip => {
-                let mut decoder = GzipDecoder::new(packed);
-                decoder.multiple_members(true);
-                Box::new(decoder)
+        let mut packed = StreamReader::new(packed.map_err(io::Error::from));
+        let unpacked = async move {
+            if packed.fill_buf().await?.is_empty() {
+                return Ok(stream::empty().boxed());
             }
-            Self::Bzip2 => {
-                let mut decoder = BzDecoder::new(packed);
-                decoder.multiple_members(true);
-                Box::new(decoder)
-            }
-            Self::Xz => {
-                let mut decoder = XzDecoder::new(packed);
-                decoder.multiple_members(true);
-                Box::new(decoder)
-            }
-            Self::Zstd => {
-                let mut decoder = ZstdDecoder::new(packed);
-                decoder.multiple_members(true);
-                Box::new(decoder)
-            }
+            let reader: Box<dyn AsyncRead + Send + Unpin> = match self {
+                Self::None => Box::new(packed),
+                Self::Gzip => return Ok(gzip_members(packed)),
+                Self::Bzip2 => {
+                    let mut decoder = BzDecoder::new(packed);
+                    decoder.multiple_members(true);
+                    Box::new(decoder)
+                }
+                Self::Xz => {
+                    let mut decoder = XzDecoder::new(packed);
+                    decoder.multiple_members(true);
+                    Box::new(decoder)
+                }
+                Self::Zstd => {
+                    let mut decoder = ZstdDecoder::new(packed);
+                    decoder.multiple_members(true);
+                    Box::new(decoder)
+                }
+            };
+            io::Result::Ok(ReaderStream::with_capacity(reader, UNPACKED_PIECE_BYTES).boxed())
         };
-        let unpacked = ReaderStream::with_capacity(reader, UNPACKED_PIECE_BYTES);
-        unpacked.map_err(|error| unpacking(error.into())).boxed()
+        let name = name.to_owned();
+        stream::once(unpacked).try_flatten().map_err(move |error| unpacking(error, &name)).boxed()
     }
+}
+
+/// The content of the members of a gzip file. Zeros behind a member are padding, as tapes and some tools write it.
+fn gzip_members(packed: impl AsyncBufRead + Send + Unpin + 'static) -> BoxStream<'static, io::Result<Bytes>> {
+    stream::try_unfold(GzipDecoder::new(packed), |mut decoder| async move {
+        let mut piece = Vec::with_capacity(UNPACKED_PIECE_BYTES);
+        while decoder.read_buf(&mut piece).await? == 0 {
+            let mut packed = decoder.into_inner();
+            loop {
+                let rest = packed.fill_buf().await?;
+                match rest.iter().take_while(|byte| **byte == 0).count() {
+                    0 if rest.is_empty() => return Ok(None),
+                    0 => break,
+                    zeros => packed.consume(zeros),
+                }
+            }
+            decoder = GzipDecoder::new(packed);
+        }
+        Ok(Some((piece.into(), decoder)))
+    })
+    .boxed()
 }
 
 /// The text in a range of a file, decompressed, piece by piece.
@@ -127,6 +150,10 @@ pub(super) fn stream_bytes(
     range: Range<u64>,
     compression: Compression,
 ) -> BoxStream<'static, DfResult<Bytes>> {
+    let name = snapshot.name.clone();
+    if let Some(pieces) = store.stream_member(&snapshot, range.clone()) {
+        return compression.unpacked(pieces.map_err(external).boxed(), &name);
+    }
     let pieces = stream::iter(pieces(&snapshot, range))
         .map(move |piece| {
             let (store, snapshot) = (Arc::clone(&store), Arc::clone(&snapshot));
@@ -137,7 +164,7 @@ pub(super) fn stream_bytes(
         .buffered(PIECES_AHEAD)
         .map_err(external)
         .boxed();
-    compression.unpacked(pieces)
+    compression.unpacked(pieces, &name)
 }
 
 /// The bytes of a whole file, decompressed as its first bytes say, or else as `named`.
@@ -146,12 +173,12 @@ pub(super) fn stream_sniffed(
     snapshot: Arc<FileSnapshot>,
     named: Compression,
 ) -> BoxStream<'static, DfResult<Bytes>> {
-    let range = 0..snapshot.bytes;
+    let (range, name) = (0..snapshot.bytes, snapshot.name.clone());
     let mut stored = stream_bytes(store, snapshot, range, Compression::None);
     let sniffed = async move {
         let first = stored.try_next().await?;
         let compression = first.as_deref().and_then(Compression::of_magic).unwrap_or(named);
-        Ok::<_, DataFusionError>(compression.unpacked(stream::iter(first.map(Ok)).chain(stored).boxed()))
+        Ok::<_, DataFusionError>(compression.unpacked(stream::iter(first.map(Ok)).chain(stored).boxed(), &name))
     };
     stream::once(sniffed).try_flatten().boxed()
 }
@@ -189,7 +216,7 @@ fn pieces(snapshot: &FileSnapshot, range: Range<u64>) -> Vec<Range<u64>> {
             .map(|(at, chunk)| range.start.max(at)..range.end.min(at + u64::from(chunk.bytes)))
             .filter(|piece| piece.start < piece.end)
             .collect(),
-        SnapshotSource::Object(_) => whole(range),
+        SnapshotSource::Object(_) | SnapshotSource::Member(_) => whole(range),
         SnapshotSource::Local { .. } => (range.start..range.end)
             .step_by(LOCAL_PIECE_BYTES as usize)
             .map(|at| at..range.end.min(at + LOCAL_PIECE_BYTES))
@@ -198,12 +225,12 @@ fn pieces(snapshot: &FileSnapshot, range: Range<u64>) -> Vec<Range<u64>> {
 }
 
 /// An error of a decompressor is about the data, unless a read failed under it.
-fn unpacking(error: DataFusionError) -> DataFusionError {
+fn unpacking(error: io::Error, name: &str) -> DataFusionError {
+    let what = format!("it cannot be decompressed: {error}");
+    let error = DataFusionError::from(error);
     if shoal_arrow::error::find_mesh_error(&error).is_some() {
         return error;
     }
-    DataFusionError::ArrowError(
-        Box::new(arrow::error::ArrowError::CsvError(format!("cannot be decompressed: {error}"))),
-        None,
-    )
+    let hint = "it may be damaged or cut off; if it is not compressed, say so: compression => 'none'".into();
+    external(Error::BadData { object: name.into(), what, hint })
 }

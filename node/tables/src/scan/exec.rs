@@ -28,6 +28,7 @@ use super::pieces::PiecesDecode;
 use super::text::TextDecode;
 use super::{Decode, Reader, RecordScan, ScanFile, Slice};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::workbook::read_region;
 
 /// A leaf that reads CSV, JSON lines, lines or words.
 #[derive(Debug, Clone)]
@@ -67,6 +68,7 @@ impl DisplayAs for RecordScanExec {
             Reader::Words => "words",
             Reader::Avro => "avro",
             Reader::Arrow => "arrow",
+            Reader::Workbook => "workbook",
             Reader::Pieces { .. } => "bytes",
         };
         let columns: Vec<_> = self.scan.projection.iter().map(|at| self.table.field(*at).name().as_str()).collect();
@@ -166,7 +168,12 @@ fn read_slice(
     };
     let snapshot = Arc::clone(store.snapshot(&file.key).map_err(external)?);
     let paths = PathValues::new(&scan, &table, file)?;
-    let decoder = decoder(paths.as_ref().map_or(&scan, |paths| &paths.in_files), &table, slice, file, &snapshot)?;
+    let in_files = paths.as_ref().map_or(scan.as_ref(), |paths| &paths.in_files);
+    if let Some(region) = &file.region {
+        let schema = Arc::new(table.project(&in_files.projection)?);
+        return Ok(with_paths(read_region(store, snapshot, region.clone(), schema), paths));
+    }
+    let decoder = decoder(in_files, &table, slice, file, &snapshot)?;
     let range = slice.start..slice.end;
     let bytes = match scan.reader {
         Reader::Pieces { is_lines: true } if range == (0..snapshot.bytes) => {
@@ -180,6 +187,13 @@ fn read_slice(
         let (reading, scan, store, snapshot) = &mut state;
         while reading.ready.is_empty() && !reading.ended {
             let mut out = Vec::new();
+            if let Err(error) = reading.decoder.resume(&mut out) {
+                return Err(external(located(store, snapshot, scan, slice, error).await));
+            }
+            if !out.is_empty() {
+                reading.ready.extend(out);
+                break;
+            }
             let decoded = match reading.bytes.try_next().await? {
                 Some(bytes) => {
                     reading.last = bytes.last().copied().or(reading.last);
@@ -206,10 +220,14 @@ fn read_slice(
         }
         Ok(reading.ready.pop_front().map(|batch| (batch, state)))
     });
-    Ok(match paths {
+    Ok(with_paths(batches.boxed(), paths))
+}
+
+fn with_paths(batches: BatchStream, paths: Option<PathValues>) -> BatchStream {
+    match paths {
         Some(paths) => batches.map(move |batch| paths.added_to(&batch?)).boxed(),
-        None => batches.boxed(),
-    })
+        None => batches,
+    }
 }
 
 fn decoder(
@@ -229,6 +247,7 @@ fn decoder(
         Reader::Words => Box::new(TextDecode::new(table, &scan.projection, None, true)?),
         Reader::Avro => avro_decoder(table, &scan.projection)?,
         Reader::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
+        Reader::Workbook => return internal_err!("the scan of a workbook has no region"),
         Reader::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),
     })
 }

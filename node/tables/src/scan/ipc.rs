@@ -1,5 +1,6 @@
-//! Decodes Arrow IPC files and streams into batches.
+//! Decodes Arrow IPC files and streams into batches, one message at a time.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_null_array};
@@ -8,27 +9,59 @@ use arrow::compute::CastOptions;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamDecoder;
+use arrow::ipc::{Message, root_as_message};
+use bytes::BytesMut;
 use datafusion::common::nested_struct::cast_column;
 
 use super::Decode;
+use super::fault::BadRecord;
+use crate::table::{column_names, flatten_unions};
+
+/// A compressed batch may unpack to this many bytes, and so may all dictionaries of a file together.
+const UNPACKED_BYTES_MAX: u64 = 256 << 20;
 
 /// Decodes the messages of an Arrow file or stream.
 pub(super) struct ArrowDecode {
     schema: SchemaRef,
     decoder: StreamDecoder,
+    /// The bytes that are not decoded yet.
+    rest: BytesMut,
+    /// The unpacked size of each compressed dictionary.
+    dictionary_bytes: HashMap<i64, u64>,
 }
 
 impl ArrowDecode {
     pub(super) fn new(table: &Schema, projection: &[usize]) -> Result<Self, ArrowError> {
-        Ok(Self { schema: Arc::new(table.project(projection)?), decoder: StreamDecoder::new() })
+        let schema = Arc::new(table.project(projection)?);
+        Ok(Self { schema, decoder: StreamDecoder::new(), rest: BytesMut::new(), dictionary_bytes: HashMap::new() })
     }
 }
 
 impl Decode for ArrowDecode {
-    fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
-        let mut bytes = Buffer::from(bytes);
-        while !bytes.is_empty() {
-            if let Some(batch) = self.decoder.decode(&mut bytes)? {
+    fn push(&mut self, bytes: &[u8], _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        self.rest.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn resume(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        while out.is_empty()
+            && let Some(frame) = Frame::first_of(&self.rest)?
+        {
+            let unpacked = match frame.message.and_then(|message| message.header_as_dictionary_batch()) {
+                Some(dictionary) => {
+                    let known = self.dictionary_bytes.entry(dictionary.id()).or_default();
+                    *known = frame.unpacked_bytes().saturating_add(if dictionary.isDelta() { *known } else { 0 });
+                    self.dictionary_bytes.values().copied().fold(0, u64::saturating_add)
+                }
+                None => frame.unpacked_bytes(),
+            };
+            if unpacked > UNPACKED_BYTES_MAX {
+                let what = format!("a batch unpacks to more than {} MiB", UNPACKED_BYTES_MAX >> 20);
+                return Err(BadRecord::new(0, what, "write the file with fewer rows in a batch").into());
+            }
+            let end = frame.bytes;
+            let mut message = Buffer::from(self.rest.split_to(end).freeze());
+            if let Some(batch) = self.decoder.decode(&mut message)? {
                 out.push(as_table(&batch, &self.schema)?);
             }
         }
@@ -40,20 +73,76 @@ impl Decode for ArrowDecode {
     }
 
     fn finish(&mut self, _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
-        self.decoder.finish()
+        if self.rest.is_empty() { self.decoder.finish() } else { Err(broken("it ends within a batch")) }
+    }
+}
+
+/// Reads the schema in the first message of a stream. Returns `None` if `head` holds only part of that message.
+pub(crate) fn arrow_schema(head: &[u8]) -> Result<Option<SchemaRef>, ArrowError> {
+    let Some(frame) = Frame::first_of(head)? else { return Ok(None) };
+    let mut decoder = StreamDecoder::new();
+    decoder.decode(&mut Buffer::from(&head[..frame.bytes]))?;
+    decoder.schema().map(Some).ok_or_else(|| broken("it does not begin with a schema"))
+}
+
+/// An encapsulated message: a length, the metadata and the body.
+struct Frame<'a> {
+    /// `None` marks the end of the stream.
+    message: Option<Message<'a>>,
+    body: &'a [u8],
+    bytes: usize,
+}
+
+impl<'a> Frame<'a> {
+    /// Returns `None` if `bytes` holds only part of a message.
+    fn first_of(bytes: &'a [u8]) -> Result<Option<Self>, ArrowError> {
+        // Streams from before Arrow 0.15 have no continuation mark.
+        let rest = bytes.strip_prefix(&[0xff; 4]).unwrap_or(bytes);
+        let Some((length, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
+        let Some((metadata, rest)) = rest.split_at_checked(u32::from_le_bytes(*length) as usize) else {
+            return Ok(None);
+        };
+        let message = (!metadata.is_empty()).then(|| root_as_message(metadata)).transpose();
+        let message = message.map_err(|_| broken("the header of a batch cannot be read"))?;
+        let body_bytes = usize::try_from(message.map_or(0, |message| message.bodyLength()))
+            .map_err(|_| broken("a batch has a negative length"))?;
+        let frame = |(body, rest): (&'a [u8], &[u8])| Self { message, body, bytes: bytes.len() - rest.len() };
+        Ok(rest.split_at_checked(body_bytes).map(frame))
+    }
+
+    /// Adds up the sizes with which compressed buffers begin. The decoder unpacks no more than those.
+    fn unpacked_bytes(&self) -> u64 {
+        let batch = self.message.and_then(|message| {
+            message.header_as_record_batch().or_else(|| message.header_as_dictionary_batch()?.data())
+        });
+        let Some(buffers) = batch.filter(|batch| batch.compression().is_some()).and_then(|batch| batch.buffers())
+        else {
+            return 0;
+        };
+        let size = |buffer: &arrow::ipc::Buffer| {
+            let size = self.body.get(usize::try_from(buffer.offset()).ok()?..)?.first_chunk::<8>()?;
+            u64::try_from(i64::from_le_bytes(*size)).ok().filter(|_| buffer.length() > 0)
+        };
+        buffers.iter().filter_map(size).fold(0, u64::saturating_add)
     }
 }
 
 /// Casts a file's batch to the table's schema, matching columns by name.
 pub(super) fn as_table(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
     let options = CastOptions { safe: false, ..Default::default() };
+    let in_file: HashMap<String, &ArrayRef> =
+        column_names(batch.schema_ref()).into_iter().zip(batch.columns()).collect();
     let column = |field: &FieldRef| -> Result<ArrayRef, ArrowError> {
-        match batch.column_by_name(field.name()) {
-            Some(values) => Ok(cast_column(values, field.data_type(), &options)?),
+        match in_file.get(field.name()) {
+            Some(values) => Ok(cast_column(&flatten_unions(values)?, field.data_type(), &options)?),
             None => Ok(new_null_array(field.data_type(), batch.num_rows())),
         }
     };
     let columns = schema.fields().iter().map(column).collect::<Result<_, _>>()?;
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)
+}
+
+fn broken(what: &str) -> ArrowError {
+    ArrowError::IpcError(what.into())
 }

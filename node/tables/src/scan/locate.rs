@@ -29,6 +29,14 @@ pub(crate) async fn located(
         ArrowError::ExternalError(inner) => inner.downcast_ref::<BadRecord>(),
         _ => None,
     };
+    if matches!(scan.reader, Reader::Avro | Reader::Arrow) {
+        // These files have no lines.
+        let (what, hint) = match fault {
+            Some(fault) => (fault.what.clone(), fault.hint.clone()),
+            None => (error.to_string(), hint(scan.reader).into()),
+        };
+        return Error::BadData { object: snapshot.name.clone(), what, hint };
+    }
     let text = text_of(store, snapshot, scan, slice).await;
     let line = |record: u64| {
         if scan.reader == Reader::Json {
@@ -112,8 +120,8 @@ fn hint(reader: Reader) -> &'static str {
             "mend that line, or say how the file is written, as in read_csv('…', delim => ';'); read_text gives the lines as they are"
         }
         Reader::Json => "there must be one JSON object per line; read_text gives the lines as they are",
-        Reader::Avro | Reader::Arrow => "the file may have been cut off: put it again, whole",
-        Reader::Lines { .. } | Reader::Words | Reader::Pieces { .. } => "",
+        Reader::Avro | Reader::Arrow => "the file may be damaged or cut off: put it again, whole",
+        Reader::Lines { .. } | Reader::Words | Reader::Workbook | Reader::Pieces { .. } => "",
     }
 }
 

@@ -77,6 +77,7 @@ impl ByteSource {
                 counters.count(bytes.len(), true);
                 Ok(bytes)
             }
+            SnapshotSource::Member(_) => Err(Error::bug("a member of a zip is read without being unpacked")),
             SnapshotSource::Object(manifest) => {
                 if let Some(inline) = &manifest.inline {
                     return inline_range(snapshot, inline, range);

@@ -38,12 +38,14 @@ pub struct SnapshotStore {
     source: ByteSource,
     counters: Arc<ScanCounters>,
     chunks: Mutex<Vec<(ChunkId, Bytes)>>,
+    /// The member of a zip that was last unpacked, by its key.
+    unpacked: tokio::sync::Mutex<Option<(String, Bytes)>>,
 }
 
 impl SnapshotStore {
     pub fn new(snapshots: impl IntoIterator<Item = FileSnapshot>, source: ByteSource) -> Self {
         let snapshots = snapshots.into_iter().map(|snapshot| (snapshot.key.clone(), Arc::new(snapshot))).collect();
-        Self { snapshots, source, counters: Arc::default(), chunks: Mutex::default() }
+        Self { snapshots, source, counters: Arc::default(), chunks: Mutex::default(), unpacked: Default::default() }
     }
 
     pub fn counters(&self) -> &Arc<ScanCounters> {
@@ -76,7 +78,36 @@ impl SnapshotStore {
         self.range(snapshot, range, false).await
     }
 
+    /// Streams a range of a file in a zip. Returns `None` for any other file.
+    pub(crate) fn stream_member(
+        &self,
+        snapshot: &FileSnapshot,
+        range: Range<u64>,
+    ) -> Option<BoxStream<'static, Result<Bytes>>> {
+        let SnapshotSource::Member(member) = &snapshot.source else { return None };
+        let pieces = member.stream(snapshot, &self.source, &self.counters);
+        let within = stream::try_unfold((pieces, 0, range), |(mut pieces, at, range)| async move {
+            let piece = if at < range.end { pieces.try_next().await? } else { None };
+            Ok(piece.map(|piece: Bytes| {
+                let end = at + piece.len() as u64;
+                let inside = |offset: u64| (offset.clamp(at, end) - at) as usize;
+                (piece.slice(inside(range.start.min(range.end))..inside(range.end)), (pieces, end, range))
+            }))
+        });
+        Some(within.try_filter(|piece| std::future::ready(!piece.is_empty())).boxed())
+    }
+
     async fn range(&self, snapshot: &FileSnapshot, range: Range<u64>, is_remembered: bool) -> Result<Bytes> {
+        if let SnapshotSource::Member(member) = &snapshot.source {
+            let mut unpacked = self.unpacked.lock().await;
+            let bytes = match unpacked.take().filter(|(key, _)| *key == snapshot.key) {
+                Some((_, bytes)) => bytes,
+                None => member.unpack(snapshot, &self.source, &self.counters).await?,
+            };
+            *unpacked = Some((snapshot.key.clone(), bytes.clone()));
+            let inside = bytes.get(range.start as usize..range.end as usize);
+            return inside.map(|inside| bytes.slice_ref(inside)).ok_or_else(|| Error::bug("a read past a file's end"));
+        }
         if let Some((chunk, at)) = self.worth_reading_whole(snapshot, &range, range.end - range.start.min(range.end)) {
             let bytes = self.whole_chunk(chunk, is_remembered).await?;
             let inside = (range.start - at) as usize..(range.end - at) as usize;

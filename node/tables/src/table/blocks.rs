@@ -2,22 +2,24 @@
 
 use std::sync::Arc;
 
-use arrow::buffer::Buffer;
-use arrow::datatypes::Schema;
+use arrow::array::new_empty_array;
+use arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
 use arrow::error::ArrowError;
-use arrow::ipc::reader::StreamDecoder;
 use datafusion::common::Statistics;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::RECORD_BYTES_MAX;
 use shoal_types::Result;
 
+use super::csv::unique_names;
 use super::records::bad;
 use super::supertype::unite_schemas;
-use super::types::table_schema;
-use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
+use super::types::table_type;
+use super::{
+    ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot, flatten_unions, uuids,
+};
 use crate::chunker::avro_bytes;
 use crate::csv::Dialect;
-use crate::scan::{Compression, Encoding, Reader, ScanFile, avro_schema, read_prefix};
+use crate::scan::{Compression, Encoding, Reader, ScanFile, arrow_schema, avro_schema, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// Headers read at the same time.
@@ -29,14 +31,23 @@ const HEAD_BYTES: usize = 64 << 10;
 /// The magic of an Arrow file: at its start, before some zeros, and at its end, after the footer. A stream has neither.
 const ARROW: &[u8] = b"ARROW1";
 
+/// What the header of one file says.
+struct BlockFile {
+    schema: Schema,
+    /// The columns that hold UUIDs.
+    uuids: Vec<String>,
+    /// The range of the file's blocks.
+    start: u64,
+    end: u64,
+}
+
 pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
     let open = |snapshot: FileSnapshot| async move { file(&Arc::new(snapshot), reader, store).await };
-    let files: Vec<(Schema, u64, u64)> =
+    let files: Vec<BlockFile> =
         stream::iter(table.snapshots.clone()).map(open).buffered(HEADS_AT_ONCE).try_collect().await?;
     let names = table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
-    let schema = Arc::new(unite_schemas(names.zip(files.iter().map(|(schema, ..)| schema)))?);
-    let splits =
-        files.iter().enumerate().map(|(file, (_, start, end))| Split { file, start: *start, end: *end }).collect();
+    let schema = Arc::new(unite_schemas(names.zip(files.iter().map(|file| &file.schema)))?);
+    let splits = files.iter().enumerate().map(|(file, its)| Split { file, start: its.start, end: its.end }).collect();
     let scanned = |snapshot: &FileSnapshot| ScanFile {
         key: snapshot.key.clone(),
         columns: Vec::new(),
@@ -44,21 +55,24 @@ pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<Snap
         compression: Compression::of_name(&snapshot.name).0,
         encoding: Encoding::Utf8,
         path_values: Vec::new(),
+        region: None,
     };
     let scan_format = ScanFormat::Records { reader, files: table.snapshots.iter().map(scanned).collect() };
     let statistics = Statistics::new_unknown(&schema);
-    let (snapshots, guesses, paths) = (table.snapshots.clone(), Guesses::default(), PathColumns::default());
+    let computed = ComputedColumns::of_files(&schema, files.iter().map(|file| &file.schema))
+        .with_uuids(files.iter().flat_map(|file| file.uuids.clone()));
+    let guesses = Guesses { computed, ..Guesses::default() };
+    let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
     Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
 }
 
-/// Returns a file's schema, and the start and end of its blocks.
-async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<SnapshotStore>) -> Result<(Schema, u64, u64)> {
+async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<SnapshotStore>) -> Result<BlockFile> {
     let compression = Compression::of_name(&snapshot.name).0;
     let mut wanted = HEAD_BYTES;
     loop {
         let head = read_prefix(store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
         let found = match reader {
-            Reader::Arrow => arrow(&head),
+            Reader::Arrow => arrow_schema(&head[arrow_start(&head)..]),
             _ => avro(&head),
         };
         match found.map_err(|error| bad(snapshot, error.to_string(), "it does not look like what its name says"))? {
@@ -67,7 +81,9 @@ async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<Snapshot
                     true => (arrow_start(&head) as u64, footer(snapshot, store).await?),
                     false => (0, snapshot.bytes),
                 };
-                return Ok((table_schema(&schema), start, end));
+                let uuids = uuids::in_arrow(&schema);
+                let schema = columns(&schema).map_err(|error| bad(snapshot, error.to_string(), ""))?;
+                return Ok(BlockFile { schema, uuids, start, end });
             }
             None if head.len() < wanted || wanted >= RECORD_BYTES_MAX => {
                 return Err(bad(snapshot, "it ends before it says which columns it has".into(), "put it again, whole"));
@@ -77,24 +93,26 @@ async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<Snapshot
     }
 }
 
-fn avro(head: &[u8]) -> Result<Option<Schema>, ArrowError> {
+fn avro(head: &[u8]) -> Result<Option<SchemaRef>, ArrowError> {
     match avro_bytes(head, true).map_err(|what| ArrowError::AvroError(what.into()))? {
-        Some(end) => Ok(Some(avro_schema(&head[..end])?.as_ref().clone())),
+        Some(end) => Ok(Some(avro_schema(&head[..end])?)),
         None => Ok(None),
     }
 }
 
-fn arrow(head: &[u8]) -> Result<Option<Schema>, ArrowError> {
-    let mut rest = Buffer::from(&head[arrow_start(head)..]);
-    let mut decoder = StreamDecoder::new();
-    while !rest.is_empty() && decoder.schema().is_none() {
-        // The decoder reads until it finds rows, so in a file without any it runs into the footer.
-        let decoded = decoder.decode(&mut rest);
-        if decoder.schema().is_none() {
-            decoded?;
-        }
-    }
-    Ok(decoder.schema().map(|schema| schema.as_ref().clone()))
+/// Converts a file's schema to table types, with a name of its own for each column.
+fn columns(file: &Schema) -> Result<Schema, ArrowError> {
+    let column = |(field, name): (&FieldRef, String)| {
+        let data_type = flatten_unions(&new_empty_array(field.data_type()))?.data_type().clone();
+        Ok(Field::new(name, table_type(&data_type), true))
+    };
+    let columns: Result<Vec<_>, ArrowError> = file.fields().iter().zip(column_names(file)).map(column).collect();
+    Ok(Schema::new(columns?))
+}
+
+/// Returns the names of a file's columns. The second `a` is `a_2`.
+pub(crate) fn column_names(file: &Schema) -> Vec<String> {
+    unique_names(&file.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>())
 }
 
 /// Returns the offset of the first message.

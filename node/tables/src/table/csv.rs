@@ -10,10 +10,13 @@ use super::TextFallback;
 use super::records::{SampledFile, bad};
 use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
-use crate::csv::values::{float, holds, integer, widen_to_hold};
-use crate::csv::{ColumnRef, Options, Records, SniffedHeader, ValueFormats, line_of, shorten_value, type_name};
+use crate::csv::values::{Decimal, float, holds, integer, widen_to_hold};
+use crate::csv::{
+    ColumnRef, Dialect, Options, Records, SniffedHeader, ValueFormats, line_of, shorten_value, type_name,
+};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
+use crate::spelling::{SpellingSniffer, merge_evidence};
 
 /// Sniffs a file's dialect and column names from its first records.
 pub(super) fn begin(
@@ -56,9 +59,10 @@ pub(super) fn sample(
     told: &Options,
 ) -> Result<()> {
     let guessed = if told.is_all_text { DataType::Utf8View } else { DataType::Null };
-    let mut columns: Vec<ColumnGuess> =
-        opened.columns.iter().map(|_| ColumnGuess { data_type: guessed.clone(), text_at: None }).collect();
     let dialect = &opened.dialect;
+    let column =
+        |_| ColumnGuess { data_type: guessed.clone(), text_at: None, sniffer: spelling_sniffer(dialect, told) };
+    let mut columns: Vec<ColumnGuess> = opened.columns.iter().map(column).collect();
     let (mut records, mut rest, mut before) = (Records::new(dialect), text, 0);
     while !rest.is_empty() {
         let taken = records.push(rest, BATCH_ROWS);
@@ -77,9 +81,11 @@ pub(super) fn sample(
                 if dialect.is_null(field) {
                     continue;
                 }
-                let Some((first, value, was)) = column.take(before + record as u64, field, &dialect.spelling) else {
-                    continue;
-                };
+                let fallback = column.take(before + record as u64, field, &dialect.spelling);
+                if column.data_type == DataType::Utf8View {
+                    column.sniffer.see(field);
+                }
+                let Some((first, value, was)) = fallback else { continue };
                 if opened.text_fallbacks.len() < TEXT_FALLBACKS_MAX {
                     let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
                     let (file, column) = (snapshot.key.clone(), name.clone());
@@ -100,10 +106,21 @@ pub(super) fn sample(
             opened.text_fallbacks.push(TextFallback { file, column, value, was: "DOUBLE".into(), from, line });
         }
     }
-    let field = |(name, column): (&String, ColumnGuess)| Field::new(name, column.data_type, true);
-    let schema = Schema::new(opened.columns.iter().zip(columns).map(field).collect::<Vec<_>>());
+    let field = |(name, column): (&String, &ColumnGuess)| Field::new(name, column.data_type.clone(), true);
+    let schema = Schema::new(opened.columns.iter().zip(&columns).map(field).collect::<Vec<_>>());
+    let spelled = opened.columns.iter().zip(columns);
+    merge_evidence(
+        &mut opened.spelled,
+        spelled.filter_map(|(name, column)| column.sniffer.finish(name, &snapshot.name)),
+    );
     opened.schema = merge([(snapshot.name.as_str(), &opened.schema), (snapshot.name.as_str(), &schema)], true)?;
     Ok(())
+}
+
+/// Makes a sniffer for the text columns of a file. Only a file with semicolons has had to show its decimal point.
+pub(super) fn spelling_sniffer(dialect: &Dialect, told: &Options) -> SpellingSniffer {
+    let sniffed = Some(dialect.spelling.decimal).filter(|mark| *mark != Decimal::Point || dialect.delimiter == b';');
+    SpellingSniffer::new(told.date.as_deref().or(told.timestamp.as_deref()), told.decimal.or(sniffed))
 }
 
 /// The type inferred for a column so far.
@@ -111,6 +128,7 @@ struct ColumnGuess {
     data_type: DataType,
     /// The first value and its record, if that value was text. Numbers may follow it.
     text_at: Option<(u64, String)>,
+    sniffer: SpellingSniffer,
 }
 
 impl ColumnGuess {
@@ -147,6 +165,11 @@ pub(super) fn share_header(opened: &mut [SampledFile]) {
         file.schema = Schema::new(
             fields.map(|(field, name)| Field::new(name, field.data_type().clone(), true)).collect::<Vec<_>>(),
         );
+        for column in &mut file.spelled {
+            if let Some(at) = file.columns.iter().position(|name| *name == column.name) {
+                column.name.clone_from(&names[at]);
+            }
+        }
         file.columns.clone_from(&names);
     }
 }
@@ -179,7 +202,7 @@ pub(super) fn apply_given_types(schema: Schema, told: &Options) -> Result<(Schem
 
 /// Makes column names unique. An empty name is replaced by its position; a duplicate gets a number that collides with
 /// no other name.
-pub(super) fn unique_names(names: &[String]) -> Vec<String> {
+pub(crate) fn unique_names(names: &[String]) -> Vec<String> {
     let written: HashSet<&str> = names.iter().map(String::as_str).collect();
     let mut seen: HashSet<String> = HashSet::new();
     let mut unique = Vec::with_capacity(names.len());

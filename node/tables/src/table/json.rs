@@ -1,16 +1,24 @@
 //! Infers the schema of JSON files from samples.
 
 use arrow::datatypes::{DataType, Field, Schema};
+use indexmap::IndexMap;
 use shoal_types::Result;
 
 use super::records::{SampledFile, bad};
 use crate::csv::{ColumnRef, Options};
-use crate::json::{InferredType, JsonReadError, has_lines, infer_sample};
+use crate::json::{InferredType, JsonParser, JsonReadError, ObjectFinder, Peek, has_lines, infer_sample};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
+use crate::spelling::{SpellingSniffer, merge_evidence};
 
 /// Widens a file's schema to hold a sample, the `first` or a later one. The sample may end inside an object.
-pub(super) fn sample(opened: &mut SampledFile, snapshot: &FileSnapshot, sample: &[u8], first: bool) -> Result<()> {
+pub(super) fn sample(
+    opened: &mut SampledFile,
+    snapshot: &FileSnapshot,
+    sample: &[u8],
+    first: bool,
+    told: &Options,
+) -> Result<()> {
     let drops = opened.dialect.drops;
     let found = match infer_sample(sample, true, drops) {
         // The sample has only what looked like a truncated row, so parse it as a whole file.
@@ -42,6 +50,36 @@ pub(super) fn sample(opened: &mut SampledFile, snapshot: &FileSnapshot, sample: 
     }
     opened.sampled_rows += rows;
     opened.schema = InferredType::of_columns(&opened.schema).and(kind).schema();
+    let mut sniffers = IndexMap::new();
+    // A sample may end inside an object, and the scan reports what else is wrong.
+    let _ = sniff_texts(sample, told, &mut sniffers);
+    let spelled = sniffers.into_iter().filter_map(|(name, sniffer)| sniffer.finish(&name, &snapshot.name));
+    merge_evidence(&mut opened.spelled, spelled);
+    Ok(())
+}
+
+/// Shows the texts among the members of each row to a sniffer for that member.
+fn sniff_texts(
+    sample: &[u8],
+    told: &Options,
+    sniffers: &mut IndexMap<String, SpellingSniffer>,
+) -> Result<(), JsonReadError> {
+    let (mut objects, mut at) = (ObjectFinder::default(), 0);
+    while let Some(start) = objects.next(sample, at)? {
+        let mut row = JsonParser::new(&sample[start..]);
+        row.peek()?;
+        let mut next = row.object()?.map(str::to_owned);
+        while let Some(name) = next {
+            if row.peek()? == Peek::String {
+                let new = || SpellingSniffer::new(told.date.as_deref(), told.decimal);
+                sniffers.entry(name).or_insert_with(new).see(row.string()?);
+            } else {
+                row.skip()?;
+            }
+            next = row.next_name()?.map(str::to_owned);
+        }
+        at = start + row.at();
+    }
     Ok(())
 }
 

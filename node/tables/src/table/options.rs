@@ -9,6 +9,7 @@ use super::types::sql_type;
 use crate::csv::values::Decimal;
 use crate::csv::{ColumnRef, Options};
 use crate::scan::{Compression, Encoding};
+use crate::workbook::CellRange;
 
 /// The options that a query gives for reading a table's files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +21,9 @@ pub struct ReadOptions {
     pub no_paths: bool,
     /// Adds a column with the file name.
     pub with_names: bool,
+    /// The name or number of a workbook's sheet, and the cells to read of it.
+    pub(crate) sheet: Option<String>,
+    pub(crate) range: Option<CellRange>,
 }
 
 /// Options of `read_csv`, each with its other names.
@@ -51,9 +55,23 @@ const JSON: &[&str] = &[
     "format",
     "columns",
     "types (dtypes)",
+    "dateformat",
+    "decimal_separator",
     "ignore_errors",
     "encoding",
     "compression",
+    "filename",
+    "hive_partitioning",
+];
+
+const WORKBOOK: &[&str] = &[
+    "sheet",
+    "range",
+    "header",
+    "all_varchar",
+    "nullstr",
+    "dateformat",
+    "decimal_separator",
     "filename",
     "hive_partitioning",
 ];
@@ -67,6 +85,16 @@ impl ReadOptions {
     pub fn from_arguments(kind: TableKind, function: &str, arguments: &[FunctionArg]) -> Result<Self> {
         let mut options = Self::default();
         arguments.iter().try_for_each(|argument| options.take(kind, function, argument))?;
+        // Thousands cannot be set apart by the decimal mark.
+        match (options.csv.thousands, options.csv.decimal) {
+            (Some('.'), None) => options.csv.decimal = Some(Decimal::Comma),
+            (Some(','), None) => options.csv.decimal = Some(Decimal::Point),
+            (Some('.'), Some(Decimal::Point)) | (Some(','), Some(Decimal::Comma)) => {
+                let hint = "for 1.234,56: thousands => '.', decimal_separator => ','";
+                return Err(Error::invalid("thousands and decimal_separator are the same", hint));
+            }
+            _ => {}
+        }
         Ok(options)
     }
 
@@ -96,13 +124,17 @@ impl ReadOptions {
             }
         };
         let option = NamedOption { function, name: &name, value };
-        let has_columns = matches!(kind, TableKind::Csv | TableKind::Json | TableKind::Parquet | TableKind::Avro);
+        let has_columns = matches!(
+            kind,
+            TableKind::Csv | TableKind::Json | TableKind::Parquet | TableKind::Avro | TableKind::Workbook
+        );
         match name.to_ascii_lowercase().as_str() {
             "hive_partitioning" if has_columns => self.no_paths = !option.truth()?,
             "filename" if has_columns => self.with_names = option.truth()?,
             // Columns are always matched by name.
             "union_by_name" if matches!(kind, TableKind::Parquet | TableKind::Avro) && option.truth()? => {}
             _ if matches!(kind, TableKind::Parquet | TableKind::Avro) => return Err(option.unknown(PARQUET)),
+            lower if kind == TableKind::Workbook => self.workbook(lower, &option)?,
             "encoding" => self.encoding = Some(Encoding::named(&option.text()?)?),
             "compression" => self.compression = option.compression()?,
             lower if kind == TableKind::Csv => self.csv(lower, &option)?,
@@ -112,8 +144,25 @@ impl ReadOptions {
         Ok(())
     }
 
+    fn workbook(&mut self, name: &str, option: &NamedOption<'_>) -> Result<()> {
+        match name {
+            "sheet" | "sheet_name" => self.sheet = Some(option.text()?),
+            "range" => {
+                let range = CellRange::parse(&option.text()?);
+                self.range = Some(range.ok_or_else(|| option.wrong("cells as 'B2:D100', 'B2:D' or 'B2'"))?);
+            }
+            "header" | "all_varchar" | "nullstr" | "dateformat" | "decimal_separator" | "thousands" => {
+                self.csv(name, option)?
+            }
+            "union_by_name" if option.truth()? => {}
+            _ => return Err(option.unknown(WORKBOOK)),
+        }
+        Ok(())
+    }
+
     fn json(&mut self, name: &str, option: &NamedOption<'_>) -> Result<()> {
         match name {
+            "dateformat" | "date_format" | "decimal_separator" | "thousands" => self.csv(name, option)?,
             "types" | "dtypes" | "column_types" => self.csv.types = option.types()?,
             "columns" => self.csv.columns(option)?,
             "ignore_errors" => self.csv.drops = option.truth()?,

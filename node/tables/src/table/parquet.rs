@@ -1,5 +1,7 @@
 //! Opens Parquet tables: reads the schema, statistics and row groups from the footers.
 
+mod checksums;
+mod row_count;
 mod sanitize_statistics;
 mod statistics;
 
@@ -17,7 +19,7 @@ use shoal_types::{Error, Result};
 
 use super::supertype::unite_schemas;
 use super::types::table_schema;
-use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
+use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot, column_names, uuids};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
 pub(crate) use sanitize_statistics::SanitizingReaderFactory;
@@ -70,7 +72,10 @@ pub(super) async fn open(
     let statistics = statistics::of_table(&files, &schema).map_err(failed)?;
     let splits = files.iter().enumerate().flat_map(|(at, file)| row_groups(at, &file.metadata)).collect();
     let (scan_format, snapshots, paths) = (ScanFormat::Parquet, table.snapshots.clone(), PathColumns::default());
-    let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses: Guesses::default(), paths };
+    let computed = ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()))
+        .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));
+    let guesses = Guesses { computed, ..Guesses::default() };
+    let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
     Ok(open.with_paths(&table.reference.options, |name| {
         files.iter().all(|file| file.schema.column_with_name(name).is_some())
     }))
@@ -81,6 +86,15 @@ fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData) -> Result<Schema
     let file = metadata.file_metadata();
     let schema = parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
         .map_err(|error| bad(snapshot, error.to_string()))?;
+    if let Some((field, _)) = schema
+        .fields()
+        .iter()
+        .zip(column_names(&schema))
+        .find(|(field, name)| field.name() != name && !field.name().is_empty())
+    {
+        let (what, hint) = (format!("it has two columns named '{}'", field.name()), "write it with a name for each");
+        return Err(Error::BadData { object: snapshot.name.clone(), what, hint: hint.into() });
+    }
     let far = Int96Coercer::new(file.schema_descr(), &schema, &INT96_UNIT).coerce();
     Ok(table_schema(&far.unwrap_or(schema)))
 }
@@ -94,7 +108,7 @@ pub(super) async fn footer(
     let hint = match &snapshot.source {
         SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
         // The footer is a chunk of its own; a guess could reach into the rows before it.
-        SnapshotSource::Object(_) => None,
+        SnapshotSource::Object(_) | SnapshotSource::Member(_) => None,
     };
     let metadata = DFParquetMetadata::new(store.as_ref(), &meta)
         .with_metadata_size_hint(hint)
@@ -109,7 +123,7 @@ pub(super) async fn footer(
 /// the given range.
 pub(super) fn row_groups(file: usize, metadata: &ParquetMetaData) -> Vec<Split> {
     let mut splits: Vec<Split> = Vec::with_capacity(metadata.num_row_groups());
-    for group in metadata.row_groups().iter().filter(|group| group.num_columns() > 0) {
+    for group in metadata.row_groups().iter().filter(|group| group.num_columns() > 0 && group.num_rows() != 0) {
         let ranges = group.columns().iter().map(|column| column.byte_range());
         let (start, end) =
             ranges.fold((u64::MAX, 0), |(start, end), (at, bytes)| (start.min(at), end.max(at.saturating_add(bytes))));

@@ -14,14 +14,15 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::align::align_to_records;
 use super::types::{merge, table_schema};
 use super::{
-    Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, Split, TableSnapshot, TextFallback,
-    csv, format_of, json,
+    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, Split, TableSnapshot,
+    TextFallback, csv, format_of, json,
 };
 use crate::chunker::Quotes;
 use crate::csv::{Dialect, separator};
 use crate::json::complete;
 use crate::scan::{Compression, Encoding, Reader, ScanFile, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
+use crate::spelling::{SpelledColumn, merge_evidence};
 
 /// Types are inferred from this many bytes at the start of a split.
 const SAMPLE_BYTES: usize = 512 << 10;
@@ -51,6 +52,7 @@ pub(super) struct SampledFile {
     /// The file cannot be split.
     pub(super) is_one: bool,
     pub(super) text_fallbacks: Vec<TextFallback>,
+    pub(super) spelled: Vec<SpelledColumn>,
     compression: Compression,
     encoding: Encoding,
     /// The first sample covered the whole file.
@@ -123,7 +125,9 @@ pub(super) async fn open(
         Reader::Lines { with_file: true } => text_columns(&["file", "line"]),
         Reader::Lines { with_file: false } => text_columns(&["line"]),
         // Avro and Arrow files carry their own schemas.
-        Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => text_columns(&["word"]),
+        Reader::Words | Reader::Avro | Reader::Arrow | Reader::Workbook | Reader::Pieces { .. } => {
+            text_columns(&["word"])
+        }
     };
     if schema.fields().is_empty() {
         let is_empty = table.snapshots.iter().all(|snapshot| snapshot.bytes == 0);
@@ -141,10 +145,23 @@ pub(super) async fn open(
         compression: file.compression,
         encoding: file.encoding.clone(),
         path_values: Vec::new(),
+        region: None,
     };
     let files = table.snapshots.iter().zip(&opened).map(file).collect();
     let splits = opened.iter().flat_map(|file| file.splits.iter().copied()).collect();
     let scan_format = ScanFormat::Records { reader, files };
+    guesses.computed = ComputedColumns::of_files(&schema, opened.iter().map(|file| &file.schema));
+    merge_evidence(&mut guesses.spelled, opened.iter_mut().flat_map(|file| std::mem::take(&mut file.spelled)));
+    // The value that made a column text may have been in no sample.
+    for fallback in table.corrections.iter().flat_map(|correction| &correction.text_fallbacks) {
+        let mut files = table.snapshots.iter().zip(&opened);
+        if let Some((snapshot, file)) = files.find(|(snapshot, _)| snapshot.key == fallback.file) {
+            let mut sniffer = csv::spelling_sniffer(&file.dialect, &told.csv);
+            sniffer.see(&fallback.value);
+            merge_evidence(&mut guesses.spelled, sniffer.finish(&fallback.column, &snapshot.name));
+        }
+    }
+    guesses.keep_spelled_texts(&schema, told);
     guesses.text_fallbacks = opened.into_iter().flat_map(|file| file.text_fallbacks).collect();
     guesses.text_fallbacks.extend(table.corrections.iter().flat_map(|correction| correction.text_fallbacks.clone()));
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
@@ -165,6 +182,7 @@ impl TableOpener<'_> {
             schema: Schema::empty(),
             is_one: false,
             text_fallbacks: Vec::new(),
+            spelled: Vec::new(),
             compression,
             encoding: first.encoding,
             is_known: first.is_whole,
@@ -207,10 +225,10 @@ impl TableOpener<'_> {
     ) -> Result<()> {
         match self.reader {
             Reader::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
-            Reader::Json => json::sample(opened, snapshot, rows, from == 0)?,
+            Reader::Json => json::sample(opened, snapshot, rows, from == 0, &self.told.csv)?,
             Reader::Lines { .. } => opened.sampled_rows += memchr::memchr_iter(b'\n', rows).count(),
             // About six bytes to a word and its blank.
-            Reader::Words | Reader::Avro | Reader::Arrow | Reader::Pieces { .. } => {
+            Reader::Words | Reader::Avro | Reader::Arrow | Reader::Workbook | Reader::Pieces { .. } => {
                 opened.sampled_rows += rows.len() / 6
             }
         }
@@ -321,6 +339,7 @@ impl TableOpener<'_> {
                 }
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
+            SnapshotSource::Member(_) => return Ok(whole()),
             SnapshotSource::Local { path, .. } => {
                 let csv = (self.reader == Reader::Csv).then(|| like.to_owned());
                 let (path, bytes, split_bytes) = (path.clone(), snapshot.bytes, self.split_bytes);
@@ -366,7 +385,7 @@ fn last_return(sample: &[u8], delimiter: u8) -> Option<usize> {
 }
 
 /// Gives the text type to columns in which no value was seen.
-fn unknown_as_text(schema: &Schema) -> Schema {
+pub(super) fn unknown_as_text(schema: &Schema) -> Schema {
     let fields: Vec<_> = schema
         .fields()
         .iter()

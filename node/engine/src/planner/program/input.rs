@@ -169,6 +169,7 @@ impl InputPlanner<'_> {
             },
             encoding: Encoding::Utf8,
             path_values: Vec::new(),
+            region: None,
         };
         let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };
         let scan = RecordScan {

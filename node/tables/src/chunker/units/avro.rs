@@ -133,3 +133,11 @@ pub(crate) fn avro_bytes(bytes: &[u8], is_head: bool) -> Result<Option<usize>, &
         Err(ParseFailure::Bad) => Err("it is not Avro"),
     }
 }
+
+/// Returns the number of rows in a whole block, and its data.
+#[cfg(feature = "avro")]
+pub(crate) fn avro_block(bytes: &[u8]) -> Option<(usize, &[u8])> {
+    let mut reader = Reader { bytes, at: 0 };
+    let (rows, data_bytes) = (reader.length().ok()?, reader.length().ok()?);
+    Some((usize::try_from(rows).ok()?, reader.take(data_bytes).ok()?))
+}

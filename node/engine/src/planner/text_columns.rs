@@ -1,0 +1,251 @@
+//! Plans a query whose tables have text columns that spell dates or numbers.
+//!
+//! ```text
+//! query:   SELECT day FROM t WHERE day >= '2026-01-01'            -- day is '01/20/2026'
+//! plan:    SELECT day FROM (SELECT spelled_date(day, 'month first') AS day FROM t) WHERE day >= '2026-01-01'
+//!
+//! query:   SELECT day FROM t WHERE day LIKE '01/%' ORDER BY day   -- also used as text
+//! plan:    SELECT day FROM t WHERE day LIKE '01/%' ORDER BY spelled_date(day, 'month first')
+//! ```
+//!
+//! The query is first planned with the columns as text, and that plan shows how each is used. A column that is only
+//! passed on or used as text stays as it was written. `docs/design/tables.md` has the rules.
+
+mod operands;
+mod origins;
+mod uses;
+
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::common::{DataFusionError, Result as DfResult, TableReference};
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlan, cast, ident};
+use shoal_arrow::error::external;
+use shoal_tables::snapshot::SnapshotStore;
+use shoal_tables::spelling::SpelledColumn;
+use shoal_tables::table::{ComputedColumns, Guesses, TextFallback};
+use shoal_types::Error;
+
+use super::logical_plan::register;
+use crate::front_end::ParsedQuery;
+
+/// A query that fails with text is planned again for at most this many of the columns that it names.
+const SUSPECTS_MAX: usize = 32;
+
+/// The tables of a session, and what sampling found out about their text columns.
+#[derive(Default)]
+pub(super) struct TextColumns {
+    tables: Vec<Table>,
+    spelled: Vec<Spelled>,
+    /// Each with the index of its table.
+    fallbacks: Vec<(usize, TextFallback)>,
+}
+
+struct Table {
+    name: TableReference,
+    files: Arc<dyn TableProvider>,
+    computed: ComputedColumns,
+}
+
+struct Spelled {
+    table: TableReference,
+    column: SpelledColumn,
+}
+
+/// What [`TextColumns::register`] needs of a table's guesses.
+pub(super) struct Findings(ComputedColumns, Vec<SpelledColumn>, Vec<TextFallback>);
+
+impl Findings {
+    pub(super) fn take_from(guesses: &mut Guesses) -> Self {
+        use std::mem::take;
+        Self(take(&mut guesses.computed), take(&mut guesses.spelled), take(&mut guesses.text_fallbacks))
+    }
+}
+
+impl TextColumns {
+    /// Registers a table in the session, with its text as text.
+    pub(super) fn register(
+        &mut self,
+        state: &SessionState,
+        name: TableReference,
+        files: Arc<dyn TableProvider>,
+        Findings(computed, spelled, fallbacks): Findings,
+    ) -> DfResult<()> {
+        register(state, name.clone(), computed.over(&name, Arc::clone(&files), |_| None)?)?;
+        self.spelled.extend(spelled.into_iter().map(|column| Spelled { table: name.clone(), column }));
+        self.fallbacks.extend(fallbacks.into_iter().map(|fallback| (self.tables.len(), fallback)));
+        self.tables.push(Table { name, files, computed });
+        Ok(())
+    }
+
+    /// Plans a query, and reads spelled columns wherever it uses them as dates or numbers.
+    pub(super) async fn plan(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
+        let mut is_renamed = false;
+        for table in &mut self.tables {
+            is_renamed |= table.computed.name_as_written(|name| has_word(query.text(), name));
+        }
+        if is_renamed {
+            self.replace_tables(state, |_, _| None)?;
+        }
+        let as_text = query.logical_plan(state).await;
+        if self.spelled.is_empty() {
+            return as_text;
+        }
+        let (mut typed, plan) = match as_text {
+            Ok(plan) => (Vec::new(), plan),
+            Err(error) => self.plan_with_fewest_typed(query, state).await.ok_or(error)?,
+        };
+        let (rewritten, uses) = uses::rewrite(plan, &self.spelled)?;
+        let required = typed.len();
+        for (at, (Spelled { column, .. }, used)) in self.spelled.iter().zip(uses).enumerate() {
+            let is_typed = typed.contains(&at);
+            if is_typed || used.as_value {
+                column.check().map_err(external)?;
+            }
+            if (is_typed || used.needs_type) && used.as_text {
+                return Err(external(used_both_ways(column)));
+            }
+            // Numbers are shown as they were written, since such a column may hold codes.
+            if !is_typed && used.as_value && !used.as_text && (column.is_dates() || used.needs_type) {
+                typed.push(at);
+            }
+        }
+        if typed.len() > required
+            && let Ok(plan) = self.plan_with_typed(query, state, &typed).await
+        {
+            return Ok(uses::rewrite(plan, &self.spelled)?.0);
+        }
+        Ok(rewritten)
+    }
+
+    /// Finds spelled columns with whose types the query can be planned, and of which it needs each.
+    async fn plan_with_fewest_typed(
+        &self,
+        query: &dyn ParsedQuery,
+        state: &SessionState,
+    ) -> Option<(Vec<usize>, LogicalPlan)> {
+        let sql = query.text().to_lowercase();
+        let named = (0..self.spelled.len()).filter(|at| names(&sql, &self.spelled[*at].column.name));
+        let all: Vec<usize> = named.take(SUSPECTS_MAX).collect();
+        let without = |columns: &[usize], one: usize| columns.iter().copied().filter(|at| *at != one).collect();
+        let mut attempts: Vec<Vec<usize>> = vec![all.clone()];
+        attempts.extend(all.iter().flat_map(|one| [vec![*one], without(&all, *one)]));
+        for mut typed in attempts {
+            let Ok(mut plan) = self.plan_with_typed(query, state, &typed).await else { continue };
+            for one in typed.clone() {
+                let fewer: Vec<usize> = without(&typed, one);
+                if let Ok(other) = self.plan_with_typed(query, state, &fewer).await {
+                    (typed, plan) = (fewer, other);
+                }
+            }
+            return Some((typed, plan));
+        }
+        None
+    }
+
+    async fn plan_with_typed(
+        &self,
+        query: &dyn ParsedQuery,
+        state: &SessionState,
+        typed: &[usize],
+    ) -> DfResult<LogicalPlan> {
+        self.replace_tables(state, |table, name| {
+            let mut typed = typed.iter().map(|at| &self.spelled[*at]);
+            let found = typed.find(|one| one.table == self.tables[table].name && one.column.name == name)?;
+            Some(found.column.read(ident(name), false))
+        })?;
+        query.logical_plan(state).await
+    }
+
+    /// Explains a planning error that a column causes by being text. The column is the one whose earlier type
+    /// makes the error go away.
+    pub(super) async fn explain(
+        &self,
+        error: &DataFusionError,
+        query: &dyn ParsedQuery,
+        state: &SessionState,
+        store: &Arc<SnapshotStore>,
+    ) -> Option<Error> {
+        let (what, sql) = (error.strip_backtrace(), query.text().to_lowercase());
+        if shoal_arrow::error::find_mesh_error(error).is_some()
+            || !["Utf8", "String"].iter().any(|text| what.contains(text))
+        {
+            return None;
+        }
+        let mut suspects: Vec<&(usize, TextFallback)> = Vec::new();
+        for one in &self.fallbacks {
+            let is_new = suspects.iter().all(|known| known.0 != one.0 || known.1.column != one.1.column);
+            if suspects.len() < SUSPECTS_MAX && is_new && names(&sql, &one.1.column) {
+                suspects.push(one);
+            }
+        }
+        for suspect in &suspects {
+            if self.plans_with_earlier_types(query, state, &[*suspect]).await {
+                return suspect.1.explain(store).await;
+            }
+        }
+        // Several columns are text, or none is to blame.
+        if suspects.len() > 1 && self.plans_with_earlier_types(query, state, &suspects).await {
+            for at in 0..suspects.len() {
+                let others = [&suspects[..at], &suspects[at + 1..]].concat();
+                if !self.plans_with_earlier_types(query, state, &others).await {
+                    return suspects[at].1.explain(store).await;
+                }
+            }
+        }
+        None
+    }
+
+    async fn plans_with_earlier_types(
+        &self,
+        query: &dyn ParsedQuery,
+        state: &SessionState,
+        columns: &[&(usize, TextFallback)],
+    ) -> bool {
+        let replaced = self.replace_tables(state, |table, name| {
+            let (_, fallback) = columns.iter().find(|(its, fallback)| *its == table && fallback.column == name)?;
+            Some(cast(ident(name), fallback.earlier_type()))
+        });
+        replaced.is_ok() && query.logical_plan(state).await.is_ok()
+    }
+
+    /// Registers all tables again. `convert` gives the expression for a column of a table, unless it stays text.
+    fn replace_tables(&self, state: &SessionState, convert: impl Fn(usize, &str) -> Option<Expr>) -> DfResult<()> {
+        for (at, Table { name, files, computed }) in self.tables.iter().enumerate() {
+            state.schema_for_ref(name.clone())?.deregister_table(name.table())?;
+            register(state, name.clone(), computed.over(name, Arc::clone(files), |column| convert(at, column))?)?;
+        }
+        Ok(())
+    }
+}
+
+fn used_both_ways(column: &SpelledColumn) -> Error {
+    let (name, how) = (&column.name, if column.is_dates() { "strptime" } else { "replace and CAST" });
+    Error::invalid(
+        format!("the query computes with column '{name}', and also takes it as the text that it is in the file"),
+        format!("read it with {how} wherever the query computes with it"),
+    )
+}
+
+/// Whether `sql`, in lower case, contains the column's name as a whole word.
+fn names(sql: &str, column: &str) -> bool {
+    has_word(sql, &column.to_lowercase())
+}
+
+fn has_word(sql: &str, column: &str) -> bool {
+    let is_part = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
+    sql.match_indices(column)
+        .any(|(at, _)| !is_part(sql[..at].chars().next_back()) && !is_part(sql[at + column.len()..].chars().next()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::names;
+
+    #[test]
+    fn a_column_is_named_by_a_whole_word() {
+        assert!(names("select sum(v) from t", "V") && names("v", "v") && names("select \"a b\"", "a b"));
+        assert!(!names("select average from view", "v") && !names("select v_2", "v"));
+    }
+}

@@ -1,0 +1,117 @@
+//! Follows spelled columns through a plan, to know which of them an expression passes on.
+
+use std::collections::{BTreeSet, HashMap};
+
+use datafusion::common::{Column, DFSchema};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Subquery};
+use shoal_tables::spelling::is_reader;
+
+use super::Spelled;
+
+/// The indexes of the spelled columns whose values an expression or a column has.
+pub(super) type Origins = BTreeSet<usize>;
+
+/// Functions that return one of their arguments.
+const CHOOSERS: [&str; 4] = ["coalesce", "nvl", "ifnull", "nullif"];
+
+/// Aggregates and window functions that return their first argument at some row.
+const PICKERS: [&str; 7] = ["first_value", "last_value", "nth_value", "any_value", "lag", "lead", "mode"];
+
+/// The columns that the expressions of a node can name.
+#[derive(Clone)]
+pub(super) struct Scope {
+    pub schema: DFSchema,
+    pub columns: HashMap<Column, Origins>,
+    /// The columns of the queries around a subquery.
+    pub outer: HashMap<Column, Origins>,
+    /// The first column of each subquery in the node's expressions.
+    pub subqueries: Vec<(Subquery, Origins)>,
+}
+
+impl Scope {
+    /// `inputs` has the origins of the columns of each of the node's inputs.
+    pub(super) fn of(node: &LogicalPlan, inputs: &[Vec<Origins>], outer: &HashMap<Column, Origins>) -> Self {
+        let (mut schema, mut columns) = (DFSchema::empty(), HashMap::new());
+        for (input, origins) in node.inputs().into_iter().zip(inputs) {
+            schema.merge(input.schema());
+            let all = input.schema().columns().into_iter().zip(origins.iter().cloned());
+            columns.extend(all.filter(|(_, origins)| !origins.is_empty()));
+        }
+        Self { schema, columns, outer: outer.clone(), subqueries: Vec::new() }
+    }
+
+    pub(super) fn origins(&self, expr: &Expr) -> Origins {
+        let of_all = |exprs: &mut dyn Iterator<Item = &Expr>| exprs.flat_map(|expr| self.origins(expr)).collect();
+        match expr {
+            Expr::Column(column) => self.of_column(column),
+            Expr::OuterReferenceColumn(_, column) => self.outer.get(column).cloned().unwrap_or_default(),
+            Expr::Alias(alias) => self.origins(&alias.expr),
+            Expr::ScalarSubquery(subquery) => self.of_subquery(subquery),
+            Expr::Case(case) => {
+                of_all(&mut case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr).map(AsRef::as_ref))
+            }
+            Expr::ScalarFunction(call) if is_chooser(call.name()) || is_reader(call.name()) => {
+                of_all(&mut call.args.iter())
+            }
+            Expr::AggregateFunction(call) if PICKERS.contains(&call.func.name()) => {
+                of_all(&mut call.params.args.iter().take(1))
+            }
+            Expr::WindowFunction(call) if PICKERS.contains(&call.fun.name()) => {
+                of_all(&mut call.params.args.iter().take(1))
+            }
+            _ => Origins::new(),
+        }
+    }
+
+    pub(super) fn of_subquery(&self, subquery: &Subquery) -> Origins {
+        let known =
+            self.subqueries.iter().find(|(known, _)| std::sync::Arc::ptr_eq(&known.subquery, &subquery.subquery));
+        known.map(|(_, origins)| origins.clone()).unwrap_or_default()
+    }
+
+    fn of_column(&self, column: &Column) -> Origins {
+        let qualified = || self.schema.qualified_field_from_column(column).ok().map(Column::from);
+        self.columns.get(column).or_else(|| self.columns.get(&qualified()?)).cloned().unwrap_or_default()
+    }
+
+    /// Returns the origins of the columns of the node that this is the scope of.
+    pub(super) fn outputs(&self, node: &LogicalPlan, inputs: &[Vec<Origins>], spelled: &[Spelled]) -> Vec<Origins> {
+        let of_exprs = |exprs: &[Expr]| exprs.iter().map(|expr| self.origins(expr)).collect::<Vec<_>>();
+        let columns = node.schema().columns();
+        // The last columns are computed, and the others keep the names that they have in the inputs.
+        let ending_with = |computed: &[Expr]| {
+            let passed = columns.iter().take(columns.len().saturating_sub(computed.len()));
+            passed
+                .map(|column| self.columns.get(column).cloned().unwrap_or_default())
+                .chain(of_exprs(computed))
+                .collect()
+        };
+        match node {
+            LogicalPlan::TableScan(scan) => {
+                let is_it =
+                    |at: &usize, name: &str| spelled[*at].table == scan.table_name && spelled[*at].column.name == name;
+                columns.iter().map(|column| (0..spelled.len()).filter(|at| is_it(at, &column.name)).collect()).collect()
+            }
+            LogicalPlan::Projection(projection) => of_exprs(&projection.expr),
+            LogicalPlan::Distinct(Distinct::On(distinct)) => of_exprs(&distinct.select_expr),
+            LogicalPlan::Window(window) => ending_with(&window.window_expr),
+            LogicalPlan::Aggregate(aggregate) => {
+                let mut outputs: Vec<Origins> = ending_with(&aggregate.aggr_expr);
+                if !matches!(aggregate.group_expr[..], [Expr::GroupingSet(_)]) {
+                    outputs.iter_mut().zip(of_exprs(&aggregate.group_expr)).for_each(|(output, key)| *output = key);
+                }
+                outputs
+            }
+            LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) | LogicalPlan::RecursiveQuery(_) => {
+                let at_place =
+                    |at: usize| inputs.iter().filter_map(|input| input.get(at)).flatten().copied().collect::<Origins>();
+                (0..columns.len()).map(at_place).collect()
+            }
+            _ => ending_with(&[]),
+        }
+    }
+}
+
+pub(super) fn is_chooser(function: &str) -> bool {
+    CHOOSERS.contains(&function)
+}

@@ -1,0 +1,136 @@
+//! Finds how a plan uses spelled columns, and reads them where it uses their values.
+
+use std::collections::HashMap;
+
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRewriter};
+use datafusion::common::{Column, Result as DfResult};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{
+    Distinct, Expr, JoinConstraint, LogicalPlan, MaterializedCteId, MaterializedCtePlan, Subquery,
+};
+
+use super::Spelled;
+use super::operands::Operands;
+use super::origins::{Origins, Scope};
+
+/// The ways in which a plan uses a column.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Use {
+    /// It is ordered, compared or computed with as a date or a number.
+    pub as_value: bool,
+    /// Its spelling matters, as to `LIKE` and `strptime`.
+    pub as_text: bool,
+    /// It is used as a value at a place where no expression can stand, such as `USING`.
+    pub needs_type: bool,
+}
+
+/// Returns the plan with spelled columns read where their values are used, and the uses of each column.
+pub(super) fn rewrite(plan: LogicalPlan, spelled: &[Spelled]) -> DfResult<(LogicalPlan, Vec<Use>)> {
+    let uses = vec![Use::default(); spelled.len()];
+    let mut rewriter = Rewriter { spelled, uses, done: Vec::new(), outer: HashMap::new(), ctes: Vec::new() };
+    Ok((plan.rewrite(&mut rewriter)?.data, rewriter.uses))
+}
+
+struct Rewriter<'a> {
+    spelled: &'a [Spelled],
+    uses: Vec<Use>,
+    /// The origins of the columns of each node whose parent is still to come.
+    done: Vec<Vec<Origins>>,
+    outer: HashMap<Column, Origins>,
+    /// The materialized CTEs around the node, each with the place of its body in `done`.
+    ctes: Vec<(MaterializedCteId, usize)>,
+}
+
+impl TreeNodeRewriter for Rewriter<'_> {
+    type Node = LogicalPlan;
+
+    fn f_down(&mut self, node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
+        if let LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(cte)) = &node {
+            self.ctes.push((cte.id, self.done.len()));
+        }
+        Ok(Transformed::no(node))
+    }
+
+    fn f_up(&mut self, node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
+        let mut inputs = self.done.split_off(self.done.len().saturating_sub(node.inputs().len()));
+        let mut scope = Scope::of(&node, &inputs, &self.outer);
+        let names = NamePreserver::new(&node);
+        let mut node = node
+            .map_expressions(|expr| {
+                let name = names.save(&expr);
+                let rewritten = expr.transform_up(|mut expr| {
+                    self.enter_subquery(&mut expr, &mut scope)?;
+                    Operands { spelled: self.spelled, uses: &mut self.uses, scope: &scope }.of_expr(&mut expr);
+                    Ok(Transformed::yes(expr))
+                })?;
+                Ok(rewritten.update_data(|expr| name.restore(expr)))
+            })?
+            .data;
+        self.node_operands(&mut node, &inputs, &scope);
+        // `max` of a column that is read has another type.
+        let node = node.recompute_schema()?;
+        let outputs = match &node {
+            LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(_)) => inputs.pop().unwrap_or_default(),
+            LogicalPlan::MaterializedCte(MaterializedCtePlan::Scan(scan)) => {
+                let body = self.ctes.iter().rfind(|(id, _)| *id == scan.id).and_then(|(_, at)| self.done.get(*at));
+                body.cloned().unwrap_or_default()
+            }
+            node => scope.outputs(node, &inputs, self.spelled),
+        };
+        self.done.push(outputs);
+        Ok(Transformed::yes(node))
+    }
+}
+
+impl Rewriter<'_> {
+    /// Rewrites the subquery of an expression, if it has one, and adds its first column to the scope.
+    fn enter_subquery(&mut self, expr: &mut Expr, scope: &mut Scope) -> DfResult<()> {
+        let subquery: &mut Subquery = match expr {
+            Expr::ScalarSubquery(subquery) => subquery,
+            Expr::Exists(exists) => &mut exists.subquery,
+            Expr::InSubquery(within) => &mut within.subquery,
+            Expr::SetComparison(comparison) => &mut comparison.subquery,
+            _ => return Ok(()),
+        };
+        let around = self.outer.clone();
+        self.outer.extend(scope.columns.clone());
+        subquery.subquery = subquery.subquery.as_ref().clone().rewrite(self)?.data.into();
+        self.outer = around;
+        let first = self.done.pop().and_then(|columns| columns.into_iter().next());
+        scope.subqueries.push((subquery.clone(), first.unwrap_or_default()));
+        Ok(())
+    }
+
+    /// Handles what a node itself orders or compares.
+    fn node_operands(&mut self, node: &mut LogicalPlan, inputs: &[Vec<Origins>], scope: &Scope) {
+        let mut operands = Operands { spelled: self.spelled, uses: &mut self.uses, scope };
+        match node {
+            LogicalPlan::Sort(sort) => operands.order(&mut sort.expr),
+            LogicalPlan::Distinct(Distinct::On(distinct)) => {
+                // The keys must stay the same as the first of the order.
+                operands.order(&mut distinct.sort_expr.clone().unwrap_or_default());
+                if let Some(order) = &mut distinct.sort_expr {
+                    operands.order(order.get_mut(distinct.on_expr.len()..).unwrap_or_default());
+                }
+            }
+            LogicalPlan::Join(join) if join.join_constraint == JoinConstraint::On => {
+                join.on.iter_mut().for_each(|(left, right)| operands.compare(vec![left, right], false));
+            }
+            LogicalPlan::Join(join) => join.on.iter().for_each(|(left, right)| operands.pair(left, right)),
+            LogicalPlan::AsOfJoin(join) => {
+                join.on.iter().for_each(|(left, right)| operands.pair(left, right));
+                let condition = join.match_condition.as_mut();
+                operands.compare(vec![&mut condition.left, &mut condition.right], true);
+            }
+            LogicalPlan::Union(union) => {
+                for at in 0..union.schema.fields().len() {
+                    let side = |(input, origins): (&std::sync::Arc<LogicalPlan>, &Vec<Origins>)| {
+                        Some((origins.get(at)?.clone(), input.schema().fields().get(at)?.data_type().clone()))
+                    };
+                    operands.match_columns(&union.inputs.iter().zip(inputs).filter_map(side).collect::<Vec<_>>());
+                }
+            }
+            _ => {}
+        }
+    }
+}

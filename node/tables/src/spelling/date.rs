@@ -1,0 +1,202 @@
+//! Parses dates as people write them: `01/20/2026`, `20.1.26 8:30`, `28-FEB-2026`, `Jan 5, 2026 9:05 PM`.
+
+use chrono::{Month, NaiveDate, NaiveDateTime, NaiveTime, Weekday};
+
+use super::Spelling;
+
+/// Years of two digits from this one on are in the 20th century, as in POSIX.
+const CENTURY_PIVOT: u32 = 69;
+
+/// A date whose three parts are not yet known as day, month and year.
+#[derive(Debug)]
+pub(super) struct WrittenDate {
+    parts: [Part; 3],
+    separator: char,
+    pub time: Option<NaiveTime>,
+    pub is_iso: bool,
+    /// A time zone or other text follows the time. The value is a date, but not one that can be read here.
+    pub has_more: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Number { value: u32, digits: usize },
+    MonthName(u32),
+}
+
+impl WrittenDate {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let text = text.trim_ascii();
+        let (first, rest) = part(without_weekday(text))?;
+        let (separator, rest) = separator(rest)?;
+        let (second, rest) = part(rest)?;
+        let (other, rest) = self::separator(rest)?;
+        let (third, rest) = part(rest)?;
+        let parts = [first, second, third];
+        let has_name = parts.iter().any(|part| matches!(part, Part::MonthName(_)));
+        if !has_name && (separator != other || !matches!(separator, '/' | '.' | '-')) {
+            return None;
+        }
+        let (time, more) = match rest {
+            "" => (None, ""),
+            rest => {
+                time(rest.strip_prefix(['T', ' ', ',', ':'])?.trim_start()).map(|(time, more)| (Some(time), more))?
+            }
+        };
+        let is_iso = separator == '-' && parts.map(Part::digits) == [4, 2, 2];
+        Some(Self { parts, separator, time, is_iso, has_more: !more.is_empty() })
+    }
+
+    /// Whether the parts are numbers with no year of four digits in front.
+    pub(super) fn needs_order(&self) -> bool {
+        matches!(self.parts.map(Part::digits), [1 | 2, 1 | 2, 1..=4])
+    }
+
+    /// Reads the date. `order` counts only if the date [needs one](Self::needs_order).
+    pub(super) fn read(&self, order: Spelling) -> Option<NaiveDateTime> {
+        let [first, second, third] = self.parts;
+        let (year, month, day) = match (self.parts.map(Part::digits), order) {
+            ([4, ..], _) => (first, second, third),
+            ([0, ..], _) => (third, first, second),
+            ([_, 0, _], _) => (third, second, first),
+            // `1.2.10` is a version.
+            ([1, _, 2] | [_, 1, 2], _) if self.separator == '.' => return None,
+            (_, Spelling::MonthFirst) => (third, first, second),
+            (_, Spelling::DayFirst) => (third, second, first),
+            (_, Spelling::YearFirst) if self.separator != '.' => (first, second, third),
+            _ => return None,
+        };
+        let year = match year {
+            Part::Number { value, digits: 4 } => value,
+            Part::Number { value, digits: 2 } => value + if value < CENTURY_PIVOT { 2000 } else { 1900 },
+            _ => return None,
+        };
+        let (Part::Number { value: month, digits: 1 | 2 } | Part::MonthName(month)) = month else { return None };
+        let Part::Number { value: day, digits: 1 | 2 } = day else { return None };
+        Some(NaiveDate::from_ymd_opt(year as i32, month, day)?.and_time(self.time.unwrap_or_default()))
+    }
+}
+
+impl Part {
+    fn digits(self) -> usize {
+        match self {
+            Self::Number { digits, .. } => digits,
+            Self::MonthName(_) => 0,
+        }
+    }
+}
+
+fn without_weekday(text: &str) -> &str {
+    let (name, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_alphabetic).count());
+    if name.parse::<Weekday>().is_ok() { rest.trim_start_matches([',', ' ']) } else { text }
+}
+
+fn part(text: &str) -> Option<(Part, &str)> {
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    if (1..=4).contains(&digits) {
+        let (number, rest) = text.split_at(digits);
+        let rest = ["st", "nd", "rd", "th"].iter().find_map(|ordinal| rest.strip_prefix(ordinal)).unwrap_or(rest);
+        return Some((Part::Number { value: number.parse().ok()?, digits }, rest));
+    }
+    let (name, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_alphabetic).count());
+    let month = if name.eq_ignore_ascii_case("sept") { Month::September } else { name.parse().ok()? };
+    Some((Part::MonthName(month.number_from_month()), rest))
+}
+
+fn separator(text: &str) -> Option<(char, &str)> {
+    let mark = text.chars().next().filter(|mark| matches!(mark, '/' | '.' | '-' | ' ' | ','))?;
+    let rest = &text[1..];
+    Some((mark, rest.strip_prefix(' ').unwrap_or(rest)))
+}
+
+/// Parses `8:30`, `08:30:15.250` or `9:05 PM`. Also returns what follows.
+fn time(text: &str) -> Option<(NaiveTime, &str)> {
+    let (clock, half) =
+        text.split_at(text.find(|sign: char| !matches!(sign, '0'..='9' | ':' | '.')).unwrap_or(text.len()));
+    let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
+    let mut numbers = clock.split(':').map(|digits| digits.parse::<u32>().ok().filter(|_| digits.len() <= 2));
+    let (hour, minute, second) = (numbers.next()??, numbers.next()??, numbers.next().unwrap_or(Some(0))?);
+    let (hour, more) = match half.trim_start().split_at_checked(2) {
+        Some(("AM" | "am", more)) if (1..=12).contains(&hour) => (hour % 12, more),
+        Some(("PM" | "pm", more)) if (1..=12).contains(&hour) => (hour % 12 + 12, more),
+        _ => (hour, half),
+    };
+    let scale = 10u32.pow(9u32.checked_sub(u32::try_from(fraction.len()).ok()?)?);
+    let nanosecond = fraction.parse::<u32>().ok()? * scale;
+    let time = NaiveTime::from_hms_nano_opt(hour, minute, second, nanosecond)?;
+    numbers.next().is_none().then_some((time, more))
+}
+
+/// Returns the days since 1970.
+pub(super) fn days(time: NaiveDateTime) -> i32 {
+    // A year has at most four digits.
+    time.date().signed_duration_since(NaiveDate::default()).num_days() as i32
+}
+
+/// Returns the `dateformat` that reads `example` in an order.
+pub(super) fn format_of(example: &str, order: Spelling) -> String {
+    let date = WrittenDate::parse(example);
+    let year = if date.as_ref().is_some_and(|date| date.parts[2].digits() == 2) { "%y" } else { "%Y" };
+    let parts = match order {
+        Spelling::DayFirst => ["%d", "%m", year],
+        Spelling::YearFirst => [year, "%m", "%d"],
+        _ => ["%m", "%d", year],
+    };
+    parts.join(&date.map_or('/', |date| date.separator).to_string())
+}
+
+/// Returns the order of day, month and year in a `dateformat`.
+pub(super) fn order_of_format(format: &str) -> Option<Spelling> {
+    let mut fields =
+        format.split('%').skip(1).filter_map(|field| field.trim_start_matches(['-', '_', '0']).chars().next());
+    fields.find_map(|field| match field {
+        'd' | 'e' => Some(Spelling::DayFirst),
+        'm' | 'D' => Some(Spelling::MonthFirst),
+        'y' => Some(Spelling::YearFirst),
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn versions_and_codes_are_no_dates() {
+        for text in ["1.2.10", "10.0.0.1", "555-12-2026", "20-45-67", "1 2 2026", "1/2-2026", "May", "1/2/2026 x"] {
+            let date = WrittenDate::parse(text);
+            assert!(date.is_none_or(|date| Spelling::DATES.iter().all(|order| date.read(*order).is_none())), "{text}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_time_is_read_back_from_each_spelling(minutes in 0i64..50_000_000) {
+            let time = chrono::DateTime::from_timestamp(minutes * 60, 0).unwrap().naive_utc();
+            for format in [
+                "%m/%d/%Y %H:%M",
+                "%-m/%-d/%y %-I:%M %p",
+                "%d.%m.%Y, %H:%M:%S",
+                "%y-%m-%dT%H:%M:%S%.3f",
+                "%d-%b-%Y %H:%M",
+                "%B %-d, %Y %I:%M%P",
+                "%Y/%m/%d %H:%M",
+            ] {
+                let (text, order) = (time.format(format).to_string(), order_of_format(format).unwrap());
+                prop_assert_eq!(WrittenDate::parse(&text).and_then(|date| date.read(order)), Some(time), "{}", text);
+            }
+        }
+
+        #[test]
+        fn no_text_panics(text in "[0-9]{1,5}[-./, é][0-9a-z]{1,3}[-./, ]{1,2}[0-9]{1,4}[ T]?[0-9:.é]{0,24}") {
+            if let Some(date) = WrittenDate::parse(&text) {
+                prop_assert!(Spelling::NUMBERS.iter().all(|mark| !date.needs_order() || date.read(*mark).is_none()));
+            }
+        }
+    }
+}

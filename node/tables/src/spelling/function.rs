@@ -1,0 +1,129 @@
+//! The functions that read dates and numbers by a spelling. The planner calls them; queries need not.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, PrimitiveArray, StringViewArray};
+use arrow::datatypes::{ArrowPrimitiveType, DataType, Date32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
+use datafusion::common::{Result as DfResult, exec_err};
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
+use shoal_arrow::error::external;
+use shoal_types::Error;
+
+use super::date::{WrittenDate, days};
+use super::{Spelling, number};
+use crate::csv::{shorten_value, type_name};
+
+/// The type as which a column's text is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Target {
+    Date,
+    Timestamp,
+    Number,
+}
+
+impl Target {
+    const ALL: [Self; 3] = [Self::Date, Self::Timestamp, Self::Number];
+
+    /// Returns the function of a text, a spelling and the column's name. Without a name, a misfit is NULL.
+    pub(super) fn function(self) -> ScalarUDF {
+        let signature =
+            Signature::exact(vec![DataType::Utf8View, DataType::Utf8, DataType::Utf8], Volatility::Immutable);
+        ScalarUDF::from(ReadSpelled { target: self, signature })
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Date => "spelled_date",
+            Self::Timestamp => "spelled_timestamp",
+            Self::Number => "spelled_number",
+        }
+    }
+}
+
+pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
+    Target::ALL.into_iter().map(Target::function)
+}
+
+/// Whether the function of this name reads a spelled column.
+pub fn is_reader(name: &str) -> bool {
+    Target::ALL.iter().any(|target| target.name() == name)
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ReadSpelled {
+    target: Target,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for ReadSpelled {
+    fn name(&self) -> &str {
+        self.target.name()
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        Ok(match self.target {
+            Target::Date => DataType::Date32,
+            Target::Timestamp => DataType::Timestamp(TimeUnit::Microsecond, None),
+            Target::Number => DataType::Float64,
+        })
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let [texts, ColumnarValue::Scalar(spelling), ColumnarValue::Scalar(column)] = &args.args[..] else {
+            return exec_err!("{} takes a text and two constants", self.name());
+        };
+        let mut spellings = Spelling::DATES.into_iter().chain(Spelling::NUMBERS);
+        let Some(spelling) = spellings.find(|known| spelling.try_as_str() == Some(Some(known.name()))) else {
+            return exec_err!("there is no spelling '{spelling}'");
+        };
+        let texts = texts.to_array(args.number_rows)?;
+        let Some(texts) = texts.as_string_view_opt() else { return exec_err!("{} takes a text", self.name()) };
+        let reading = Reading { texts, spelling, column: column.try_as_str().flatten() };
+        let time = |text: &str| WrittenDate::parse(text).filter(|date| !date.has_more)?.read(spelling);
+        let values = match self.target {
+            Target::Date => reading
+                .all::<Date32Type>(|text| time(text).filter(|time| time.time() == chrono::NaiveTime::MIN).map(days)),
+            Target::Timestamp => {
+                reading.all::<TimestampMicrosecondType>(|text| Some(time(text)?.and_utc().timestamp_micros()))
+            }
+            Target::Number => reading.all::<Float64Type>(|text| number::read(text.trim(), spelling)),
+        };
+        values.map(ColumnarValue::Array).map_err(external)
+    }
+}
+
+struct Reading<'a> {
+    texts: &'a StringViewArray,
+    spelling: Spelling,
+    /// The column to name in an error. `None` makes a misfit NULL.
+    column: Option<&'a str>,
+}
+
+impl Reading<'_> {
+    fn all<T: ArrowPrimitiveType>(&self, read: impl Fn(&str) -> Option<T::Native>) -> Result<ArrayRef, Error> {
+        let value = |text: Option<&str>| {
+            let Some(text) = text.filter(|text| !text.trim_ascii().is_empty()) else { return Ok(None) };
+            match (read(text), self.column) {
+                (None, Some(column)) => Err(self.misfit(text, column, &T::DATA_TYPE)),
+                (value, _) => Ok(value),
+            }
+        };
+        Ok(Arc::new(self.texts.iter().map(value).collect::<Result<PrimitiveArray<T>, _>>()?))
+    }
+
+    fn misfit(&self, text: &str, column: &str, data_type: &DataType) -> Error {
+        let (text, wanted, spelling) = (shorten_value(text), type_name(data_type), self.spelling.name());
+        let hint = match (text.contains(|sign: char| sign.is_ascii_digit()), data_type) {
+            (false, _) => format!("where that means nothing is known, give the option nullstr => '{text}'"),
+            (true, DataType::Float64) => "mend that value, or take it apart with replace() and cast it".to_owned(),
+            (true, _) => {
+                "say how it is written with dateformat or timestampformat, or read it with strptime".to_owned()
+            }
+        };
+        Error::invalid(format!("'{text}' in column '{column}' is no {wanted} like the others ({spelling})"), hint)
+    }
+}

@@ -1,0 +1,83 @@
+//! Says why a column cannot be read as dates or numbers, and what helps.
+
+use shoal_types::{Error, Format};
+
+use super::{SpelledColumn, Spelling, date};
+use crate::scan::Compression;
+
+impl SpelledColumn {
+    /// Fails, with the option that helps, unless all sampled values can be read in exactly one way.
+    pub fn check(&self) -> Result<(), Error> {
+        let Self { name, file, .. } = self;
+        let (example, read) = (self.example.as_deref().unwrap_or_default(), reader_of(file));
+        let kind = if self.is_dates() { "date" } else { "number" };
+        let (what, hint) = if let Some(value) = self.with_unit.as_ref().filter(|_| self.is_dates()) {
+            let hint = format!("read it with its format, as in strptime(\"{name}\", '%d/%m/%Y %H:%M:%S %z')");
+            (format!("'{value}' in column '{name}' has more than a date and a time, so the column is text"), hint)
+        } else if let Some(value) = &self.with_unit {
+            (format!("'{value}' in column '{name}' is no plain number, so the column is text"), self.unit_hint())
+        } else if let Some(value) = &self.misfit {
+            let hint = match value.contains(|sign: char| sign.is_ascii_digit()) {
+                true => format!("mend that value; for the order of texts: {}", self.as_text()),
+                false if read == "read_json" => format!(
+                    "to have NULL for it: try_cast(\"{name}\" AS {})",
+                    if self.is_dates() { "TIMESTAMP" } else { "DOUBLE" }
+                ),
+                false => format!("where that means nothing is known: {read}('…', nullstr => '{value}')"),
+            };
+            (format!("'{value}' in column '{name}' is no {kind} like '{example}', so the column is text"), hint)
+        } else if self.spellings.is_empty() {
+            let how = if self.is_dates() {
+                "day and month in both orders, or not as dateformat says"
+            } else {
+                "decimal points and decimal commas"
+            };
+            let hint = format!("query files that differ apart; for the order of texts: {}", self.as_text());
+            (format!("column '{name}' has {kind}s with {how}"), hint)
+        } else if self.spelling().is_none() {
+            let option = |spelling: &Spelling| match spelling {
+                Spelling::DecimalPoint => "thousands => ',', decimal_separator => '.'".to_owned(),
+                Spelling::DecimalComma => "thousands => '.', decimal_separator => ','".to_owned(),
+                order => format!("dateformat => '{}'", date::format_of(example, *order)),
+            };
+            let options: Vec<_> = self.spellings.iter().map(|one| format!("{read}('…', {})", option(one))).collect();
+            let doubt = if self.is_dates() {
+                "which number is the day; dateformat says it"
+            } else {
+                "whether the mark stands between thousands"
+            };
+            (
+                format!("column '{name}' is text, since values like '{example}' do not tell {doubt}"),
+                format!("write {}", options.join(" or ")),
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Error::BadData { object: file.clone(), what, hint })
+    }
+
+    /// Says how to take the unit off. Parentheses stand for a minus.
+    fn unit_hint(&self) -> String {
+        let digits = |mark| format!("regexp_replace(replace(\"{}\", '(', '-'), '[^0-9{mark}-]', '', 'g')", self.name);
+        let with_point = format!("CAST({} AS DOUBLE)", digits('.'));
+        let with_comma = format!("CAST(replace({}, ',', '.') AS DOUBLE)", digits(','));
+        match self.spelling() {
+            Some(Spelling::DecimalComma) => format!("if all have one unit, take it off: {with_comma}"),
+            Some(_) => format!("if all have one unit, take it off: {with_point}"),
+            None => format!("take the unit off; with decimal points: {with_point}; with decimal commas: {with_comma}"),
+        }
+    }
+
+    fn as_text(&self) -> String {
+        format!("CAST(\"{}\" AS VARCHAR)", self.name)
+    }
+}
+
+/// Returns the function that takes the options for a file.
+pub(crate) fn reader_of(file: &str) -> &'static str {
+    match Format::of_name(Compression::of_name(file).1) {
+        Format::Json => "read_json",
+        _ if crate::workbook::is_named(file) => "read_xlsx",
+        _ => "read_csv",
+    }
+}

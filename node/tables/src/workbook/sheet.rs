@@ -1,0 +1,168 @@
+//! Opens a workbook, and reads the rows of one of its sheets.
+
+use std::io::Cursor;
+use std::ops::ControlFlow;
+
+use bytes::Bytes;
+use calamine::{Data, Ods, Reader, SheetType, SheetVisible, Sheets, Xls, XlsOptions, Xlsb, Xlsx};
+use shoal_types::{Error, Result};
+use zip::ZipArchive;
+
+use super::CellRange;
+use super::cell::Cell;
+use super::limits::{CELLS_MAX, FILE_BYTES_MAX, check_parts, too_large};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
+
+pub(super) const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
+
+/// The members by which a zip is told as a workbook.
+pub(super) const XLSX_PART: &str = "xl/workbook.xml";
+pub(super) const XLSB_PART: &str = "xl/workbook.bin";
+pub(super) const ODS_PART: &str = "META-INF/manifest.xml";
+pub(super) const ODS_CONTENT: &str = "content.xml";
+
+/// The cells of a row that are not empty, each with its column.
+pub(super) type Row = Vec<(u32, Cell)>;
+
+/// The reason why a workbook cannot be read, and the remedy.
+#[derive(Debug)]
+pub(super) struct Fault {
+    what: String,
+    hint: String,
+}
+
+impl Fault {
+    pub(super) fn new(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { what: what.into(), hint: hint.into() }
+    }
+}
+
+impl<E: std::error::Error> From<E> for Fault {
+    fn from(error: E) -> Self {
+        Self::new(
+            format!("it cannot be read as a workbook: {error}"),
+            "open it, and save it as xlsx without a password",
+        )
+    }
+}
+
+/// Reads a workbook's bytes, and runs `work` on them in a thread that may block.
+pub(super) async fn with_bytes<T: Send + 'static>(
+    store: &SnapshotStore,
+    snapshot: &FileSnapshot,
+    work: impl FnOnce(Bytes) -> Result<T, Fault> + Send + 'static,
+) -> Result<T> {
+    let done = if snapshot.bytes > FILE_BYTES_MAX {
+        Err(too_large("the workbook has", FILE_BYTES_MAX))
+    } else {
+        let bytes = store.read_once(snapshot, 0..snapshot.bytes).await?;
+        let done = tokio::task::spawn_blocking(move || work(bytes)).await;
+        done.unwrap_or_else(|_| Err(Fault::new("the workbook contradicts itself", "open it, and save it again")))
+    };
+    done.map_err(|Fault { what, hint }| Error::BadData { object: snapshot.name.clone(), what, hint })
+}
+
+pub(super) struct Workbook(Sheets<Cursor<Bytes>>);
+
+impl Workbook {
+    /// Opens a workbook in the format that its bytes show. If `is_measured`, it is known to be within the limits.
+    pub(super) fn open(bytes: Bytes, is_measured: bool) -> Result<Self, Fault> {
+        if !super::has_magic(&bytes) {
+            return Err(Fault::new("it is no workbook", "if it is text under a workbook's name: read_csv('…')"));
+        }
+        let file = Cursor::new(bytes.clone());
+        if bytes.starts_with(COMPOUND_FILE) {
+            let mut options = XlsOptions::default();
+            options.max_cells = CELLS_MAX;
+            return Ok(Self(Sheets::Xls(Xls::new_with_options(file, options)?)));
+        }
+        let mut zip = ZipArchive::new(file.clone())?;
+        if !is_measured {
+            check_parts(&mut zip)?;
+        }
+        Ok(Self(match (zip.index_for_name(XLSB_PART), zip.index_for_name(ODS_CONTENT)) {
+            (Some(_), _) => Sheets::Xlsb(Xlsb::new(file)?),
+            (_, Some(_)) => Sheets::Ods(Ods::new(file)?),
+            _ => Sheets::Xlsx(Xlsx::new(file)?),
+        }))
+    }
+
+    /// Returns the sheet of this name or number, or else the first visible one.
+    pub(super) fn sheet(&self, wanted: Option<&str>) -> Result<String, Fault> {
+        let sheets = || self.0.sheets_metadata().iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
+        let found = match wanted {
+            Some(name) => sheets()
+                .find(|sheet| sheet.name.to_lowercase() == name.to_lowercase())
+                .or_else(|| sheets().nth(name.parse::<usize>().ok()?.checked_sub(1)?)),
+            None => sheets().find(|sheet| sheet.visible == SheetVisible::Visible).or_else(|| sheets().next()),
+        };
+        let missing = || Fault::new(format!("it has no sheet '{}'", wanted.unwrap_or_default()), self.sheets_hint());
+        found.map(|sheet| sheet.name.clone()).ok_or_else(missing)
+    }
+
+    pub(super) fn sheets_hint(&self) -> String {
+        format!("read_xlsx('…', sheet => '…') takes one of '{}'", self.0.sheet_names().join("', '"))
+    }
+
+    /// Calls `take` with each row that has a value within `range`, from the top, until it breaks.
+    pub(super) fn rows(
+        &mut self,
+        sheet: &str,
+        range: &CellRange,
+        mut take: impl FnMut(u32, Row) -> ControlFlow<()>,
+    ) -> Result<(), Fault> {
+        let (mut at, mut row, mut is_in_order) = (0, Row::new(), true);
+        let stopped = self.cells(sheet, |(its_row, column), data| {
+            let is_wanted = range.rows.contains(&its_row) && range.columns.contains(&column);
+            let Some(cell) = Cell::of(data).filter(|_| is_wanted) else { return ControlFlow::Continue(()) };
+            if row.last().is_some_and(|(last, _)| (its_row, column) <= (at, *last)) {
+                is_in_order = false;
+                return ControlFlow::Break(());
+            }
+            if its_row != at && !row.is_empty() {
+                take(at, std::mem::take(&mut row))?;
+            }
+            at = its_row;
+            row.push((column, cell));
+            ControlFlow::Continue(())
+        })?;
+        if stopped.is_continue() && !row.is_empty() {
+            let _ = take(at, row);
+        }
+        if is_in_order { Ok(()) } else { Err(Fault::new("its cells are out of order", "open it, and save it again")) }
+    }
+
+    fn cells(
+        &mut self,
+        sheet: &str,
+        mut take: impl FnMut((u32, u32), Data) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>, Fault> {
+        match &mut self.0 {
+            Sheets::Xlsx(workbook) => {
+                let mut cells = workbook.worksheet_cells_reader(sheet)?;
+                while let Some(cell) = cells.next_cell()? {
+                    if take(cell.get_position(), cell.get_value().clone().into()).is_break() {
+                        return Ok(ControlFlow::Break(()));
+                    }
+                }
+            }
+            Sheets::Xlsb(workbook) => {
+                let mut cells = workbook.worksheet_cells_reader(sheet)?;
+                while let Some(cell) = cells.next_cell()? {
+                    if take(cell.get_position(), cell.get_value().clone().into()).is_break() {
+                        return Ok(ControlFlow::Break(()));
+                    }
+                }
+            }
+            in_memory => {
+                let cells = in_memory.worksheet_range(sheet)?;
+                let (top, left) = cells.start().unwrap_or_default();
+                let place = |row: usize, column: usize| (top + row as u32, left + column as u32);
+                return Ok(cells
+                    .used_cells()
+                    .try_for_each(|(row, column, data)| take(place(row, column), data.clone())));
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+}

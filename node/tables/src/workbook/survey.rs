@@ -1,0 +1,160 @@
+//! Finds the table in a sheet: its header, its columns and their types.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use arrow::datatypes::{DataType, Field, Schema};
+use shoal_types::Result;
+
+use super::cell::Cell;
+use super::range::cell_name;
+use super::sheet::{Fault, Row, Workbook, with_bytes};
+use super::{CellRange, Region};
+use crate::csv::{Options, shorten_value, type_name};
+use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::spelling::{SpelledColumn, SpellingSniffer};
+use crate::table::{ReadOptions, TextFallback, unique_names, widen};
+
+/// What a pass over a sheet has found.
+pub(crate) struct Survey {
+    pub region: Region,
+    pub schema: Schema,
+    pub rows: usize,
+    pub spelled: Vec<SpelledColumn>,
+    pub text_fallbacks: Vec<TextFallback>,
+}
+
+/// What the cells of one column have shown so far.
+struct Column {
+    data_type: DataType,
+    /// The row and the value of the first text.
+    first_text: Option<(u32, String)>,
+    /// The type of the first value that is no text.
+    first_type: Option<DataType>,
+    has_only_years: bool,
+    spelling: SpellingSniffer,
+}
+
+pub(crate) async fn survey(store: &SnapshotStore, snapshot: &FileSnapshot, told: &ReadOptions) -> Result<Survey> {
+    let (told, key, name) = (told.clone(), snapshot.key.clone(), snapshot.name.clone());
+    with_bytes(store, snapshot, move |bytes| survey_sheet(Workbook::open(bytes, false)?, &told, &key, &name)).await
+}
+
+fn survey_sheet(mut workbook: Workbook, told: &ReadOptions, key: &str, file: &str) -> Result<Survey, Fault> {
+    let (sheet, csv) = (workbook.sheet(told.sheet.as_deref())?, &told.csv);
+    let mut cells = told.range.clone().unwrap_or(CellRange::ALL);
+    let (mut columns, mut top, mut rows) = (BTreeMap::new(), Vec::new(), 0);
+    workbook.rows(&sheet, &cells, |at, row| {
+        // The first row waits until the others tell whether it is the header.
+        if rows > 0 {
+            see(&mut columns, at, &row, csv);
+        }
+        if rows < 2 {
+            top.push((at, row));
+        }
+        rows += 1;
+        ControlFlow::Continue(())
+    })?;
+    let Some((first_at, first)) = top.first() else {
+        let what = if told.range.is_some() { "has no values in that range" } else { "is empty" };
+        return Err(Fault::new(format!("sheet '{sheet}' {what}"), workbook.sheets_hint()));
+    };
+    if let (None, None, Some((at, second))) = (csv.header, &told.range, top.get(1)) {
+        reject_title(first, *at, second)?;
+    }
+    let has_header = csv.header.unwrap_or_else(|| !is_data(first, &columns));
+    if has_header {
+        cells.rows = first_at.saturating_add(1)..=*cells.rows.end();
+        rows -= 1;
+        for (column, _) in first {
+            columns.entry(*column).or_insert_with(|| Column::new(csv));
+        }
+    } else {
+        see(&mut columns, *first_at, first, csv);
+    }
+    let header: BTreeMap<u32, &Cell> = first.iter().filter(|_| has_header).map(|(at, cell)| (*at, cell)).collect();
+    let name = |at: &u32| header.get(at).map(|cell| cell.to_string().trim().to_owned()).unwrap_or_default();
+    let names = unique_names(&columns.keys().map(name).collect::<Vec<_>>());
+    let places = names.iter().cloned().zip(columns.keys().copied()).collect();
+    let (mut fields, mut spelled, mut text_fallbacks) = (Vec::new(), Vec::new(), Vec::new());
+    for (name, column) in names.into_iter().zip(columns.into_values()) {
+        fields.push(Field::new(&name, if csv.is_all_text { DataType::Utf8View } else { column.data_type }, true));
+        spelled.extend(column.spelling.finish(&name, file));
+        if let Some((row, value)) = column.first_text {
+            let was = type_name(&column.first_type.unwrap_or(DataType::Float64));
+            let line = row as usize + 1;
+            text_fallbacks.push(TextFallback { file: key.to_owned(), column: name, value, was, from: 0, line });
+        }
+    }
+    let region = Region { sheet, cells, columns: places, nulls: csv.nulls.clone(), shows_errors: csv.is_all_text };
+    Ok(Survey { region, schema: Schema::new(fields), rows, spelled, text_fallbacks })
+}
+
+fn see(columns: &mut BTreeMap<u32, Column>, at: u32, row: &Row, told: &Options) {
+    for (column, cell) in row {
+        let column = columns.entry(*column).or_insert_with(|| Column::new(told));
+        match cell {
+            Cell::Text(text) if told.nulls.contains(text) => continue,
+            Cell::Error(_) => continue,
+            Cell::Text(text) => {
+                column.first_text.get_or_insert_with(|| (at, shorten_value(text)));
+                column.spelling.see(text);
+            }
+            other => {
+                column.first_type.get_or_insert_with(|| other.data_type());
+                if column.first_text.is_some() {
+                    column.spelling.see(&other.to_string());
+                }
+            }
+        }
+        column.has_only_years &= is_year(cell);
+        column.data_type = widen(&column.data_type, &cell.data_type(), true).unwrap_or(DataType::Utf8View);
+    }
+}
+
+impl Column {
+    fn new(told: &Options) -> Self {
+        let spelling = SpellingSniffer::new(told.date.as_deref(), told.decimal);
+        Self { data_type: DataType::Null, first_text: None, first_type: None, has_only_years: true, spelling }
+    }
+}
+
+/// Whether the first row is data: it has a value like those below it, and no text above values of another type.
+fn is_data(first: &Row, columns: &BTreeMap<u32, Column>) -> bool {
+    let mut has_value = false;
+    for (at, cell) in first {
+        let Some(below) = columns.get(at).filter(|below| below.data_type != DataType::Null) else { continue };
+        let fits = widen(&below.data_type, &cell.data_type(), false).is_some();
+        match cell {
+            Cell::Error(_) => {}
+            _ if !fits && below.data_type != DataType::Utf8View => return false,
+            Cell::Text(_) => {}
+            // `region, 2025, 2026` is a header.
+            _ => has_value |= fits && (!is_year(cell) || below.has_only_years),
+        }
+    }
+    has_value
+}
+
+fn is_year(cell: &Cell) -> bool {
+    matches!(cell, Cell::Number(number) if number.fract() == 0.0 && (1900.0..2100.0).contains(number))
+}
+
+/// Fails if the first row is a title above the header, which it would be mistaken for.
+fn reject_title(first: &Row, second_at: u32, second: &Row) -> Result<(), Fault> {
+    let ([(column, Cell::Text(title))], [(left, _), _, more @ ..]) = (&first[..], &second[..]) else { return Ok(()) };
+    // One name above the second of two columns is the header of a table with an index.
+    if column > left && more.is_empty() {
+        return Ok(());
+    }
+    Err(Fault::new(
+        format!(
+            "it begins with '{}', which looks like a title above the row that names the columns",
+            shorten_value(title)
+        ),
+        format!(
+            "say where the table begins: read_xlsx('…', range => '{}'); if that is the header: header => true",
+            cell_name(second_at, *left)
+        ),
+    ))
+}
