@@ -131,6 +131,10 @@ impl SpellingSniffer {
         }
     }
 
+    pub(crate) fn has_given_up(&self) -> bool {
+        !self.dates.is_open() && !self.numbers.is_open()
+    }
+
     pub(crate) fn finish(self, name: &str, file: &str) -> Option<SpelledColumn> {
         let found =
             [self.dates, self.numbers].into_iter().find(|column| column.lead >= 0 && column.example.is_some())?;

@@ -11,6 +11,9 @@ use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
 use crate::spelling::{SpellingSniffer, merge_evidence};
 
+/// After this many rows, texts are sniffed only while some member may still be dates or numbers.
+const SNIFFED_ROWS_MIN: usize = 200;
+
 /// Widens a file's schema to hold a sample, the `first` or a later one. The sample may end inside an object.
 pub(super) fn sample(
     opened: &mut SampledFile,
@@ -65,7 +68,9 @@ fn sniff_texts(
     sniffers: &mut IndexMap<String, SpellingSniffer>,
 ) -> Result<(), JsonReadError> {
     let (mut objects, mut at) = (ObjectFinder::default(), 0);
-    while let Some(start) = objects.next(sample, at)? {
+    for rows in 0.. {
+        let is_decided = rows >= SNIFFED_ROWS_MIN && sniffers.values().all(SpellingSniffer::has_given_up);
+        let Some(start) = objects.next(sample, at)?.filter(|_| !is_decided) else { break };
         let mut row = JsonParser::new(&sample[start..]);
         row.peek()?;
         let mut next = row.object()?.map(str::to_owned);

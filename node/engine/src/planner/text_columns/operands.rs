@@ -3,7 +3,7 @@
 use arrow::datatypes::DataType;
 use datafusion::logical_expr::expr::{ScalarFunction, Sort};
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
-use datafusion::logical_expr::{Expr, ExprSchemable, Operator, Subquery, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, Subquery, WindowFrameUnits, lit};
 use shoal_tables::spelling::{SpelledColumn, is_reader};
 
 use super::Spelled;
@@ -63,21 +63,19 @@ impl<'a> Operands<'a> {
             }
             Expr::Like(like) | Expr::SimilarTo(like) => self.text(&like.expr),
             Expr::Negative(operand) => self.value(operand),
-            Expr::Cast(cast) => match self.column(&cast.expr) {
-                Some(column) if column.spells(cast.field.data_type()) => self.value(&mut cast.expr),
-                _ => self.text(&cast.expr),
-            },
-            Expr::TryCast(cast) => match self.column(&cast.expr) {
-                Some(column) if !column.spells(cast.field.data_type()) => self.text(&cast.expr),
-                Some(column) if column.is_unambiguous() => self.read(&mut cast.expr, column, true),
-                _ => self.value(&mut cast.expr),
-            },
+            Expr::Cast(cast) => self.cast(&mut cast.expr, cast.field.data_type(), false),
+            Expr::TryCast(cast) => self.cast(&mut cast.expr, cast.field.data_type(), true),
             Expr::ScalarFunction(call) => self.arguments(call),
             Expr::AggregateFunction(call) => {
                 self.aggregate(call.func.name(), &mut call.params.args);
                 self.order(&mut call.params.order_by);
             }
             Expr::WindowFunction(call) => {
+                // The analyzer gives the offsets of such a frame a unit by the type of its key.
+                let frame = &call.params.window_frame;
+                if frame.units == WindowFrameUnits::Range && !frame.free_range() {
+                    call.params.order_by.iter().for_each(|key| self.require_types(&self.scope.origins(&key.expr)));
+                }
                 self.aggregate(call.fun.name(), &mut call.params.args);
                 self.order(&mut call.params.order_by);
             }
@@ -168,9 +166,14 @@ impl<'a> Operands<'a> {
             }
             return;
         }
-        let parses =
-            name.contains("strptime") || name.starts_with("to_timestamp") || matches!(name, "to_date" | "to_unixtime");
-        let takes_dates = if parses { call.args.len() == 1 } else { name.starts_with("date") || name == "to_char" };
+        if let ("timestamp_cast", [operand, is_try, ..]) = (name, &mut call.args[..]) {
+            return self.cast(operand, &DataType::Date32, *is_try == lit(true));
+        }
+        // The functions that take a format accept dates too, but are given the text.
+        let parses = name.ends_with("strptime") || name.starts_with("parse_");
+        let takes_dates = name.starts_with("date")
+            || name.starts_with("to_timestamp")
+            || matches!(name, "to_char" | "to_date" | "to_unixtime");
         let fields = call
             .args
             .iter()
@@ -181,6 +184,14 @@ impl<'a> Operands<'a> {
             let Some(column) = self.column(arg) else { continue };
             let wants_value = !parses && wanted.get(at).is_some_and(|field| column.spells(field.data_type()));
             if wants_value || takes_dates && column.is_dates() { self.value(arg) } else { self.text(arg) }
+        }
+    }
+
+    fn cast(&mut self, operand: &mut Expr, to: &DataType, is_try: bool) {
+        match self.column(operand) {
+            Some(column) if !column.spells(to) => self.text(operand),
+            Some(column) if is_try && column.is_unambiguous() => self.read(operand, column, true),
+            _ => self.value(operand),
         }
     }
 
