@@ -18,6 +18,7 @@ mod only_value;
 mod percentile;
 mod regexp_extract;
 mod regexp_replace;
+mod size_limit;
 mod sliding;
 mod string_split;
 mod sum;
@@ -96,6 +97,7 @@ pub fn register(state: &mut SessionState) {
     }
     let _ = state.register_expr_planner(Arc::new(time_arithmetic::TimeArithmeticPlanner));
     register_exact_division(state);
+    size_limit::limit_sizes(state);
 }
 
 /// Registers exact averages and division for decimals.
