@@ -13,9 +13,13 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::compute::{cast, concat_batches};
+use arrow::datatypes::DataType;
 use arrow::row::{RowConverter, SortField};
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::{Result as DfResult, ScalarValue, SplitPoint};
-use datafusion::physical_expr::{Partitioning, RangePartitioning};
+use datafusion::functions::unicode::left;
+use datafusion::physical_expr::expressions::lit;
+use datafusion::physical_expr::{LexOrdering, Partitioning, RangePartitioning, ScalarFunctionExpr};
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
@@ -48,8 +52,14 @@ const RANGE_BYTES_MIN: u64 = 8 << 20;
 /// With fewer ranges than this, as when a key has few values, a merge is as good.
 const RANGES_MIN: usize = 4;
 
-/// The sample takes this many rows of each partition. It takes the first ones, so that little is read twice.
-const SAMPLED_ROWS: usize = 1_000;
+/// The sample takes up to this many rows of each partition. It takes the first ones, so that little is read twice.
+const SAMPLED_ROWS_MAX: usize = 1_000;
+
+/// The sample has at most this many bytes: half of what a job may return to the planner.
+const SAMPLE_BYTES_MAX: usize = 8 << 20;
+
+/// The sample keeps this many characters of a text. The beginning of a key is as good a split point as the key.
+const SAMPLED_CHARS_MAX: usize = 100;
 
 /// Nodes below a sort that are cheap to run for a sample.
 const CHEAP: [&str; 7] = [
@@ -72,18 +82,19 @@ pub(super) async fn plan_range_sort(
     let Some(sort) = last_sort(plan, false).filter(|sort| is_large_scan(sort.input())) else {
         return Ok(None);
     };
-    let sample = sample_of(sort).map_err(planning_error)?;
+    let Some((keys, sample)) = sample_of(sort, context.state.config_options()).map_err(planning_error)? else {
+        return Ok(None);
+    };
     tracing::debug!(plan = %displayable(sample.as_ref()).one_line(), "a sort is sampled");
     let frames = context.planning.evaluate(context.cut_into_job(sample, true)?.job).await?;
     let (schema, batches) = read_frames(frames)?;
     let sampled = concat_batches(&schema, &batches).map_err(|error| planning_error(error.into()))?;
     let ranges = ranges_of(sort.input(), task_memory_bytes);
-    let split_points = split_points(sort, &sampled, ranges).map_err(planning_error)?;
+    let split_points = split_points(sort, &keys, &sampled, ranges).map_err(planning_error)?;
     if split_points.len() + 1 < RANGES_MIN {
         return Ok(None);
     }
-    let ranges =
-        Partitioning::Range(RangePartitioning::try_new(sort.expr().clone(), split_points).map_err(planning_error)?);
+    let ranges = Partitioning::Range(RangePartitioning::try_new(keys, split_points).map_err(planning_error)?);
     Ok(Some(with_ranges(plan, &ranges).map_err(planning_error)?))
 }
 
@@ -117,14 +128,36 @@ fn ranges_of(rows: &Arc<dyn ExecutionPlan>, task_memory_bytes: u64) -> usize {
     usize::try_from(fitting).unwrap_or(usize::MAX).max(partitions(rows)).min(RANGES_MAX)
 }
 
-/// Returns a plan that reads the sort keys of each partition's first rows.
-fn sample_of(sort: &SortExec) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let first_rows = |leaf: Arc<dyn ExecutionPlan>| Arc::new(LocalLimitExec::new(leaf, SAMPLED_ROWS)) as _;
-    let rows = with_leaf(sort.input(), &first_rows)?;
-    let keys =
-        sort.expr().iter().enumerate().map(|(at, key)| ProjectionExpr::new(Arc::clone(&key.expr), at.to_string()));
-    let keys = ProjectionExec::try_new(keys, rows)?;
-    Ok(Arc::new(keys))
+/// Returns the leading sort keys whose size can be bounded, and a plan that reads them from each partition's first
+/// rows. Returns `None` if there are no such keys.
+fn sample_of(sort: &SortExec, options: &Arc<ConfigOptions>) -> DfResult<Option<(LexOrdering, Arc<dyn ExecutionPlan>)>> {
+    let schema = sort.input().schema();
+    let (mut columns, mut row_bytes) = (Vec::new(), 0);
+    for (at, key) in sort.expr().iter().enumerate() {
+        let (data_type, mut expr) = (key.expr.data_type(&schema)?, Arc::clone(&key.expr));
+        let Some(bytes) = sampled_bytes(&data_type) else { break };
+        if data_type.is_string() {
+            let args = vec![expr, lit(SAMPLED_CHARS_MAX as i64)];
+            expr = Arc::new(ScalarFunctionExpr::try_new(left(), args, &schema, Arc::clone(options))?);
+        }
+        columns.push(ProjectionExpr::new(expr, at.to_string()));
+        row_bytes += bytes;
+    }
+    let Some(keys) = LexOrdering::new(sort.expr().iter().take(columns.len()).cloned()) else { return Ok(None) };
+    let count = (SAMPLE_BYTES_MAX / row_bytes / partitions(sort.input())).clamp(1, SAMPLED_ROWS_MAX);
+    let first_rows = |leaf: Arc<dyn ExecutionPlan>| Arc::new(LocalLimitExec::new(leaf, count)) as _;
+    let sample = ProjectionExec::try_new(columns, with_leaf(sort.input(), &first_rows)?)?;
+    Ok(Some((keys, Arc::new(sample))))
+}
+
+/// Returns the most bytes that a sampled value of this type takes, if there is a bound.
+fn sampled_bytes(data_type: &DataType) -> Option<usize> {
+    match data_type {
+        DataType::Boolean | DataType::Null => Some(1),
+        DataType::FixedSizeBinary(width) => Some(width.unsigned_abs().max(1) as usize),
+        text if text.is_string() => Some(VIEW_BYTES + 4 * SAMPLED_CHARS_MAX),
+        other => other.primitive_width(),
+    }
 }
 
 fn with_leaf(
@@ -139,9 +172,14 @@ fn with_leaf(
 }
 
 /// Chooses keys that split the sample evenly into `ranges` parts.
-fn split_points(sort: &SortExec, sampled: &RecordBatch, ranges: usize) -> DfResult<Vec<SplitPoint>> {
+fn split_points(
+    sort: &SortExec,
+    keys: &LexOrdering,
+    sampled: &RecordBatch,
+    ranges: usize,
+) -> DfResult<Vec<SplitPoint>> {
     let (mut fields, mut columns) = (Vec::new(), Vec::new());
-    for (key, column) in sort.expr().iter().zip(sampled.columns()) {
+    for (key, column) in keys.iter().zip(sampled.columns()) {
         // The sample arrives as an answer, whose types are plainer than the plan's.
         let data_type = key.expr.data_type(&sort.input().schema())?;
         columns.push(cast(column, &data_type)?);

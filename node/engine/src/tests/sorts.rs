@@ -156,3 +156,24 @@ async fn so_many_first_rows_that_they_may_not_fit_are_sorted_with_the_others() {
         assert_eq!(text.contains("LocalLimitExec: fetch=5000000"), spills, "{text}");
     }
 }
+
+/// The sample held whole keys, and outgrew what a job may return to the planner.
+#[tokio::test]
+async fn long_texts_are_split_by_their_beginnings() {
+    const LINES: i64 = 400;
+    let mesh = Mesh::new(2);
+    let line = |at: i64| {
+        let key = at * 7_919 % LINES;
+        format!("{key},é{:02}{}{key:03}\n", key / 10, "x".repeat(5_000))
+    };
+    mesh.put("b/t.csv", format!("id,line\n{}", (0..LINES).map(line).collect::<String>()));
+    let answer = mesh.sql("SELECT id FROM 'b/t.csv' ORDER BY line").await.unwrap();
+    assert_eq!(ids(&answer), (0..LINES).collect::<Vec<_>>());
+    assert!(last_tasks(&answer) > 8);
+    let split_bytes = answer.plan.stages[0].fragment.len() / last_tasks(&answer) as usize;
+    assert!(split_bytes < 2_000, "{split_bytes}");
+
+    let answer = mesh.sql("SELECT id FROM 'b/t.csv' ORDER BY id / 7 DESC, [line] DESC").await.unwrap();
+    assert_eq!(ids(&answer), (0..LINES).rev().collect::<Vec<_>>());
+    assert!(last_tasks(&answer) > 8, "a list is not sampled, the key before it is");
+}
