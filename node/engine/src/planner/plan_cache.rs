@@ -2,10 +2,12 @@
 
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::expr::{Expr, ScalarFunction};
 use datafusion::logical_expr::{LogicalPlan, Volatility};
 use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+use shoal_tables::table::MeshTable;
 use shoal_types::{ChunkId, FragmentId, JobPlan, Result, StagePlan, wire};
 
 use super::PreparedQuery;
@@ -56,10 +58,15 @@ impl PlanCache {
     }
 }
 
-/// Whether a plan calls only immutable functions, unlike `now()` and `random()`.
+/// Whether a plan calls only immutable functions, unlike `now()` and `random()`, and reads only files.
+///
+/// The arguments of a table function are folded before there is a plan, so any of them may have been `now()`.
 pub(super) fn is_time_independent(plan: &LogicalPlan) -> DfResult<bool> {
     let mut timeless = true;
     plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node {
+            timeless &= source_as_provider(&scan.source).is_ok_and(|table| table.is::<MeshTable>());
+        }
         node.apply_expressions(|expr| {
             expr.apply(|expr| match expr {
                 Expr::ScalarFunction(ScalarFunction { func, .. })
