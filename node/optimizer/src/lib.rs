@@ -15,7 +15,7 @@
 //! | `functions` | adds and replaces SQL functions; see [`register`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
-//! | [`volatile`] | seeds `random()` and `uuid()`, so that a retried task gives the same rows |
+//! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
 
 mod analyzer;
 mod functions;

@@ -1,16 +1,26 @@
 //! Seeds `random()` and `uuid()`, so that a retried task produces the same rows.
+//!
+//! A value that a query uses twice is drawn once; see [`draw_once`].
 
+mod hoist_calls;
+mod materialize_copies;
+
+use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::array::{ArrayRef, Float64Array, StringArray};
 use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
-use shoal_types::{TaskId, wire};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, LogicalPlan, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use shoal_arrow::error::external;
+use shoal_types::{Error, TaskId, wire};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128_with_seed};
 
 /// The seed during planning, when no values are drawn.
@@ -31,6 +41,23 @@ pub fn register(state: &mut SessionState, seed: u64) {
             let _ = state.register_udf(function);
         }
     }
+    let _ = state.register_udf(hoist_calls::drawn_once());
+}
+
+/// Applies `analyze` to a plan, and makes sure that each call draws one value for a row, however often it is used.
+pub fn draw_once(
+    plan: LogicalPlan,
+    analyze: impl FnOnce(LogicalPlan) -> DfResult<LogicalPlan>,
+) -> DfResult<LogicalPlan> {
+    let mut draws = false;
+    plan.apply_with_subqueries(|node| {
+        draws |= !seeds_of(node)?.is_empty();
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    if !draws {
+        return analyze(plan);
+    }
+    materialize_copies::materialize_copies(analyze(hoist_calls::hoist_calls(plan)?)?)
 }
 
 /// Whether a function needs a seed at run time.
@@ -43,14 +70,34 @@ pub fn function(name: &str, seed: u64) -> Option<Arc<ScalarUDF>> {
     let name = NAMES.into_iter().find(|known| *known == name)?;
     // Each function in a query gets its own sequence.
     let seed = xxh3_64_with_seed(name.as_bytes(), seed);
-    let signature = Signature::nullary(Volatility::Volatile);
-    Some(Arc::new(ScalarUDF::from(SeededFunction {
-        name,
-        seed,
-        drawn: AtomicU64::new(0),
-        aliases: ["rand".to_owned()],
-        signature,
-    })))
+    Some(Arc::new(ScalarUDF::from(SeededFunction::new(name, seed))))
+}
+
+/// Returns the function of a call of `random()` or `uuid()`.
+fn seeded_call(expr: &Expr) -> Option<&SeededFunction> {
+    match expr {
+        Expr::ScalarFunction(call) if call.args.is_empty() => call.func.inner().downcast_ref(),
+        _ => None,
+    }
+}
+
+/// Returns the seeds of the calls in a node's own expressions.
+fn seeds_of(node: &LogicalPlan) -> DfResult<BTreeSet<u64>> {
+    let mut seeds = BTreeSet::new();
+    node.apply_expressions(|expr| {
+        expr.apply(|expr| {
+            seeds.extend(seeded_call(expr).map(|function| function.seed));
+            Ok(TreeNodeRecursion::Continue)
+        })
+    })?;
+    Ok(seeds)
+}
+
+fn drawn_twice_error() -> DataFusionError {
+    external(Error::invalid(
+        "a value of random() or uuid() is used twice, and would be drawn anew for each use",
+        "draw it at the start of the query: WITH drawn AS (SELECT *, random() AS r FROM t) SELECT …",
+    ))
 }
 
 /// A function without arguments whose n-th value depends only on the seed and n.
@@ -61,6 +108,18 @@ struct SeededFunction {
     drawn: AtomicU64,
     aliases: [String; 1],
     signature: Signature,
+}
+
+impl SeededFunction {
+    fn new(name: &'static str, seed: u64) -> Self {
+        let signature = Signature::nullary(Volatility::Volatile);
+        Self { name, seed, drawn: AtomicU64::new(0), aliases: ["rand".to_owned()], signature }
+    }
+
+    /// Returns a function with its own sequence, for the call with this number.
+    fn for_call(&self, number: u64) -> ScalarUDF {
+        ScalarUDF::from(Self::new(self.name, xxh3_64_with_seed(&number.to_le_bytes(), self.seed)))
+    }
 }
 
 impl PartialEq for SeededFunction {

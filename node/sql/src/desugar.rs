@@ -10,6 +10,7 @@ mod pivot;
 mod time_formats;
 mod timestamps;
 mod tuple_in;
+mod volatile_calls;
 mod window_macros;
 
 use datafusion::sql::parser::Statement;
@@ -23,6 +24,7 @@ pub fn desugar(statement: &mut Statement) -> Result<()> {
     function_macros::desugar(statement)?;
     clauses::desugar(statement)?;
     at_time_zone::desugar(statement);
+    volatile_calls::desugar(statement)?;
     duplicate_aggregates::desugar(statement);
     Ok(())
 }

@@ -11,7 +11,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
-use shoal_optimizer::analyze;
+use shoal_optimizer::{analyze, volatile};
 use shoal_sql::{
     ColumnsByTable, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names, desugar,
     inline_views, parse_table_statement, parse_with, table_refs,
@@ -111,7 +111,7 @@ impl ParsedQuery for SqlQuery {
         let columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
         bind_names(&mut statement, &columns).map_err(external)?;
-        analyze(session.statement_to_plan(statement).await?)
+        volatile::draw_once(session.statement_to_plan(statement).await?, analyze)
     }
 }
 
