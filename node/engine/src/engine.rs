@@ -27,7 +27,7 @@ use tokio::task::JoinHandle;
 
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
-use crate::planner::{Fragment, PlanCache, Planner, Sessions, check_reading};
+use crate::planner::{Fragment, PlanCache, Planner, Sessions, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::plan_statement;
 use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
@@ -158,7 +158,7 @@ impl Engine {
         Ok(stream::poll_fn(move |cx| arrived.poll_recv(cx)).boxed())
     }
 
-    /// Runs `work` on the engine's threads. Dropping the returned future aborts it.
+    /// Runs `work` on the engine's threads. Dropping the returned future aborts it, at an await or an optimizer rule.
     fn spawn<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T>> + Send + 'static,
@@ -167,8 +167,11 @@ impl Engine {
             let error = Error::NotReady { peer: self.peer, why: "the engine stops".into() };
             return futures::future::ready(Err(error)).boxed();
         };
-        let mut running = AbortOnDrop(threads.tasks.spawn(work));
+        let cancellation = Cancellation::default();
+        let dropped = cancellation.cancel_on_drop();
+        let mut running = AbortOnDrop(threads.tasks.spawn(cancellable(cancellation, work)));
         async move {
+            let _dropped = dropped;
             match (&mut running.0).await {
                 Ok(result) => result,
                 Err(error) if error.is_panic() => Err(Error::bug(format!("the engine panicked: {error}"))),

@@ -11,14 +11,17 @@
 //! ```
 
 mod assign_partitions;
+mod cancellable_rules;
 mod codec;
 mod constant_job;
 mod cut_into_stages;
 pub(crate) mod delta_table;
 mod distributable;
+mod equivalences;
 mod fragment;
 mod infer_missing_columns;
 mod logical_plan;
+mod materialized_ctes;
 mod physical_rules;
 mod plan_cache;
 mod prepared_query;
@@ -46,6 +49,7 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::SchemaCorrections;
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
+pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled};
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
@@ -177,6 +181,7 @@ impl Planner {
     ) -> Result<Planned, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (state, store, logical) = self.logical_plan(query, source, None).await?;
+        check_cancelled()?;
         let snapshots = query.snapshots().cloned().collect();
         let (planning, title) = (Arc::clone(planning), title_of(query.parsed.text()));
         let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
@@ -205,6 +210,9 @@ impl PlanningContext<'_> {
             let why = "a window function leaves out some rows, which the encoding of a plan does not say";
             return Err(Fallback::SingleTask(why.into()));
         }
+        if materialized_ctes::is_read_by_scalar_subquery(&logical).map_err(planning_error)? {
+            return Err(Fallback::SingleTask("a scalar subquery reads a CTE that is computed once".into()));
+        }
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
         Ok(physical_rules::coalesce_probe_side(plan)
@@ -219,6 +227,7 @@ impl PlanningContext<'_> {
         let last = drafts.len() - 1;
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
+            check_cancelled()?;
             let draft = distinct.redirect_inputs(draft)?;
             if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
                 displays.push(draft.display());

@@ -22,6 +22,7 @@ use shoal_optimizer::{JoinOrder, volatile};
 use shoal_tables::snapshot::STORE_URL;
 
 use crate::config::EngineConfig;
+use crate::planner::CancellableRule;
 use crate::task::TaskMemory;
 use crate::writer::assign_function;
 
@@ -122,9 +123,9 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
         .with_runtime_env(env)
         .with_default_features()
         .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))
-        .with_optimizer_rules(logical_rules)
         .with_query_planner(Arc::new(shoal_optimizer::CompareFloats))
-        .with_physical_optimizer_rules(rules)
+        .with_optimizer_rules(logical_rules.into_iter().map(CancellableRule::logical).collect())
+        .with_physical_optimizer_rules(rules.into_iter().map(CancellableRule::physical).collect())
         .build();
     volatile::register(&mut state, volatile::UNSEEDED);
     register_functions(&mut state);

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use arrow::compute::SortOptions;
 use arrow::datatypes::Schema;
 use bytes::Bytes;
 use datafusion::common::{Result as DfResult, Statistics, internal_datafusion_err, internal_err};
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::ScalarUDF;
-use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, PhysicalSortExpr};
+use datafusion::physical_expr::{Partitioning, PhysicalExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
@@ -32,7 +31,7 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, wire};
 
-use super::cut_into_stages::orderings;
+use super::equivalences::{EncodedEquivalences, EncodedOrdering};
 use crate::writer::{WriteExec, WriteStep};
 
 /// Encodes Shoal's nodes, and binds decoded ones to a task's store, inputs and seed.
@@ -145,15 +144,8 @@ struct Read {
     partitions: u32,
     /// The keys of the hash partitioning, if there is one.
     hash: Option<Vec<Vec<u8>>>,
-    orderings: Vec<Vec<Sort>>,
-    merge: Option<Vec<Sort>>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Sort {
-    expr: Vec<u8>,
-    descending: bool,
-    nulls_first: bool,
+    equivalences: EncodedEquivalences,
+    merge: Option<EncodedOrdering>,
 }
 
 impl PhysicalExtensionCodec for ShoalCodec {
@@ -254,13 +246,6 @@ impl ShoalCodec {
         let expr = |expr: &Arc<dyn PhysicalExpr>| -> DfResult<Vec<u8>> {
             Ok(proto.physical_expr_to_proto(expr, self)?.encode_to_vec())
         };
-        let sorts = |ordering: &LexOrdering| -> DfResult<Vec<Sort>> {
-            let sort = |sort: &PhysicalSortExpr| -> DfResult<Sort> {
-                let SortOptions { descending, nulls_first } = sort.options;
-                Ok(Sort { expr: expr(&sort.expr)?, descending, nulls_first })
-            };
-            ordering.iter().map(sort).collect()
-        };
         let hash = match read.properties.output_partitioning() {
             Partitioning::Hash(exprs, _) => Some(exprs.iter().map(expr).collect::<DfResult<_>>()?),
             _ => None,
@@ -275,10 +260,10 @@ impl ShoalCodec {
             schema: encode_schema(&read.schema())?,
             partitions: read.partitions() as u32,
             hash,
-            orderings: orderings(&read.properties).iter().map(sorts).collect::<DfResult<_>>()?,
+            equivalences: EncodedEquivalences::encode(&read.properties.eq_properties, &expr)?,
             merge: match &read.gather {
                 Gather::InOrder => None,
-                Gather::Merge(ordering) => Some(sorts(ordering)?),
+                Gather::Merge(ordering) => Some(EncodedOrdering::encode(ordering, &expr)?),
             },
         })
     }
@@ -295,14 +280,6 @@ impl ShoalCodec {
             let node = protobuf::PhysicalExprNode::decode(bytes).map_err(decode_error)?;
             proto.proto_to_physical_expr(&node, &schema, &decode)
         };
-        let ordering = |sorts: &Vec<Sort>| -> DfResult<LexOrdering> {
-            let sort = |sort: &Sort| -> DfResult<PhysicalSortExpr> {
-                let options = SortOptions { descending: sort.descending, nulls_first: sort.nulls_first };
-                Ok(PhysicalSortExpr::new(expr(&sort.expr)?, options))
-            };
-            let sorts = sorts.iter().map(sort).collect::<DfResult<Vec<_>>>()?;
-            LexOrdering::new(sorts).ok_or_else(|| internal_datafusion_err!("an ordering by nothing"))
-        };
         let partitions = read.partitions as usize;
         let partitioning = match &read.hash {
             Some(exprs) => {
@@ -311,9 +288,9 @@ impl ShoalCodec {
             }
             None => Partitioning::UnknownPartitioning(partitions),
         };
-        let orderings = read.orderings.iter().map(ordering).collect::<DfResult<_>>()?;
+        let equivalences = read.equivalences.decode(Arc::clone(&schema), &expr)?;
         let gather = match &read.merge {
-            Some(sorts) => Gather::Merge(ordering(sorts)?),
+            Some(ordering) => Gather::Merge(ordering.decode(&expr)?),
             None => Gather::InOrder,
         };
         Ok(Arc::new(ExchangeReadExec {
@@ -324,7 +301,7 @@ impl ShoalCodec {
             share: read.share.map(|share| share as usize),
             gather,
             fetch: read.fetch.map(|fetch| usize::try_from(fetch).unwrap_or(usize::MAX)),
-            properties: ExchangeReadExec::properties_of(Arc::clone(&schema), partitioning, orderings),
+            properties: ExchangeReadExec::properties_of(equivalences, partitioning),
             inputs: self.inputs.clone(),
         }))
     }

@@ -8,13 +8,15 @@
 //!       scan                                    scan
 //! ```
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::DataFusionError;
-use datafusion::physical_expr::{Distribution, LexOrdering, Partitioning};
+use datafusion::physical_expr::{Distribution, Partitioning};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::limit::LocalLimitExec;
+use datafusion::physical_plan::materialized_cte::{MaterializedCteExec, MaterializedCteScanExec};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProperties};
@@ -24,6 +26,7 @@ use shoal_types::{StageId, StageInput};
 use super::assign_partitions::{self, AssignedStage};
 use super::distributable;
 use super::fragment::JoinKeys;
+use super::materialized_ctes::CteBody;
 use super::semi_join_reduction::SemiJoinReduction;
 
 /// A task merges at most this many producers, since it holds some rows of each in memory.
@@ -65,7 +68,7 @@ impl StageDraft {
 /// The answer is the last stage's partitions, concatenated. Individually sorted partitions are merged first, unless
 /// `is_in_order` says that they already follow each other.
 pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
-    let mut cutter = StageCutter { drafts: Vec::new() };
+    let mut cutter = StageCutter { drafts: Vec::new(), ctes: BTreeMap::new() };
     let mut root = cutter.cut(&plan)?;
     if partitions(&root) > 1
         && !is_in_order
@@ -80,11 +83,19 @@ pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<
 
 struct StageCutter {
     drafts: Vec<StageDraft>,
+    ctes: BTreeMap<u64, CteBody>,
 }
 
 impl StageCutter {
     /// Cuts off the stages below `plan`, and returns the part that stays in the consumer's stage.
     fn cut(&mut self, plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
+        if let (Some(cte), [body, query]) = (plan.downcast_ref::<MaterializedCteExec>(), &plan.children()[..]) {
+            self.ctes.insert(cte.buffer().id(), CteBody::Uncut(Arc::clone(body)));
+            return self.cut(query);
+        }
+        if let Some(scan) = plan.downcast_ref::<MaterializedCteScanExec>() {
+            return self.read_cte(scan.id(), plan);
+        }
         let children = match SemiJoinReduction::of(plan) {
             Some(reduction) => self.cut_reduced(&reduction)?,
             None => plan.children().into_iter().map(|child| self.cut(child)).collect::<Result<_, _>>()?,
@@ -108,6 +119,21 @@ impl StageCutter {
         let node = self.cut_build_sides(node)?;
         distributable::check(node.as_ref())?;
         Ok(node)
+    }
+
+    /// Returns a reader in the place of a CTE's scan. Its partitions divide the outputs of the CTE's stage among them.
+    fn read_cte(&mut self, id: u64, scan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
+        let (producer, count) = match self.ctes.get(&id).cloned().ok_or("a CTE that is read outside of its query")? {
+            CteBody::Stage { producer, partitions } => (producer, partitions),
+            CteBody::Uncut(body) => {
+                let body = self.cut(&body)?;
+                let count = partitions(&body);
+                (self.finish(body, None)?, count)
+            }
+        };
+        self.ctes.insert(id, CteBody::Stage { producer, partitions: count });
+        let all = reader(producer, Gather::InOrder, None, Arc::clone(scan.properties()));
+        Ok(Arc::new(ExchangeReadExec { share: Some(count.div_ceil(partitions(scan))), ..all }))
     }
 
     /// Cuts both sides of a semi-join reduction, and returns their readers.
@@ -260,9 +286,4 @@ fn reader(
 
 fn error_text(error: DataFusionError) -> String {
     error.strip_backtrace()
-}
-
-/// Returns the orderings that a plan's rows are known to have.
-pub(super) fn orderings(properties: &PlanProperties) -> Vec<LexOrdering> {
-    properties.eq_properties.oeq_class().iter().cloned().collect()
 }

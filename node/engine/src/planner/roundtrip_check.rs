@@ -5,6 +5,7 @@ use std::sync::Arc;
 use datafusion::physical_expr::expressions::{CastExpr, Column};
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, displayable};
 
 /// Describes the first difference between two plans, if there is one.
@@ -40,8 +41,17 @@ fn describe(plan: &Arc<dyn ExecutionPlan>, depth: usize, lines: &mut Vec<(usize,
     {
         line.truncate(at);
     }
+    if lacks_partition_order(plan) {
+        line.push_str(", over rows that are not known to be sorted");
+    }
     lines.push((depth, line));
     plan.children().into_iter().for_each(|child| describe(child, depth + 1, lines));
+}
+
+/// Whether a window would fail, because it does not know that the rows of each of its partitions are adjacent.
+fn lacks_partition_order(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let bounded = plan.downcast_ref().map(BoundedWindowAggExec::partition_by_sort_keys);
+    bounded.or_else(|| plan.downcast_ref().map(WindowAggExec::partition_by_sort_keys)).is_some_and(|keys| keys.is_err())
 }
 
 /// Whether a projection only marks columns as nullable. A union puts one above its inputs, and decoding the union
@@ -61,8 +71,8 @@ fn gives_its_input(projection: &ProjectionExec) -> bool {
     projection.expr().len() == input.fields().len() && projection.expr().iter().enumerate().all(same)
 }
 
-/// Whether an aggregate has constant keys, and so relies on the order of its other keys alone. Exchange readers do
-/// not know of constants, and need not.
+/// Whether an aggregate has constant keys, and so relies on the order of its other keys alone. A decoded scan may not
+/// know of constants, and need not.
 fn has_constant_keys(aggregate: &AggregateExec) -> bool {
     let known = aggregate.input().equivalence_properties();
     aggregate.group_expr().input_exprs().iter().any(|key| known.is_expr_constant(key).is_some())

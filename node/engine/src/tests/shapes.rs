@@ -143,6 +143,30 @@ async fn equal_stages_run_once_unless_they_draw_random_values() {
 }
 
 #[tokio::test]
+async fn a_cte_with_random_values_is_one_stage_that_all_uses_read() {
+    let shapes = shapes().await;
+    let query = "WITH z AS (SELECT id, random() < 0.5 AS train FROM l) SELECT count(*) AS n, count(DISTINCT id) AS ids \
+                 FROM (SELECT id FROM z WHERE train UNION ALL SELECT id FROM z WHERE NOT train)";
+    let answer = shapes.meshes[0].sql(query).await.unwrap();
+    assert!(answer.text().contains(&format!("| {ROWS} | {ROWS} |")), "{}", answer.text());
+    let scans: Vec<_> = answer.plan.stages.iter().filter(|stage| !stage.chunks[0].is_empty()).collect();
+    assert!(matches!(scans[..], [scan] if scan.partitions > 1), "{:?}", answer.plan);
+}
+
+#[tokio::test]
+async fn a_stage_knows_the_constants_and_equal_columns_of_its_input() {
+    let queries = [
+        "SELECT id, row_number() OVER (PARTITION BY k ORDER BY id) FROM l WHERE k = 5",
+        "SELECT id, count(*) OVER (PARTITION BY k, s) FROM l WHERE k = 5",
+        "SELECT id, sum(id) OVER (PARTITION BY k % 7 ORDER BY id) FROM l WHERE k % 7 = 5",
+        "SELECT id, count(*) OVER (PARTITION BY c) FROM (SELECT id, 'one' AS c FROM l)",
+        "SELECT y, rank() OVER (PARTITION BY l.k ORDER BY y), count(*) OVER (PARTITION BY r.k) FROM l JOIN r ON l.k = r.k",
+        "SELECT k, n, rank() OVER (PARTITION BY k, n) FROM (SELECT k, count(*) AS n FROM l GROUP BY k ORDER BY k LIMIT 9)",
+    ];
+    shapes().await.check_cut(&queries).await;
+}
+
+#[tokio::test]
 async fn only_groups_that_are_asked_for_are_computed() {
     let shapes = shapes().await;
     let many = "(SELECT l.* FROM l, (VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10)) v(i)) w";
@@ -189,7 +213,12 @@ async fn a_plan_is_kept_until_its_tables_change() {
     let (changed, _) = fragments("SELECT sum(x) AS n FROM 't/*' WHERE x < (SELECT 10 * max(x) FROM 't/*')").await;
     assert!(changed.contains("| 43 "), "{changed}");
 
-    for sql in ["SELECT now() AS t", "SELECT t.x FROM 't/*' t WHERE now() > timestamp '2020-01-01'"] {
+    for sql in [
+        "SELECT now() AS t",
+        "SELECT t.x FROM 't/*' t WHERE now() > timestamp '2020-01-01'",
+        "SELECT * FROM generate_series(now(), now(), INTERVAL '1 day')",
+        "SELECT (SELECT max(value) FROM range(current_date, current_date + 2, INTERVAL '1 day')) AS t",
+    ] {
         let (_, one) = fragments(sql).await;
         let (_, other) = fragments(sql).await;
         assert_ne!(one[0].as_ptr(), other[0].as_ptr(), "planned anew: {sql}");

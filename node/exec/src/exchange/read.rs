@@ -3,7 +3,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::datatypes::SchemaRef;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::execution::memory_pool::MemoryConsumer;
@@ -18,7 +17,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, ReplaceChildrenOptions,
 };
 
-use shoal_types::StageId;
+use shoal_types::{InputPin, StageId};
 
 use super::inputs::TaskInputs;
 
@@ -35,7 +34,7 @@ pub struct ExchangeReadExec {
     /// The bucket of the first partition. It is above 0 in a later branch of a union.
     pub offset: usize,
     pub broadcast: bool,
-    /// Set where several tasks share a large merge. Partition `p` then reads bucket 0 of `share` producers, starting
+    /// Set where tasks divide the producers among them. Partition `p` then reads bucket 0 of `share` producers, starting
     /// at producer `p * share`.
     pub share: Option<usize>,
     pub gather: Gather,
@@ -57,17 +56,18 @@ pub enum Gather {
 
 impl ExchangeReadExec {
     /// Builds the plan properties of a reader.
-    pub fn properties_of(
-        schema: SchemaRef,
-        partitioning: Partitioning,
-        orderings: Vec<LexOrdering>,
-    ) -> Arc<PlanProperties> {
-        let equivalences = EquivalenceProperties::new_with_orderings(schema, orderings);
+    pub fn properties_of(equivalences: EquivalenceProperties, partitioning: Partitioning) -> Arc<PlanProperties> {
         Arc::new(PlanProperties::new(equivalences, partitioning, EmissionType::Incremental, Boundedness::Bounded))
     }
 
     pub fn partitions(&self) -> usize {
         self.properties.output_partitioning().partition_count()
+    }
+
+    /// Returns the outputs that a partition reads.
+    fn producers<'a>(&self, inputs: &'a TaskInputs, partition: usize) -> DfResult<&'a [InputPin]> {
+        let all = inputs.producers(self.input)?;
+        Ok(self.share.map_or(all, |share| all.chunks(share).nth(partition).unwrap_or_default()))
     }
 
     fn merge(
@@ -79,10 +79,7 @@ impl ExchangeReadExec {
         context: &TaskContext,
     ) -> DfResult<SendableRecordBatchStream> {
         let schema = self.schema();
-        let producers = match self.share {
-            Some(share) => inputs.producers(self.input)?.chunks(share).nth(partition).unwrap_or_default(),
-            None => inputs.producers(self.input)?,
-        };
+        let producers = self.producers(inputs, partition)?;
         let mut streams: Vec<_> = producers.iter().map(|pin| inputs.one(*pin, bucket, &schema)).collect();
         if streams.len() == 1 {
             return Ok(limit_stream(streams.swap_remove(0), self.fetch, partition));
@@ -176,7 +173,7 @@ impl ExecutionPlan for ExchangeReadExec {
             Gather::Merge(ordering) => self.merge(ordering, inputs, partition, bucket, &context),
             Gather::InOrder => {
                 let schema = self.schema();
-                let batches = inputs.in_order(inputs.producers(self.input)?, bucket, &schema);
+                let batches = inputs.in_order(self.producers(inputs, partition)?, bucket, &schema);
                 let batches: SendableRecordBatchStream = Box::pin(RecordBatchStreamAdapter::new(schema, batches));
                 Ok(limit_stream(batches, self.fetch, partition))
             }

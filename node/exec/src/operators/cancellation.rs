@@ -38,6 +38,10 @@ impl Cancellation {
     pub fn cancel_on_drop(&self) -> CancelOnDrop {
         CancelOnDrop(self.clone())
     }
+
+    pub fn is_cancelled(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 #[derive(Debug)]
@@ -114,7 +118,7 @@ impl PhysicalExpr for CancellableExpr {
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> DfResult<ColumnarValue> {
-        if self.cancellation.0.load(Ordering::Relaxed) {
+        if self.cancellation.is_cancelled() {
             return Err(external(Error::Cancelled));
         }
         self.expr.evaluate(batch)
