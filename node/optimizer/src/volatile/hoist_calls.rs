@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The SQL front end marks the calls behind an alias with `drawn_once`. The operands of `BETWEEN` and `IN (SELECT …)`
-//! and the keys of windows need no mark: DataFusion always evaluates them several times.
+//! and the keys of windows and sorts need no mark: they are always evaluated several times.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,29 +39,35 @@ struct Hoister {
     calls: u64,
     /// The marks whose value is drawn somewhere.
     marks: BTreeSet<i64>,
-    /// The input of the visited node, if it can take more columns without showing them to the query.
+    /// The input of the visited node, if it can take more columns.
     input: Option<LogicalPlan>,
 }
 
 impl Hoister {
     fn rewrite_node(&mut self, node: LogicalPlan) -> DfResult<LogicalPlan> {
-        let is_window = matches!(node, LogicalPlan::Window(_));
-        let may_hoist = is_window
-            || matches!(node, LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Aggregate(_));
+        let has_keys = matches!(node, LogicalPlan::Window(_) | LogicalPlan::Sort(_));
+        let may_hoist =
+            has_keys || matches!(node, LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Aggregate(_));
         self.input = node.inputs().first().filter(|_| may_hoist).map(|input| LogicalPlan::clone(input));
-        let mut rewrite = |expr: Expr| expr.transform_up(|expr| self.rewrite_expr(expr, is_window));
+        let mut rewrite = |expr: Expr| expr.transform_up(|expr| self.rewrite_expr(expr, has_keys));
         if !may_hoist {
             return node.map_expressions(rewrite).data();
         }
         let exprs = node.expressions().into_iter().map(|expr| rewrite(expr).data()).collect::<DfResult<_>>()?;
-        node.with_new_exprs(exprs, self.input.take().into_iter().collect())
+        let hoisted = node.with_new_exprs(exprs, self.input.take().into_iter().collect())?;
+        // No select list above a sort hides the new columns.
+        if matches!(node, LogicalPlan::Sort(_)) && hoisted.schema().fields().len() > node.schema().fields().len() {
+            let shown = node.schema().columns().into_iter().map(Expr::Column).collect();
+            return Projection::try_new(shown, Arc::new(hoisted)).map(LogicalPlan::Projection);
+        }
+        Ok(hoisted)
     }
 
-    fn rewrite_expr(&mut self, mut expr: Expr, is_window: bool) -> DfResult<Transformed<Expr>> {
+    fn rewrite_expr(&mut self, mut expr: Expr, has_keys: bool) -> DfResult<Transformed<Expr>> {
         if let Some(function) = seeded_call(&expr) {
             self.calls += 1;
             let call = function.for_call(self.calls).call(Vec::new());
-            return if is_window { self.hoist_all(call) } else { Ok(Transformed::yes(call)) };
+            return if has_keys { self.hoist_all(call) } else { Ok(Transformed::yes(call)) };
         }
         let operand = match &mut expr {
             Expr::ScalarFunction(call) if call.func.inner().is::<DrawnOnce>() => {
