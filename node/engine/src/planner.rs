@@ -21,7 +21,6 @@ mod equivalences;
 mod fragment;
 mod infer_missing_columns;
 mod logical_plan;
-mod materialized_ctes;
 mod physical_rules;
 mod plan_cache;
 mod prepared_query;
@@ -209,9 +208,6 @@ impl PlanningContext<'_> {
         if distributable::has_filtered_windows(&logical).map_err(planning_error)? {
             let why = "a window function leaves out some rows, which the encoding of a plan does not say";
             return Err(Fallback::SingleTask(why.into()));
-        }
-        if materialized_ctes::is_read_by_scalar_subquery(&logical).map_err(planning_error)? {
-            return Err(Fallback::SingleTask("a scalar subquery reads a CTE that is computed once".into()));
         }
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;

@@ -3,16 +3,14 @@
 //! A value that a query uses twice is drawn once; see [`draw_once`].
 
 mod hoist_calls;
-mod materialize_copies;
 
-use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::array::{ArrayRef, Float64Array, StringArray};
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
@@ -44,20 +42,16 @@ pub fn register(state: &mut SessionState, seed: u64) {
     let _ = state.register_udf(hoist_calls::drawn_once());
 }
 
-/// Applies `analyze` to a plan, and makes sure that each call draws one value for a row, however often it is used.
-pub fn draw_once(
-    plan: LogicalPlan,
-    analyze: impl FnOnce(LogicalPlan) -> DfResult<LogicalPlan>,
-) -> DfResult<LogicalPlan> {
+/// Makes each call in a plan draw one value for a row, however often that value is used.
+pub fn draw_once(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let mut draws = false;
     plan.apply_with_subqueries(|node| {
-        draws |= !seeds_of(node)?.is_empty();
-        Ok(TreeNodeRecursion::Continue)
+        node.apply_expressions(|expr| {
+            draws |= expr.is_volatile();
+            Ok(TreeNodeRecursion::Continue)
+        })
     })?;
-    if !draws {
-        return analyze(plan);
-    }
-    materialize_copies::materialize_copies(analyze(hoist_calls::hoist_calls(plan)?)?)
+    if draws { hoist_calls::hoist_calls(plan) } else { Ok(plan) }
 }
 
 /// Whether a function needs a seed at run time.
@@ -79,18 +73,6 @@ fn seeded_call(expr: &Expr) -> Option<&SeededFunction> {
         Expr::ScalarFunction(call) if call.args.is_empty() => call.func.inner().downcast_ref(),
         _ => None,
     }
-}
-
-/// Returns the seeds of the calls in a node's own expressions.
-fn seeds_of(node: &LogicalPlan) -> DfResult<BTreeSet<u64>> {
-    let mut seeds = BTreeSet::new();
-    node.apply_expressions(|expr| {
-        expr.apply(|expr| {
-            seeds.extend(seeded_call(expr).map(|function| function.seed));
-            Ok(TreeNodeRecursion::Continue)
-        })
-    })?;
-    Ok(seeds)
 }
 
 fn drawn_twice_error() -> DataFusionError {

@@ -111,7 +111,7 @@ impl ParsedQuery for SqlQuery {
         let columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
         bind_names(&mut statement, &columns).map_err(external)?;
-        volatile::draw_once(session.statement_to_plan(statement).await?, analyze)
+        analyze(volatile::draw_once(session.statement_to_plan(statement).await?)?)
     }
 }
 

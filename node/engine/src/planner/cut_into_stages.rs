@@ -26,7 +26,6 @@ use shoal_types::{StageId, StageInput};
 use super::assign_partitions::{self, AssignedStage};
 use super::distributable;
 use super::fragment::JoinKeys;
-use super::materialized_ctes::CteBody;
 use super::semi_join_reduction::SemiJoinReduction;
 
 /// A task merges at most this many producers, since it holds some rows of each in memory.
@@ -84,6 +83,13 @@ pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<
 struct StageCutter {
     drafts: Vec<StageDraft>,
     ctes: BTreeMap<u64, CteBody>,
+}
+
+/// The body of a materialized CTE. It becomes a stage at its first use, so an unused one never runs.
+#[derive(Clone)]
+enum CteBody {
+    Uncut(Arc<dyn ExecutionPlan>),
+    Stage { producer: StageId, partitions: usize },
 }
 
 impl StageCutter {

@@ -80,7 +80,7 @@ fn ignores_order(call: &Expr, input: &DFSchema) -> bool {
     }
 }
 
-/// Rows that are computed once and read several times. The query then runs in one task.
+/// Rows that are computed once and read several times.
 pub(super) struct SharedRows {
     id: MaterializedCteId,
     rows: Arc<LogicalPlan>,
