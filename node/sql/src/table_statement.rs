@@ -3,6 +3,7 @@
 //! Their rows come from ordinary queries, which this module builds as trees. The engine plans
 //! those like any other, and puts a writer on top.
 
+mod columns;
 mod definitions;
 mod new_values;
 mod parser;
@@ -15,10 +16,11 @@ mod tree;
 use std::collections::BTreeMap;
 
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{self, ColumnDef, Query};
+use datafusion::sql::sqlparser::ast::{self, Query};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
+pub use self::columns::Columns;
 pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
 pub use self::row_change::RowChange;
@@ -133,14 +135,6 @@ pub struct CopyTo {
     /// Each option in lowercase, with its values.
     pub options: BTreeMap<String, Vec<String>>,
     query: Box<Query>,
-}
-
-/// Declared columns. [`QueryPart::Columns`] gives their names and types.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Columns {
-    pub is_nullable: Vec<bool>,
-    pub comments: Vec<Option<String>>,
-    definitions: Vec<ColumnDef>,
 }
 
 /// One of the queries that a statement runs. The same statement and part give the same query on every peer.

@@ -3,18 +3,15 @@
 use std::collections::BTreeMap;
 
 use datafusion::sql::sqlparser::ast::{
-    ColumnDef, ColumnOption, Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, Query,
-    TableAlias, TableAliasColumnDef,
+    FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, TableAlias, TableAliasColumnDef,
 };
-use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
+use datafusion::sql::sqlparser::parser::IsOptional;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::parser::{Parsed, StatementParser, refuse, values_of};
-use super::tree::{alias, all_of, alone, argument, cast, derived_table, named, select, table, text};
+use super::tree::{alias, all_of, alone, argument, derived_table, select, table, text};
 use super::{Columns, CreateTable, CreateView, IfExists, TableAction};
 use crate::table_name::TableName;
-
-const CONSTRAINTS: &str = "a column can have NOT NULL and COMMENT; keep keys unique with MERGE";
 
 impl StatementParser {
     pub(super) fn create(&mut self) -> Parsed<(TableName, TableAction)> {
@@ -134,12 +131,7 @@ impl StatementParser {
             _ => table(ObjectName::from(vec![Ident::with_quote('\'', location)]), None, None),
         };
         let query = match columns {
-            Some(columns) => {
-                let typed = |column: &ColumnDef| {
-                    named(cast(Expr::Identifier(column.name.clone()), column.data_type.clone()), &column.name.value)
-                };
-                select(columns.definitions.iter().map(typed).collect(), vec![alone(files)], None, Vec::new())
-            }
+            Some(columns) => select(columns.casts(), vec![alone(files)], None, Vec::new()),
             None => all_of(files, None),
         };
         Ok(CreateView { if_exists, is_external: true, comment, query })
@@ -171,7 +163,7 @@ impl StatementParser {
         let if_not_exists = self.take("IF NOT EXISTS");
         let columns = match self.optional_columns()? {
             Some(columns) => columns,
-            None => Columns::of(vec![self.column_definition()?])?,
+            None => self.column(Columns::default())?,
         };
         Ok((name, TableAction::AddColumns { columns, if_not_exists }))
     }
@@ -192,58 +184,7 @@ impl StatementParser {
     fn optional_comment(&mut self) -> Parsed<Option<String>> {
         Ok(if self.take("COMMENT") { Some(self.inner.parse_literal_string()?) } else { None })
     }
-
-    fn optional_columns(&mut self) -> Parsed<Option<Columns>> {
-        if !self.inner.consume_token(&Token::LParen) {
-            return Ok(None);
-        }
-        let mut definitions = vec![self.column_definition()?];
-        while self.inner.consume_token(&Token::Comma) && self.inner.peek_token() != Token::RParen {
-            definitions.push(self.column_definition()?);
-        }
-        self.inner.expect_token(&Token::RParen)?;
-        Ok(Some(Columns::of(definitions)?))
-    }
-
-    fn column_definition(&mut self) -> Parsed<ColumnDef> {
-        if let Some(Some(constraint)) =
-            self.inner.maybe_parse(|parser: &mut Parser| parser.parse_optional_table_constraint())?
-        {
-            return refuse(format!("{constraint} is not supported"), CONSTRAINTS);
-        }
-        Ok(self.inner.parse_column_def()?)
-    }
 }
 
 const EXTERNAL: &str = "for example: CREATE EXTERNAL TABLE raw.orders STORED AS CSV LOCATION 'raw/orders/*.csv' \
                         OPTIONS (delim => ';'); the formats are CSV, PARQUET, JSON, AVRO and XLSX";
-
-impl Columns {
-    fn of(definitions: Vec<ColumnDef>) -> Parsed<Self> {
-        let (mut is_nullable, mut comments) = (Vec::new(), Vec::new());
-        for (at, definition) in definitions.iter().enumerate() {
-            let name = &definition.name.value;
-            if definitions[..at].iter().any(|earlier| earlier.name.value.eq_ignore_ascii_case(name)) {
-                return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
-            }
-            let (mut nullable, mut comment) = (true, None);
-            for option in &definition.options {
-                match &option.option {
-                    ColumnOption::Null => nullable = true,
-                    ColumnOption::NotNull => nullable = false,
-                    ColumnOption::Comment(text) => comment = Some(text.clone()),
-                    other => return refuse(format!("{other} is not supported, on the column {name}"), CONSTRAINTS),
-                }
-            }
-            is_nullable.push(nullable);
-            comments.push(comment);
-        }
-        Ok(Self { is_nullable, comments, definitions })
-    }
-
-    /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
-    pub(super) fn query(&self) -> Box<Query> {
-        let typed = |column: &ColumnDef| named(cast(text(None), column.data_type.clone()), &column.name.value);
-        select(self.definitions.iter().map(typed).collect(), Vec::new(), None, Vec::new())
-    }
-}

@@ -23,9 +23,9 @@ use crate::shorthand::parse_with_shorthand;
 use crate::statement::{NESTING_MAX, check_length, tokenize};
 use crate::table_name::{TableName, is_bare};
 
-const VERBS: [&str; 12] = [
+const VERBS: [&str; 18] = [
     "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
-    "COPY",
+    "COPY", "BEGIN", "START", "COMMIT", "ROLLBACK", "USE", "RESTORE",
 ];
 
 /// Why a statement is not taken.
@@ -145,6 +145,14 @@ impl StatementParser {
             "OPTIMIZE" => (self.table_name()?, TableAction::Optimize),
             "VACUUM" => self.vacuum()?,
             "COPY" => self.copy()?,
+            word @ ("BEGIN" | "START" | "COMMIT" | "ROLLBACK") => {
+                return refuse(format!("{word} is not supported"), "each statement is a transaction of its own");
+            }
+            "USE" => return refuse("USE is not supported", "write the schema in each name: shop.orders"),
+            "RESTORE" => {
+                let hint = "write the old rows as a new version: INSERT OVERWRITE shop.t FROM shop.t VERSION AS OF 3";
+                return refuse("RESTORE is not supported", hint);
+            }
             "SHOW" => {
                 self.expect("CREATE")?;
                 self.take("VIEW");
