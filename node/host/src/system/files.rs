@@ -106,6 +106,10 @@ impl LocalFiles for SystemFiles {
 /// Where the output of a job is until it is whole: beside its folder, on the same disk.
 pub(super) fn partial(job: JobId, folder: &str) -> Result<PathBuf> {
     let path = Path::new(folder);
+    if folder == "." {
+        // One file for the working directory, whose parent may not be ours.
+        return Ok(PathBuf::from(format!(".{job}.partial")));
+    }
     let Some(name) = path.file_name() else {
         return Err(Error::invalid(format!("'{folder}' is no folder for output"), "name one, for example out/"));
     };
