@@ -92,6 +92,8 @@ pub(super) fn supertype(one: &DataType, other: &DataType) -> Option<DataType> {
             let items = supertype(one.data_type(), other.data_type())?;
             Some(List(Arc::new(Field::new(one.name(), items, true))))
         }
+        // Writers name the parts of a map differently.
+        (DataType::Map(..), DataType::Map(..)) if sql_type_name(one) == sql_type_name(other) => Some(one.clone()),
         _ => None,
     }
 }
