@@ -168,6 +168,15 @@ async fn snapshot_files(
                 found = Ok(others);
             }
         }
+        if matches!(found, Err(Error::NotFound { .. }))
+            && in_schema.is_some()
+            && Format::of_name(pattern) == Format::Bytes
+        {
+            return Err(Error::not_found(
+                format!("there is no table {pattern}"),
+                "see what there is with: SHOW TABLES",
+            ));
+        }
         let found = found?;
         refuse_lake_folder(pattern, &found, planning).await?;
         members.push((found.len(), wanted));
