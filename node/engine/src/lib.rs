@@ -18,15 +18,15 @@
 //!
 //! # Crates
 //!
-//! The engine consists of six crates. The middle four do not use each other.
+//! The engine consists of seven crates. The middle five do not use each other.
 //!
 //! ```text
-//!                       shoal-engine
-//!                       stages, tasks
-//! shoal-sql       shoal-optimizer    shoal-tables       shoal-exec
-//! parse, bind     functions, rules   files to batches   operators, exchange
-//!                       shoal-arrow
-//!                errors, type names, batches
+//!                                shoal-engine
+//!                          statements, stages, tasks
+//! shoal-sql     shoal-optimizer    shoal-tables       shoal-delta    shoal-exec
+//! parse, bind   functions, rules   files to batches   tables' logs   operators, exchange
+//!                                shoal-arrow
+//!                         errors, type names, batches
 //! ```
 //!
 //! # Modules
