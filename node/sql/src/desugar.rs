@@ -3,6 +3,7 @@
 mod at_time_zone;
 mod clauses;
 mod duplicate_aggregates;
+mod exact_numbers;
 mod function_macros;
 mod interval_arithmetic;
 mod output_names;
@@ -24,6 +25,7 @@ pub fn desugar(statement: &mut Statement) -> Result<()> {
     function_macros::desugar(statement)?;
     clauses::desugar(statement)?;
     at_time_zone::desugar(statement);
+    exact_numbers::desugar(statement);
     volatile_calls::desugar(statement)?;
     duplicate_aggregates::desugar(statement);
     Ok(())
