@@ -18,6 +18,7 @@ mod slt;
 mod sorts;
 mod spellings;
 mod stopping;
+mod subqueries;
 mod tpch;
 mod writes;
 mod zipped;

@@ -14,6 +14,7 @@
 
 mod distinct_semi_join;
 mod estimate;
+mod null_aware_anti_join;
 mod null_safe_joins;
 mod region;
 mod search;
@@ -27,6 +28,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use distinct_semi_join::DistinctSemiJoin;
+use null_aware_anti_join::NullAwareAntiJoin;
 use region::{JoinRegion, is_reorderable};
 use semi_join_below_aggregate::SemiJoinBelowAggregate;
 
@@ -39,7 +41,12 @@ impl JoinOrder {
         let at = rules.iter().position(|rule| rule.name() == "push_down_filter").map_or(rules.len(), |at| at + 1);
         rules.splice(
             at..at,
-            [Arc::new(Self) as _, Arc::new(SemiJoinBelowAggregate) as _, Arc::new(DistinctSemiJoin) as _],
+            [
+                Arc::new(Self) as _,
+                Arc::new(SemiJoinBelowAggregate) as _,
+                Arc::new(DistinctSemiJoin) as _,
+                Arc::new(NullAwareAntiJoin) as _,
+            ],
         );
         null_safe_joins::insert(rules);
     }

@@ -107,21 +107,24 @@ pub(super) fn join_keys(node: &mut LogicalPlan) -> Vec<[Operand<'_>; 2]> {
     join.on.iter_mut().map(|(one, other)| [Operand::new(one, &left), Operand::new(other, &right)]).collect()
 }
 
-/// Applies `rewrite` to the value and the column that `IN (subquery)` compares. Returns whether it changed them.
+/// Applies `rewrite` to the value and the column that `IN`, `ANY` or `ALL` compares. Returns whether it changed them.
 pub(super) fn rewrite_in_subquery(
     expr: &mut Expr,
     inputs: &DFSchema,
     rewrite: fn(&mut [Operand]) -> bool,
 ) -> DfResult<bool> {
-    let Expr::InSubquery(test) = expr else { return Ok(false) };
-    let rows = Arc::clone(&test.subquery.subquery);
+    let (value, subquery) = match expr {
+        Expr::InSubquery(test) => (&mut test.expr, &mut test.subquery.subquery),
+        Expr::SetComparison(test) => (&mut test.expr, &mut test.subquery.subquery),
+        _ => return Ok(false),
+    };
+    let rows = Arc::clone(subquery);
     let [field] = &rows.schema().fields()[..] else { return Ok(false) };
     let (name, plain) = (field.name().clone(), Expr::from(rows.schema().qualified_field(0)));
     let mut column = plain.clone();
-    let is_changed = rewrite(&mut [Operand::new(&mut test.expr, inputs), Operand::new(&mut column, rows.schema())]);
+    let is_changed = rewrite(&mut [Operand::new(value, inputs), Operand::new(&mut column, rows.schema())]);
     if column != plain {
-        test.subquery.subquery =
-            Arc::new(LogicalPlan::Projection(Projection::try_new(vec![column.alias(name)], rows)?));
+        *subquery = Arc::new(LogicalPlan::Projection(Projection::try_new(vec![column.alias(name)], rows)?));
     }
     Ok(is_changed)
 }

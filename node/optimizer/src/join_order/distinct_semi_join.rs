@@ -20,7 +20,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
 use super::estimate::Estimate;
-use super::null_safe_joins::null_safe_key;
+use super::null_safe_joins::as_key;
 
 #[derive(Debug)]
 pub(super) struct DistinctSemiJoin;
@@ -55,7 +55,7 @@ fn mirror(join: Join) -> Join {
 fn reduce_right(join: &Join, config: &dyn OptimizerConfig) -> DfResult<Option<Join>> {
     let (mut keys, mut others) = (join.on.clone(), Vec::new());
     for condition in join.filter.iter().flat_map(split_conjunction) {
-        match null_safe_key(condition, join)? {
+        match as_key(condition, Operator::IsNotDistinctFrom, join)? {
             Some(key) => keys.push(key),
             None => others.push(condition.clone()),
         }

@@ -82,7 +82,7 @@ impl OptimizerRule for NullSafeKeys {
         let LogicalPlan::Join(mut join) = plan else { return Ok(Transformed::no(plan)) };
         let (mut keys, mut others) = (Vec::new(), Vec::new());
         for condition in join.filter.iter().flat_map(split_conjunction) {
-            match null_safe_key(condition, &join)? {
+            match as_key(condition, Operator::IsNotDistinctFrom, &join)? {
                 Some(key) => keys.push(key),
                 None => others.push(condition.clone()),
             }
@@ -96,11 +96,12 @@ impl OptimizerRule for NullSafeKeys {
     }
 }
 
-/// Returns the left and the right side of an `IS NOT DISTINCT FROM` that can be a key of the join.
-pub(super) fn null_safe_key(condition: &Expr, join: &Join) -> DfResult<Option<(Expr, Expr)>> {
-    let Expr::BinaryExpr(BinaryExpr { left, op: Operator::IsNotDistinctFrom, right }) = condition else {
+/// Returns the left and the right side of a comparison by `equals`, if it can be a key of the join.
+pub(super) fn as_key(condition: &Expr, equals: Operator, join: &Join) -> DfResult<Option<(Expr, Expr)>> {
+    let Expr::BinaryExpr(BinaryExpr { left, op, right }) = condition else { return Ok(None) };
+    if *op != equals {
         return Ok(None);
-    };
+    }
     let key = find_valid_equijoin_key_pair(left, right, join.left.schema(), join.right.schema())?;
     Ok(key.filter(|(left, _)| left.get_type(join.left.schema()).is_ok_and(|of| can_hash(&of))))
 }
