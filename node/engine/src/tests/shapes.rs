@@ -190,7 +190,9 @@ async fn only_groups_that_are_asked_for_are_computed() {
             shapes.check_cut(&[query]).await;
             let plan = shapes.meshes[0].sql(&format!("EXPLAIN {query}")).await.unwrap().text();
             let lines: Vec<&str> = plan.lines().collect();
-            let grouped = lines.iter().position(|line| line.contains("mode=Partial, gby=[k")).unwrap();
+            let groups =
+                |line: &&str| ["k", "__key"].iter().any(|key| line.contains(&format!("mode=Partial, gby=[{key}")));
+            let grouped = lines.iter().position(groups).unwrap();
             let is_joined = lines[grouped..].iter().take(3).any(|line| line.contains("Semi"));
             assert_eq!(is_joined, is_asked, "{query}\n{plan}");
         }
