@@ -1,29 +1,50 @@
 //! Queries of ours with their right answers, in one partition and in many.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::Script;
 use crate::EngineConfig;
 use crate::tests::mesh::Mesh;
 
-#[tokio::test]
-async fn queries_mean_what_the_standard_says() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/sql");
-    let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
-    files.sort();
-    assert!(!files.is_empty());
-    let mut told = String::new();
-    for file in files {
-        let one = |config| EngineConfig { scan_bytes_target: 1 << 30, shuffle_bytes_target: 1 << 30, ..config };
-        let many = |config| EngineConfig { scan_bytes_target: 1, shuffle_bytes_target: 1, ..config };
-        let report = Script::new(vec![Mesh::with(1, one), Mesh::with(2, many)], false).run(&file).await;
-        assert!(report.right > 0, "{}", file.display());
-        for wrong in report.wrong {
-            let name = file.file_name().unwrap_or_default().to_string_lossy();
-            told += &format!("{name}:{}: {}\n    {}\n", wrong.line, wrong.sql, wrong.got);
-        }
+/// Makes a test of each script in `tests/sql`.
+macro_rules! scripts {
+    ($($name:ident)*) => {
+        const SCRIPTS: &[&str] = &[$(stringify!($name)),*];
+        $(#[tokio::test]
+        async fn $name() {
+            check_script(stringify!($name)).await;
+        })*
+    };
+}
+
+scripts! {
+    columns correlated functions grouping joins names nested numbers order patterns random sets sizes subqueries times
+    using
+}
+
+fn folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/sql")
+}
+
+async fn check_script(name: &str) {
+    let one = |config| EngineConfig { scan_bytes_target: 1 << 30, shuffle_bytes_target: 1 << 30, ..config };
+    // Even tiny tables are shuffled, but not into the most partitions there are, which takes minutes.
+    let many = |config| EngineConfig { scan_bytes_target: 1, shuffle_bytes_target: 96, ..config };
+    let mut script = Script::new(vec![Mesh::with(1, one), Mesh::with(2, many)], false);
+    let report = script.run(&folder().join(name).with_extension("slt")).await;
+    let told: Vec<String> = report
+        .wrong
+        .iter()
+        .map(|wrong| format!("{name}.slt:{}: {}\n    {}", wrong.line, wrong.sql, wrong.got))
+        .collect();
+    assert!(told.is_empty() && report.right > 0, "\n{}", told.join("\n"));
+}
+
+#[test]
+fn each_script_has_its_test() {
+    for file in std::fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path()) {
+        assert!(SCRIPTS.iter().any(|name| file.file_stem().unwrap() == *name), "{}", file.display());
     }
-    assert!(told.is_empty(), "\n{told}");
 }
 
 #[tokio::test]
