@@ -38,6 +38,8 @@ pub(crate) fn settings() -> SessionConfig {
         SessionConfig::new().with_target_partitions(1).with_batch_size(BATCH_ROWS).with_information_schema(false);
     let options = config.options_mut();
     options.sql_parser.collect_spans = true;
+    // The analyzer decides which sorts of subqueries matter.
+    options.sql_parser.enable_subquery_sort_elimination = false;
 
     // A task runs one partition alone. Turn off every feature that makes partitions wait for each other or share
     // work.
@@ -67,6 +69,9 @@ pub(crate) fn settings() -> SessionConfig {
     options.execution.parquet.pushdown_filters = false;
     config
 }
+
+/// The size of the files that the query of a planning session reads. It is an extension of the session.
+pub(crate) struct TableBytes(pub u64);
 
 /// The resources that a session gets from the engine or from its task.
 pub(crate) struct SessionResources<'a> {
@@ -118,9 +123,11 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     shoal_optimizer::PushFilters::replace(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
     JoinOrder::insert(&mut logical_rules);
+    logical_rules.push(Arc::new(shoal_optimizer::ReshapeLongConditions));
     let mut state = SessionStateBuilder::new()
         .with_config(settings())
         .with_runtime_env(env)
+        .with_expr_planners(vec![Arc::new(shoal_optimizer::FieldAccessPlanner)])
         .with_default_features()
         .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))
         .with_query_planner(Arc::new(shoal_optimizer::CompareFloats))

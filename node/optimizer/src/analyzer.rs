@@ -12,6 +12,8 @@ mod compare_floats;
 mod compare_intervals;
 mod decorrelate;
 mod intersect_except_all;
+mod keep_order;
+mod lateral_unnest;
 mod like_patterns;
 mod operands;
 mod overflow;
@@ -30,6 +32,8 @@ use datafusion::logical_expr::LogicalPlan;
 
 /// Applies the analyzer rules to an unoptimized plan.
 pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let plan = lateral_unnest::analyze(plan)?;
+    let plan = keep_order::analyze(plan)?;
     let plan = intersect_except_all::analyze(plan)?;
     let plan = like_patterns::analyze(plan)?;
     let plan = overflow::analyze(plan)?;

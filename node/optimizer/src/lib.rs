@@ -12,18 +12,24 @@
 //! | module | job |
 //! |---|---|
 //! | `analyzer` | corrects logical plans; see [`analyze`] |
+//! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
 //! | `functions` | adds and replaces SQL functions; see [`register`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
+//! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
 
 mod analyzer;
+mod field_access;
 mod functions;
 mod join_order;
+mod long_conditions;
 mod push_filters;
 pub mod volatile;
 
 pub use analyzer::{CheckConstantOverflow, CompareFloats, analyze, check_arithmetic, fail_on_overflow};
+pub use field_access::FieldAccessPlanner;
 pub use functions::{UTC, register, register_exact_division, several_rows_error};
 pub use join_order::JoinOrder;
+pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;

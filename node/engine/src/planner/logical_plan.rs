@@ -21,7 +21,7 @@ use shoal_types::{Error, Result};
 use super::session_pool::Session;
 use super::text_columns::{Findings, TextColumns};
 use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
-use crate::session::SessionResources;
+use crate::session::{SessionResources, TableBytes};
 use crate::task::TaskMemory;
 
 impl Planner {
@@ -92,7 +92,9 @@ impl Planner {
             memory,
         };
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
-        let state = self.sessions.open(&resources, partitions, now).map_err(planning_error)?;
+        let mut state = self.sessions.open(&resources, partitions, now).map_err(planning_error)?;
+        let file_bytes = tables.iter().flat_map(|table| &table.snapshots).map(|snapshot| snapshot.bytes).sum();
+        state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
         let (mut texts, mut has_unseen) = (TextColumns::default(), false);
         for (reference, mut open) in opened {
             let findings = Findings::take_from(&mut open.guesses);
