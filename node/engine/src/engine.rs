@@ -13,7 +13,7 @@ use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
-use shoal_sql::tables_of;
+use shoal_sql::{STACK_BYTES, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
@@ -71,6 +71,7 @@ impl Engine {
         made.map_err(|error| disk(format!("making {}: {error}", operators.display())))?;
         let runtime = |name: &str| {
             let mut builder = tokio::runtime::Builder::new_multi_thread();
+            builder.thread_stack_size(STACK_BYTES);
             let built = builder.worker_threads(config.threads.max(1)).thread_name(name).enable_all().build();
             built.map_err(|error| Error::NotReady { peer, why: format!("no threads for the engine: {error}") })
         };

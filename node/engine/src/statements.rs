@@ -28,6 +28,8 @@ use crate::catalog::Catalog;
 use crate::front_end::Derivation;
 use crate::planner::Planner;
 
+pub(crate) use summarize::summarize;
+
 /// Plans the job that answers a statement.
 pub(crate) async fn plan_statement(
     planner: &Planner,
@@ -42,12 +44,11 @@ pub(crate) async fn plan_statement(
     }
     let (query, kind) = catalog.prepare_sql(&source, Derivation::default(), None).await?;
     match kind {
-        StatementKind::Query => planner.plan_cached(&query, task_memory_bytes, planning).await,
+        StatementKind::Query | StatementKind::Summarize => {
+            planner.plan_cached(&query, task_memory_bytes, planning).await
+        }
         StatementKind::Explain => explain::plan(planner, &query, task_memory_bytes, planning).await,
         StatementKind::Describe => describe::plan(planner, &query, planning).await,
-        StatementKind::Summarize(subquery) => {
-            summarize::plan(planner, &query, &subquery, task_memory_bytes, planning).await
-        }
         StatementKind::ShowTables { below, like } => {
             let rows = show_tables::rows(below.as_deref(), like.as_deref(), &catalog).await?;
             planner.constant_job(query.parsed.text(), &rows, planning)

@@ -8,6 +8,7 @@ mod delta_scans;
 mod formats;
 mod front_end;
 mod json;
+mod long_queries;
 mod memory;
 mod mesh;
 mod parquet;

@@ -14,42 +14,55 @@
 
 mod asof;
 mod columns_expression;
+mod grouping;
 mod joins;
+mod names;
+mod nested_types;
 mod scope;
+mod shadowed;
 
 use std::collections::HashMap;
-use std::ops::ControlFlow;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Distinct, Expr, GroupByExpr, Ident, OrderByKind, Query, Select, SelectItem, SetExpr, Statement as SqlStatement,
-    TableFactor, VisitMut, VisitorMut,
+    Distinct, Expr, GroupByExpr, Ident, OrderByKind, Query, Select, SelectItem, SetExpr, SetOperator, SetQuantifier,
+    Statement as SqlStatement, TableFactor,
 };
-use shoal_types::Result;
+use shoal_arrow::error::source_position;
+use shoal_types::{Error, Result};
 
-use crate::walk::walk;
+use crate::desugar::{SERIES_COLUMN, series};
+use crate::{limits, tree};
 pub(crate) use columns_expression::has_columns;
+pub use grouping::IsAggregate;
+pub(crate) use scope::normalize_name;
 use scope::{Column, Relation, Scope, preserve_case};
+use shadowed::Shadows;
 
 /// The schemas of a statement's tables, keyed by the parts of each table's name.
 pub type ColumnsByTable = HashMap<Vec<String>, SchemaRef>;
 
 /// Replaces each name in a query by the column that it refers to.
-pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable) -> Result<()> {
+pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable, is_aggregate: IsAggregate<'_>) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
-    let mut resolver = Binder { tables, common: Vec::new(), scopes: Vec::new() };
+    let mut resolver = Binder { tables, is_aggregate, common: Vec::new(), scopes: Vec::new(), unnamed: 0, copied: 0 };
     resolver.query(query)?;
-    Ok(())
+    if resolver.copied > 0 { limits::check(query) } else { Ok(()) }
 }
 
 struct Binder<'a> {
     tables: &'a ColumnsByTable,
+    is_aggregate: IsAggregate<'a>,
     /// The common table expressions in scope, innermost last.
     common: Vec<(String, Relation)>,
     /// The open scopes, innermost last.
     scopes: Vec<Scope>,
+    /// The number of tables that the binder has given a name.
+    unnamed: usize,
+    /// The number of expressions that were copied for the uses of aliases.
+    copied: usize,
 }
 
 /// Whether a name resolves to an input column or an output column first.
@@ -79,19 +92,26 @@ impl Binder<'_> {
             self.common.push((name, columns));
         }
         let (columns, scope) = self.body(&mut query.body)?;
+        limits::check_columns("a result", columns.columns.len())?;
+        let is_piped = !query.pipe_operators.is_empty();
         if let Some(order) = &mut query.order_by
             && let OrderByKind::Expressions(terms) = &mut order.kind
         {
             let mut scope = scope.unwrap_or_default();
             scope.outputs = columns.columns.clone();
             self.scopes.push(scope);
-            for term in terms {
-                self.expr(&mut term.expr, NamePriority::Outputs)?;
+            match query.body.as_mut() {
+                SetExpr::Select(select) => {
+                    if let Some(drop_keys) = self.order_by(select, terms)? {
+                        query.pipe_operators.insert(0, drop_keys);
+                    }
+                }
+                _ => self.exprs(terms.iter_mut().map(|term| &mut term.expr), NamePriority::Outputs)?,
             }
             self.scopes.pop();
         }
         self.common.truncate(known);
-        Ok(columns)
+        Ok(if is_piped { Relation::unknown() } else { columns })
     }
 
     /// Binds a query body. Returns its columns and, for a plain SELECT, the scope of ORDER BY.
@@ -99,16 +119,24 @@ impl Binder<'_> {
         match body {
             SetExpr::Select(select) => self.select(select).map(|(columns, scope)| (columns, Some(scope))),
             SetExpr::Query(query) => Ok((self.query(query)?, None)),
-            SetExpr::SetOperation { left, right, .. } => {
-                let (columns, _) = self.body(left)?;
-                self.body(right)?;
+            SetExpr::SetOperation { left, right, set_quantifier, op } => {
+                let (mut columns, _) = self.body(left)?;
+                let (others, _) = self.body(right)?;
+                if matches!(
+                    set_quantifier,
+                    SetQuantifier::ByName | SetQuantifier::AllByName | SetQuantifier::DistinctByName
+                ) {
+                    columns.unite_by_name(others);
+                } else if *op == SetOperator::Union {
+                    columns.number_duplicates('_');
+                }
                 Ok((columns, None))
             }
             SetExpr::Values(values) => {
-                let count = values.rows.first().map_or(0, |row| row.len());
                 self.exprs(values.rows.iter_mut().flat_map(|row| &mut row.content), NamePriority::Inputs)?;
-                let columns = (1..=count).map(|at| Column::named(format!("column{at}"))).collect();
-                Ok((Relation::of(columns), None))
+                let first = values.rows.iter().take(1).flat_map(|row| &row.content).zip(1..);
+                let columns = first.map(|(value, at)| self.column(format!("column{at}"), value));
+                Ok((Relation::of(columns.collect()), None))
             }
             _ => Ok((Relation::unknown(), None)),
         }
@@ -116,19 +144,19 @@ impl Binder<'_> {
 
     fn select(&mut self, select: &mut Select) -> Result<(Relation, Scope)> {
         self.scopes.push(Scope::default());
-        for from in &mut select.from {
-            let first = self.relation(&mut from.relation)?;
-            self.scope().relations.push(first);
-            for join in &mut from.joins {
-                let right = self.bind_join_table(join)?;
-                self.join(&mut join.join_operator, right)?;
-            }
+        // In HAVING and QUALIFY, DataFusion takes a column without a table for the alias of the same name.
+        if select.having.is_some() || select.qualify.is_some() || select.from.iter().any(joins::needs_table_names) {
+            select.from.iter_mut().for_each(|from| joins::name_tables(from, &mut self.unnamed));
         }
-        columns_expression::expand_select_list(&mut select.projection, self.scope())?;
-        joins::expand_wildcards(&mut select.projection, self.scope());
+        select.from.iter_mut().try_for_each(|from| self.joined_tables(from))?;
+        let has_fields = columns_expression::expand_select_list(&mut select.projection, &self.scopes)?;
         asof::hide(&mut select.projection, self.scope());
         for item in &mut select.projection {
+            let copied = self.copied;
             self.item(item)?;
+            if self.copied > copied {
+                limits::check(item)?;
+            }
             if let SelectItem::ExprWithAlias { expr, alias } = item {
                 self.scope().aliases.push((scope::normalize_name(alias), expr.clone()));
             }
@@ -138,13 +166,25 @@ impl Binder<'_> {
         }
         self.exprs(&mut select.selection, NamePriority::Inputs)?;
         self.scope().aliases.clear();
+        if has_fields || !self.scope().merged.is_empty() {
+            joins::number_repeated_names(&mut select.projection);
+        }
         let columns = self.outputs(&select.projection);
         self.scope().outputs = columns.columns.clone();
         if let GroupByExpr::Expressions(terms, _) = &mut select.group_by {
             self.exprs(terms, NamePriority::Inputs)?;
         }
-        self.exprs(&mut select.having, NamePriority::Inputs)?;
-        self.exprs(&mut select.qualify, NamePriority::Inputs)?;
+        let is_aggregate = self.is_aggregate;
+        if matches!(select.group_by, GroupByExpr::All(_)) && grouping::has_windows(select) {
+            grouping::expand_group_by_all(select, is_aggregate);
+        }
+        if select.having.is_some() || select.qualify.is_some() {
+            let shadows = Shadows::of(select, self.scope(), is_aggregate);
+            for condition in select.having.iter_mut().chain(&mut select.qualify) {
+                self.expr(condition, NamePriority::Inputs)?;
+                shadows.replace_ungrouped(condition, is_aggregate)?;
+            }
+        }
         if let Some(Distinct::On(terms)) = &mut select.distinct {
             self.exprs(terms, NamePriority::Outputs)?;
         }
@@ -156,6 +196,11 @@ impl Binder<'_> {
 
     /// Binds a table in FROM.
     fn relation(&mut self, factor: &mut TableFactor) -> Result<Relation> {
+        if let TableFactor::NestedJoin { table_with_joins, alias } = factor {
+            let from = vec![table_with_joins.as_ref().clone()];
+            let all = tree::query_of(Select { from, ..tree::select(vec![tree::wildcard([])], None) });
+            *factor = tree::derived(all, alias.take());
+        }
         let (mut columns, alias) = match factor {
             TableFactor::Table { name, args: None, alias, .. } => {
                 let path: Vec<String> =
@@ -163,7 +208,10 @@ impl Binder<'_> {
                 let common = self.common.iter().rev().find(|(known, _)| path.len() == 1 && *known == path[0]);
                 let mut columns = match (common, self.tables.get(&path)) {
                     (Some((_, columns)), _) => columns.clone(),
-                    (None, Some(schema)) => Relation::of(schema.fields().iter().map(Column::of).collect()),
+                    (None, Some(schema)) => {
+                        limits::check_columns(&format!("the table {name}"), schema.fields().len())?;
+                        Relation::of(schema.fields().iter().map(Column::of).collect())
+                    }
                     (None, None) => Relation::unknown(),
                 };
                 columns.path = path;
@@ -176,16 +224,8 @@ impl Binder<'_> {
                 self.scopes.extend(beside);
                 (columns?, alias)
             }
-            TableFactor::NestedJoin { table_with_joins, alias: None } => {
-                let first = self.relation(&mut table_with_joins.relation)?;
-                self.scope().relations.push(first);
-                for join in &mut table_with_joins.joins {
-                    let right = self.bind_join_table(join)?;
-                    self.join(&mut join.join_operator, right)?;
-                }
-                // The tables of a nested join stay visible individually.
-                let last = self.scope().relations.pop();
-                return Ok(last.unwrap_or_else(Relation::unknown));
+            TableFactor::Table { name, alias, .. } if series(name).is_some() => {
+                (Relation::of(vec![Column::named(SERIES_COLUMN)]), alias)
             }
             TableFactor::Table { alias, .. }
             | TableFactor::Function { alias, .. }
@@ -218,7 +258,7 @@ impl Binder<'_> {
                     return Ok(());
                 }
                 if let Some(name) = name
-                    && self.scope().column_of(expr).name != name
+                    && name_of(expr) != name
                 {
                     let alias = Ident::with_quote('"', name);
                     *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias };
@@ -231,22 +271,30 @@ impl Binder<'_> {
             }
             SelectItem::ExprWithAliases { expr, .. } => self.expr(expr, NamePriority::Inputs),
             SelectItem::QualifiedWildcard(_, options) | SelectItem::Wildcard(options) => {
-                self.scope().spell_options(options);
+                let scope = self.scope();
+                scope.spell_options(options);
+                let mut replaced =
+                    options.opt_replace.iter().flat_map(|replace| &replace.items).map(|item| &item.column_name);
+                if !scope.is_open()
+                    && let Some(name) = replaced.find(|name| !scope.names().any(|column| scope::matches(name, column)))
+                {
+                    let what = format!("there is no column {} to replace{}", name.value, source_position(name.span));
+                    return Err(Error::invalid(what, "add a column behind the star: SELECT *, x + 1 AS y"));
+                }
                 self.visit(&mut options.opt_replace, NamePriority::Inputs)
             }
         }
     }
 
     /// Returns the columns that a select list exposes to the enclosing query.
-    fn outputs(&mut self, items: &[SelectItem]) -> Relation {
-        let scope = self.scope();
+    fn outputs(&self, items: &[SelectItem]) -> Relation {
+        let Some(scope) = self.scopes.last() else { return Relation::unknown() };
         let mut relation = Relation::of(Vec::new());
         for item in items {
             match item {
-                SelectItem::UnnamedExpr(expr) => relation.columns.push(scope.column_of(expr)),
+                SelectItem::UnnamedExpr(expr) => relation.columns.push(self.column(name_of(expr), expr)),
                 SelectItem::ExprWithAlias { expr, alias } => {
-                    let column = scope.column_of(expr);
-                    relation.columns.push(Column { name: scope::normalize_name(alias), ..column });
+                    relation.columns.push(self.column(normalize_name(alias), expr))
                 }
                 SelectItem::ExprWithAliases { .. } => relation.open = true,
                 SelectItem::QualifiedWildcard(kind, options) => relation.extend(scope.all_of(kind), options),
@@ -254,6 +302,10 @@ impl Binder<'_> {
             }
         }
         relation
+    }
+
+    fn column(&self, name: String, expr: &Expr) -> Column {
+        Column { name, data_type: nested_types::type_of(&self.scopes, expr) }
     }
 
     fn scope(&mut self) -> &mut Scope {
@@ -271,93 +323,13 @@ impl Binder<'_> {
     fn expr(&mut self, expr: &mut Expr, first: NamePriority) -> Result<()> {
         self.visit(expr, first)
     }
-
-    fn visit(&mut self, part: &mut impl VisitMut, first: NamePriority) -> Result<()> {
-        let mut names = NameVisitor { resolver: self, first, subqueries: Vec::new(), parameters: Vec::new() };
-        walk(part, &mut names)
-    }
 }
 
-/// A visitor that binds the names in one expression.
-struct NameVisitor<'r, 'a> {
-    resolver: &'r mut Binder<'a>,
-    first: NamePriority,
-    /// Subqueries that are already bound, set aside so that the visitor skips them.
-    subqueries: Vec<Query>,
-    /// Lambda parameters in scope. They shadow columns.
-    parameters: Vec<String>,
-}
-
-impl VisitorMut for NameVisitor<'_, '_> {
-    type Break = shoal_types::Error;
-
-    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
-        let resolved = match expr {
-            Expr::Subquery(query) | Expr::Exists { subquery: query, .. } | Expr::InSubquery { subquery: query, .. } => {
-                let mut taken = std::mem::replace(query.as_mut(), placeholder_query());
-                let resolved = self.resolver.query(&mut taken);
-                self.subqueries.push(taken);
-                resolved.map(|_| ())
-            }
-            Expr::Lambda(lambda) => {
-                self.parameters.extend(lambda.params.iter().map(|parameter| scope::normalize_name(&parameter.name)));
-                Ok(())
-            }
-            Expr::Identifier(name) if self.parameters.contains(&scope::normalize_name(name)) => Ok(()),
-            Expr::Identifier(name) => scope::resolve(&self.resolver.scopes, self.first == NamePriority::Outputs, name)
-                .map(|meant| {
-                    if let Some(meant) = meant {
-                        *expr = meant;
-                    }
-                }),
-            Expr::CompoundIdentifier(parts) => scope::resolve_path(&self.resolver.scopes, parts),
-            _ => Ok(()),
-        };
-        match resolved {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(error) => ControlFlow::Break(error),
-        }
-    }
-
-    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Self::Break> {
-        match expr {
-            Expr::Subquery(query) | Expr::Exists { subquery: query, .. } | Expr::InSubquery { subquery: query, .. } => {
-                if let Some(resolved) = self.subqueries.pop() {
-                    **query = resolved;
-                }
-            }
-            // `SELECT price * n AS total, total * 0.19 AS tax`.
-            Expr::Identifier(name) if !self.parameters.contains(&scope::normalize_name(name)) => {
-                if let Some(meant) = scope::resolve_alias(&self.resolver.scopes, name) {
-                    *expr = meant;
-                }
-            }
-            Expr::Lambda(lambda) => {
-                let before = self.parameters.len().saturating_sub(lambda.params.iter().count());
-                self.parameters.truncate(before);
-            }
-            _ => {}
-        }
-        ControlFlow::Continue(())
-    }
-}
-
-/// Returns a placeholder for a subquery that is set aside.
-fn placeholder_query() -> Query {
-    Query {
-        with: None,
-        body: Box::new(SetExpr::Values(datafusion::sql::sqlparser::ast::Values {
-            explicit_row: false,
-            value_keyword: false,
-            rows: Vec::new(),
-        })),
-        order_by: None,
-        limit_clause: None,
-        fetch: None,
-        locks: Vec::new(),
-        for_clause: None,
-        settings: None,
-        format_clause: None,
-        pipe_operators: Vec::new(),
+/// Returns the name of a bound expression; empty unless it is a column.
+fn name_of(expr: &Expr) -> String {
+    match expr {
+        Expr::Identifier(name) => normalize_name(name),
+        Expr::CompoundIdentifier(parts) => parts.last().map(normalize_name).unwrap_or_default(),
+        _ => String::new(),
     }
 }

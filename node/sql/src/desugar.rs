@@ -8,6 +8,8 @@ mod function_macros;
 mod interval_arithmetic;
 mod output_names;
 mod pivot;
+mod row_comparisons;
+mod table_functions;
 mod time_formats;
 mod timestamps;
 mod tuple_in;
@@ -19,6 +21,8 @@ use datafusion::sql::sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
 };
 use shoal_types::Result;
+
+pub(crate) use table_functions::{SERIES_COLUMN, series};
 
 /// Rewrites a statement into syntax that DataFusion plans correctly, or refuses what it would ignore.
 pub fn desugar(statement: &mut Statement) -> Result<()> {

@@ -15,12 +15,15 @@
 use std::any::TypeId;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Ident, LambdaFunction, LambdaFunctionParameter, LambdaSyntax, OneOrManyWithParens, Query,
+    BinaryOperator, Expr, Ident, LambdaFunction, LambdaFunctionParameter, LambdaSyntax, OneOrManyWithParens,
 };
 use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
+
+use crate::limits::EXPRESSION_DEPTH_MAX;
+use crate::walk::count_expressions;
 
 // The generic dialect gives unary minus precedence 40, and `+` 30.
 const WITHIN_JSON: u8 = 60;
@@ -83,6 +86,11 @@ impl Dialect for ShoalDialect {
         true
     }
 
+    /// `items[1].*`.
+    fn supports_select_expr_star(&self) -> bool {
+        true
+    }
+
     /// `x NOTNULL`.
     fn supports_notnull_operator(&self) -> bool {
         true
@@ -136,6 +144,10 @@ impl Dialect for ShoalDialect {
             }
             _ => return None,
         }
+        // The base has to be cloned, which recurses.
+        if count_expressions(left) > 4 * EXPRESSION_DEPTH_MAX {
+            return Some(Err(ParserError::RecursionLimitExceeded));
+        }
         let power =
             |right| Expr::BinaryOp { left: Box::new(left.clone()), op: BinaryOperator::PGExp, right: Box::new(right) };
         Some(parser.parse_subexpr(precedence).map(power))
@@ -170,13 +182,6 @@ fn function(parameters: Vec<Ident>, body: Expr, syntax: LambdaSyntax) -> Expr {
         body: Box::new(body),
         syntax,
     })
-}
-
-/// Parses a query that a rewrite has generated. A syntax error here is a bug.
-pub(crate) fn parse_generated_query(sql: &str) -> shoal_types::Result<Query> {
-    let failed = |error| shoal_types::Error::bug(format!("{sql} does not parse: {error}"));
-    let mut parser = Parser::new(&ShoalDialect).try_with_sql(sql).map_err(failed)?;
-    Ok(*parser.parse_query().map_err(failed)?)
 }
 
 #[cfg(test)]

@@ -16,17 +16,22 @@
 //! | `parameters` | binds [`Parameters`], the values that come apart from the text |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
+//! | `limits` | bounds the depth and size of a statement |
+//! | `chains` | balances long chains of `AND`, `OR` and `UNION` |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
 //! | `table_refs` | finds the tables that a statement reads |
 //! | `table_statement` | parses the statements that write or define tables, and builds their queries |
 //! | `table_name`, `time_travel`, `views` | map names to folders, versions and queries |
 //! | `desugar` | rewrites the functions and clauses of other dialects |
 //! | `binder` | binds each name to a column |
+//! | `tree` | builds syntax trees |
 //! | `walk` | walks syntax trees |
 
 mod binder;
+mod chains;
 mod desugar;
 mod dialect;
+mod limits;
 mod parameters;
 mod script;
 mod shorthand;
@@ -35,13 +40,15 @@ mod table_name;
 mod table_refs;
 mod table_statement;
 mod time_travel;
+mod tree;
 mod unsupported;
 mod views;
 mod walk;
 
-pub use binder::{ColumnsByTable, bind_names};
+pub use binder::{ColumnsByTable, IsAggregate, bind_names};
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
+pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
 pub use script::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with, tables_of};

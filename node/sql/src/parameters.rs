@@ -72,16 +72,6 @@ impl Parameters {
         Ok((sql, Self(Values::Given(values))))
     }
 
-    /// Returns a source with the parameters of `source` and another text.
-    pub fn with_text(source: &QuerySource, sql: &str) -> Result<QuerySource> {
-        if source.front_end != Self::FRONT_END {
-            return Ok(QuerySource::sql(sql));
-        }
-        let bytes = serde_json::to_vec(&Request { sql: sql.to_owned(), ..request(source)? });
-        let bytes = bytes.map_err(|error| Error::bug(format!("writing a query as JSON: {error}")))?;
-        Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: bytes.into() })
-    }
-
     /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`.
     pub(crate) fn unknown() -> Self {
         Self(Values::Unknown)

@@ -13,14 +13,42 @@
 //! after:   a ASOF JOIN b MATCH_CONDITION (NULL) ON …
 //! ```
 
+use std::collections::VecDeque;
+
 use datafusion::common::DataFusionError;
+use datafusion::sql::parser::{DFParserBuilder, Statement};
 use shoal_arrow::error::parser_stop;
+
+use crate::dialect::ShoalDialect;
+use crate::limits;
+use crate::parameters::Parameters;
+use crate::script::leading_words;
+use crate::statement::tokenize;
 
 /// The most expansions in one query.
 const PLACES_MAX: usize = 32;
 
 /// Clauses that may directly follow FROM in a query without SELECT.
 const CLAUSES_AFTER_FROM: [&str; 5] = ["WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY"];
+
+/// Parses statements, and refuses those past the limits. Call it within [`limits::with_stack_for`].
+pub(crate) fn parse_statements(sql: &str, parameters: &Parameters) -> shoal_types::Result<VecDeque<Statement>> {
+    let parse = |sql: &str| {
+        let parser = DFParserBuilder::new(tokenize(sql, parameters)?).with_recursion_limit(limits::PARSER_DEPTH_MAX);
+        parser.with_dialect(&ShoalDialect).build()?.parse_statements()
+    };
+    let mut statements =
+        parse_with_shorthand(sql, parse).map_err(|(error, text)| limits::parser_error(&error, &text))?;
+    for mut statement in &mut statements {
+        while let Statement::Explain(explain) = statement {
+            statement = &mut explain.statement;
+        }
+        if let Statement::Statement(statement) = statement {
+            limits::check(statement)?;
+        }
+    }
+    Ok(statements)
+}
 
 /// Parses `sql`, and expands shorthand wherever parsing fails.
 ///
@@ -67,6 +95,13 @@ fn expand_shorthand(text: &str, error: &DataFusionError, is_left: &mut bool) -> 
             }
             Some(format!("{before}{rest}"))
         }
+        // Whether a CTE is kept or computed again changes no result.
+        "(" if found.eq_ignore_ascii_case("MATERIALIZED") => Some(format!("{before}{}", blank(behind, found)?)),
+        "(" if found.eq_ignore_ascii_case("NOT")
+            && leading_words(behind, 2).last().is_some_and(|(word, _)| word == "MATERIALIZED") =>
+        {
+            Some(format!("{before}{}", blank(behind, found)?))
+        }
         "MATCH_CONDITION" => {
             let marks = if std::mem::take(is_left) { "NULL" } else { "TRUE" };
             Some(format!("{before}MATCH_CONDITION ({marks}) {behind}"))
@@ -93,10 +128,7 @@ fn offset(text: &str, line: u64, column: u64) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use datafusion::sql::parser::DFParserBuilder;
-
     use super::*;
-    use crate::dialect::ShoalDialect;
 
     fn check(sql: &str) -> Result<String, String> {
         let parse = |sql: &str| DFParserBuilder::new(sql).with_dialect(&ShoalDialect).build()?.parse_statements();
@@ -110,6 +142,10 @@ mod tests {
         for (sql, same) in [
             ("FROM 'ä.csv' WHERE x > 1", "FROM 'ä.csv' SELECT * WHERE x > 1"),
             ("SELECT 1 FROM (FROM t\nWHERE x) q", "SELECT 1 FROM (FROM t SELECT * WHERE x) q"),
+            (
+                "WITH a AS MATERIALIZED (FROM t), b AS NOT MATERIALIZED (FROM a) FROM b",
+                "WITH a AS (FROM t), b AS (FROM a) FROM b",
+            ),
             ("SELECT 1 FROM a ASOF JOIN b ON x", "SELECT 1 FROM a ASOF JOIN b MATCH_CONDITION (TRUE) ON x"),
             (
                 "SELECT 1 FROM a ASOF left outer JOIN b ON x ASOF JOIN c ON y",

@@ -1,22 +1,18 @@
 //! Parses a statement and determines its kind.
 
-use datafusion::sql::parser::{DFParserBuilder, Statement};
+use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
-use shoal_arrow::error::syntax_error;
 use shoal_types::{Error, Result};
 
 use crate::dialect::ShoalDialect;
 use crate::parameters::Parameters;
-use crate::script::{blank, leading_words, statements};
+use crate::script::{blank, leading_words};
 use crate::table_refs::table_refs;
 use crate::table_statement::{TARGET_TABLE, parse_table_statement};
 use crate::time_travel::clauses_as_arguments;
-use crate::{shorthand, unsupported};
-
-/// How deep expressions and subqueries may nest.
-pub(crate) const NESTING_MAX: usize = 100;
+use crate::{limits, shorthand, unsupported};
 
 /// The longest query, in bytes.
 const QUERY_BYTES_MAX: usize = 1 << 20;
@@ -40,8 +36,8 @@ pub enum StatementKind {
     Explain,
     /// DESCRIBE: names and types.
     Describe,
-    /// SUMMARIZE: statistics of each column. Holds the query's text.
-    Summarize(String),
+    /// SUMMARIZE: statistics of each column.
+    Summarize,
     /// SHOW TABLES, with an optional prefix and name pattern. It has no query.
     ShowTables {
         below: Option<String>,
@@ -59,19 +55,14 @@ pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement>
     check_length(sql)?;
     let words = leading_words(sql, 4);
     let words: Vec<(&str, usize)> = words.iter().map(|(word, end)| (word.as_str(), *end)).collect();
-    let of = |end: usize, kind: fn(String) -> StatementKind| {
-        let query = query_after(sql, end);
-        Ok(ParsedStatement { statement: parse_query(&query, parameters)?.0, kind: kind(query) })
-    };
+    let of =
+        |end: usize, kind| Ok(ParsedStatement { statement: parse_query(&query_after(sql, end), parameters)?.0, kind });
     match &words[..] {
-        [("SUMMARIZE", end), ..] => of(*end, |query| {
-            // Drop the semicolon, because the text is embedded in other statements.
-            StatementKind::Summarize(statements(&query).into_iter().next().map_or(query, |first| first.sql))
-        }),
+        [("SUMMARIZE", end), ..] => of(*end, StatementKind::Summarize),
         [("DESCRIBE" | "DESC", _), ("TABLE", end), ..] | [("DESCRIBE" | "DESC", end), ..] => {
-            of(*end, |_| StatementKind::Describe)
+            of(*end, StatementKind::Describe)
         }
-        [("SHOW", _), ("COLUMNS" | "FIELDS", _), ("FROM" | "IN", end), ..] => of(*end, |_| StatementKind::Describe),
+        [("SHOW", _), ("COLUMNS" | "FIELDS", _), ("FROM" | "IN", end), ..] => of(*end, StatementKind::Describe),
         [("SHOW", _), ("TABLES", end), ..] | [("SHOW", _), ("ALL", _), ("TABLES", end), ..] => {
             tables(&sql[*end..], parameters)
         }
@@ -100,11 +91,17 @@ pub(crate) fn check_length(sql: &str) -> Result<()> {
 
 /// Returns the tokens that the parser gets: with parameters bound, and time travel as an argument.
 pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
-    Ok(clauses_as_arguments(parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?)))
+    let tokens = parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?);
+    limits::check_tokens(&tokens)?;
+    Ok(clauses_as_arguments(tokens))
 }
 
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
 pub fn tables_of(sql: &str) -> Vec<String> {
+    limits::with_stack_for(sql, || table_patterns(sql))
+}
+
+fn table_patterns(sql: &str) -> Vec<String> {
     let parameters = Parameters::unknown();
     let query = match parse_table_statement(sql, &parameters) {
         Ok(Some(statement)) => statement.reading_query(),
@@ -164,13 +161,11 @@ const SHOW_TABLES: &str = "for example: SHOW TABLES; SHOW TABLES FROM 'trips/'; 
 
 /// Parses the one query in `sql`. The flag is true for EXPLAIN.
 fn parse_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> {
-    let parse = |sql: &str| {
-        let tokens = tokenize(sql, parameters)?;
-        let parser = DFParserBuilder::new(tokens).with_dialect(&ShoalDialect).with_recursion_limit(NESTING_MAX);
-        parser.build()?.parse_statements()
-    };
-    let mut statements =
-        shorthand::parse_with_shorthand(sql, parse).map_err(|(error, text)| syntax_error(&error, &text))?;
+    limits::with_stack_for(sql, || only_query(sql, parameters))
+}
+
+fn only_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> {
+    let mut statements = shorthand::parse_statements(sql, parameters)?;
     let Some(statement) = statements.pop_front() else {
         return Err(Error::invalid("there is no query", "for example: SELECT count(*) FROM 'trips/*.parquet'"));
     };
@@ -241,7 +236,7 @@ mod tests {
         ] {
             assert_eq!(kind(columns), StatementKind::Describe, "{columns}");
         }
-        assert_eq!(kind("SUMMARIZE 'x.csv' ; -- all"), StatementKind::Summarize("     FROM 'x.csv' ".into()));
+        assert_eq!(kind("SUMMARIZE 'x.csv' ; -- all"), StatementKind::Summarize);
         assert!(parse("SUMMARIZE").is_err() && parse("DESCRIBE DROP TABLE x").is_err());
         assert_eq!(kind("SHOW TABLES;"), StatementKind::ShowTables { below: None, like: None });
         let some = StatementKind::ShowTables { below: Some("trips/".into()), like: Some("%a b%".into()) };

@@ -13,15 +13,15 @@ use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Fetch, Function, FunctionArguments, GroupByExpr, GroupByWithModifier, LimitClause, OrderByExpr, OrderByKind,
-    OrderByOptions, Query, Select, SelectFlavor, SelectItem, SetExpr, Statement, TableFactor, TableWithJoins, Value,
-    VisitorMut,
+    Cte, Expr, Fetch, Function, FunctionArguments, GroupByExpr, GroupByWithModifier, Ident, JoinConstraint,
+    LimitClause, ObjectName, OrderByExpr, OrderByKind, OrderByOptions, Query, Select, SelectFlavor, SelectItem,
+    SetExpr, Statement, TableAlias, TableFactor, TableWithJoins, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
-use crate::binder::has_columns;
-use crate::dialect::parse_generated_query;
-use crate::walk::walk;
+use crate::binder::{has_columns, normalize_name};
+use crate::tree;
+use crate::walk::{flow, walk};
 
 /// Ensures that every clause of a query takes effect.
 ///
@@ -47,7 +47,15 @@ impl VisitorMut for IgnoredClauses {
                 Some(count) => order.kind = by_numbers(count, options),
                 // DataFusion expands ORDER BY ALL only for a plain SELECT.
                 None if matches!(query.body.as_ref(), SetExpr::Select(_)) => {}
-                None => wrap_in_select(query)?,
+                None => wrap_in_select(query),
+            }
+        }
+        if let Some(with) = &mut query.with {
+            for cte in &mut with.cte_tables {
+                plain_alias(&cte.alias)?;
+                if with.recursive {
+                    recursive_union(cte)?;
+                }
             }
         }
         refuse(!query.locks.is_empty(), "FOR UPDATE", "queries lock nothing: leave it out")?;
@@ -63,6 +71,7 @@ impl VisitorMut for IgnoredClauses {
             select.flavor = SelectFlavor::FromFirst;
         }
         group_with(&mut select.group_by)?;
+        select.from.iter().try_for_each(join_conditions)?;
         refuse(select.prewhere.is_some(), "PREWHERE", "say WHERE")?;
         refuse(!select.connect_by.is_empty(), "CONNECT BY", "use WITH RECURSIVE")?;
         refuse(!select.distribute_by.is_empty(), "DISTRIBUTE BY", "leave it out: rows are spread by themselves")?;
@@ -72,8 +81,12 @@ impl VisitorMut for IgnoredClauses {
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
         const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
+        alias_of(factor).into_iter().try_for_each(plain_alias)?;
         match factor {
-            TableFactor::Table { sample, version, with_ordinality, partitions, json_path, with_hints, .. } => {
+            TableFactor::Table {
+                sample, version, with_ordinality, partitions, json_path, with_hints, args, ..
+            } => {
+                refuse(args.as_ref().is_some_and(|args| args.settings.is_some()), "SETTINGS", "leave it out")?;
                 refuse(sample.is_some(), "TABLESAMPLE", SAMPLE)?;
                 refuse(version.is_some(), "a table as of another time", "a query reads what is there now")?;
                 refuse(*with_ordinality, "WITH ORDINALITY", "use row_number() OVER ()")?;
@@ -82,9 +95,14 @@ impl VisitorMut for IgnoredClauses {
                 refuse(!with_hints.is_empty(), "a hint behind a table", "leave out WITH (…)")
             }
             TableFactor::Derived { sample, .. } => refuse(sample.is_some(), "TABLESAMPLE", SAMPLE),
-            TableFactor::Function { with_ordinality, .. } => {
-                refuse(*with_ordinality, "WITH ORDINALITY", "use row_number() OVER ()")
+            TableFactor::Function { name, with_ordinality, .. } => {
+                let is_unnest = name.to_string().eq_ignore_ascii_case("unnest");
+                refuse(*with_ordinality && !is_unnest, "WITH ORDINALITY", "use row_number() OVER ()")
             }
+            TableFactor::UNNEST { with_offset, .. } => {
+                refuse(*with_offset, "WITH OFFSET", "use WITH ORDINALITY, which counts from 1")
+            }
+            TableFactor::NestedJoin { table_with_joins, .. } => join_conditions(table_with_joins),
             _ => ControlFlow::Continue(()),
         }
     }
@@ -123,24 +141,91 @@ fn columns(body: &SetExpr) -> Option<usize> {
 
 /// Builds `ORDER BY 1, 2, …`.
 fn by_numbers(count: usize, options: OrderByOptions) -> OrderByKind {
-    let number = |at: usize| Expr::value(Value::Number(at.to_string(), false));
-    let one = |at| OrderByExpr { expr: number(at), options: options.clone(), with_fill: None };
+    let one = |at| OrderByExpr { expr: tree::number(at), options: options.clone(), with_fill: None };
     OrderByKind::Expressions((1..=count).map(one).collect())
 }
 
 /// Wraps a set operation in a SELECT, so that DataFusion can order by all its columns.
-fn wrap_in_select(query: &mut Query) -> ControlFlow<Error> {
-    let mut around = match parse_generated_query("SELECT * FROM (SELECT 1) AS \"__rows\"") {
-        Ok(around) => around,
-        Err(error) => return ControlFlow::Break(error),
-    };
-    std::mem::swap(&mut query.body, &mut around.body);
-    if let SetExpr::Select(select) = query.body.as_mut()
-        && let [TableWithJoins { relation: TableFactor::Derived { subquery, .. }, .. }] = &mut select.from[..]
-    {
-        subquery.body = around.body;
+fn wrap_in_select(query: &mut Query) {
+    let rows = tree::derived(tree::query(tree::take_body(query)), Some(tree::alias("__rows")));
+    *query.body = SetExpr::Select(Box::new(tree::select(vec![tree::wildcard([])], Some(rows))));
+}
+
+/// Keeps the clauses around a union in `WITH RECURSIVE`. DataFusion plans the two sides and drops the rest.
+fn recursive_union(cte: &mut Cte) -> ControlFlow<Error> {
+    let query = cte.query.as_mut();
+    let has_clauses = query.with.is_some()
+        || query.order_by.is_some()
+        || query.limit_clause.is_some()
+        || query.fetch.is_some()
+        || !query.pipe_operators.is_empty();
+    if !has_clauses || !matches!(*query.body, SetExpr::SetOperation { .. }) {
+        return ControlFlow::Continue(());
+    }
+    flow(walk(query, &mut SelfReference(&cte.alias.name)))?;
+    let whole = std::mem::replace(query, tree::query(tree::values(Vec::new())));
+    *query.body = SetExpr::Query(Box::new(whole));
+    ControlFlow::Continue(())
+}
+
+/// Refuses a reference to the CTE of this name.
+struct SelfReference<'a>(&'a Ident);
+
+impl VisitorMut for SelfReference<'_> {
+    type Break = Error;
+
+    fn pre_visit_relation(&mut self, table: &mut ObjectName) -> ControlFlow<Error> {
+        let is_own =
+            matches!(&table.0[..], [name] if name.as_ident().map(normalize_name) == Some(normalize_name(self.0)));
+        let hint = "end the recursion with WHERE, and sort or limit in the query that reads it";
+        refuse(is_own, "ORDER BY, LIMIT or WITH around the UNION of a recursive query", hint)
+    }
+}
+
+/// Refuses a join without a condition, which DataFusion takes for a cross join.
+fn join_conditions(from: &TableWithJoins) -> ControlFlow<Error> {
+    let mut before = &from.relation;
+    for join in &from.joins {
+        // The parser takes this keyword for an alias.
+        let is_positional = alias_of(before).is_some_and(|alias| {
+            !alias.explicit && alias.name.quote_style.is_none() && alias.name.value.eq_ignore_ascii_case("positional")
+        });
+        let is_lateral = matches!(
+            join.relation,
+            TableFactor::Derived { lateral: true, .. } | TableFactor::Function { .. } | TableFactor::UNNEST { .. }
+        );
+        if tree::constraint(join) == Some(&JoinConstraint::None) {
+            refuse(
+                is_positional,
+                "POSITIONAL JOIN",
+                "number the rows of both by row_number() OVER (ORDER BY …), and join on that",
+            )?;
+            refuse(
+                !is_lateral,
+                "JOIN without a condition",
+                "add ON or USING, or write CROSS JOIN for all pairs of rows",
+            )?;
+        }
+        before = &join.relation;
     }
     ControlFlow::Continue(())
+}
+
+fn alias_of(table: &TableFactor) -> Option<&TableAlias> {
+    use TableFactor as T;
+    match table {
+        T::Table { alias, .. } | T::Derived { alias, .. } | T::Function { alias, .. } | T::UNNEST { alias, .. } => {
+            alias.as_ref()
+        }
+        T::NestedJoin { alias, .. } | T::Pivot { alias, .. } | T::Unpivot { alias, .. } => alias.as_ref(),
+        _ => None,
+    }
+}
+
+fn plain_alias(alias: &TableAlias) -> ControlFlow<Error> {
+    let has_types = alias.columns.iter().any(|column| column.data_type.is_some());
+    refuse(has_types, "a type in the column list of an alias", "cast the column in SELECT")?;
+    refuse(alias.at.is_some(), "AT behind an alias", "use unnest(…) WITH ORDINALITY")
 }
 
 fn refuse(is_there: bool, what: &str, hint: &str) -> ControlFlow<Error> {
@@ -168,8 +253,7 @@ fn by_all(order: &mut OrderByKind) -> Option<OrderByOptions> {
 fn limit(query: &mut Query, fetch: Fetch) -> ControlFlow<Error> {
     refuse(fetch.with_ties, "FETCH … WITH TIES", "use rank() OVER (ORDER BY …) <= n in a subquery")?;
     refuse(fetch.percent, "FETCH … PERCENT", "use ntile(100) OVER (ORDER BY …) <= n in a subquery")?;
-    let one = || Expr::value(Value::Number("1".into(), false));
-    let wanted = Some(fetch.quantity.unwrap_or_else(one));
+    let wanted = Some(fetch.quantity.unwrap_or_else(|| tree::number(1)));
     match &mut query.limit_clause {
         Some(LimitClause::LimitOffset { limit: limit @ None, .. }) => *limit = wanted,
         Some(_) => return refuse(true, "FETCH beside LIMIT", "leave out one of them"),
@@ -217,7 +301,8 @@ fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
 static SCALAR: LazyLock<HashSet<String>> = LazyLock::new(|| {
     let functions = datafusion::functions::all_default_functions().into_iter();
     let functions = functions.chain(datafusion::functions_nested::all_default_nested_functions());
-    functions.flat_map(|function| [vec![function.name().to_owned()], function.aliases().to_vec()].concat()).collect()
+    let names = functions.flat_map(|function| [vec![function.name().to_owned()], function.aliases().to_vec()].concat());
+    names.chain(["unnest".to_owned()]).collect()
 });
 
 #[cfg(test)]
@@ -246,6 +331,12 @@ mod tests {
             ("SELECT abs(x) FILTER (WHERE x > 1) FROM t", "FILTER"),
             ("SELECT a, sum(b) FROM t GROUP BY a WITH TOTALS", "GROUP BY"),
             ("SELECT a FROM t FETCH FIRST 3 ROWS WITH TIES", "WITH TIES"),
+            ("SELECT 1 FROM a JOIN b", "JOIN without a condition"),
+            ("SELECT 1 FROM a, (b LEFT JOIN c)", "JOIN without a condition"),
+            ("SELECT 1 FROM a POSITIONAL JOIN b", "POSITIONAL JOIN"),
+            ("SELECT 1 FROM a AS t (x INT)", "a type"),
+            ("SELECT unnest(DISTINCT l) FROM t", "DISTINCT"),
+            ("WITH RECURSIVE r AS (SELECT 1 UNION ALL SELECT 1 FROM r LIMIT 3) FROM r", "recursive"),
         ] {
             let Err(Error::Invalid { what, hint }) = check(sql) else { panic!("taken: {sql}") };
             assert!(what.contains(name) && !hint.is_empty(), "{sql}: {what}");

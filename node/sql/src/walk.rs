@@ -31,6 +31,39 @@ pub(crate) fn visit_expressions<B>(
     outcome
 }
 
+/// Whether some expression in a node is wanted.
+pub(crate) fn any_expression(node: &impl Visit, is_wanted: impl Fn(&Expr) -> bool) -> bool {
+    visit_expressions(node, |part| if is_wanted(part) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        .is_break()
+}
+
+/// Whether some part of an expression is wanted, apart from its subqueries.
+pub(crate) fn any_own_expression(expr: &Expr, is_wanted: impl Fn(&Expr) -> bool) -> bool {
+    let mut own = expr.clone();
+    rewrite_expressions(&mut own, |part| {
+        if let Expr::Subquery(query) | Expr::Exists { subquery: query, .. } | Expr::InSubquery { subquery: query, .. } =
+            part
+        {
+            **query = crate::tree::query(crate::tree::values(Vec::new()));
+        }
+    });
+    any_expression(&own, is_wanted)
+}
+
+pub(crate) fn count_expressions(node: &impl Visit) -> usize {
+    let mut count = 0;
+    let _ = visit_expressions(node, |_| {
+        count += 1;
+        ControlFlow::<()>::Continue(())
+    });
+    count
+}
+
+/// Ends a walk at an error.
+pub(crate) fn flow(checked: Result<()>) -> ControlFlow<Error> {
+    checked.map_or_else(ControlFlow::Break, ControlFlow::Continue)
+}
+
 /// Calls `rewrite` for each expression, children first.
 pub(crate) fn rewrite_expressions(node: &mut impl VisitMut, mut rewrite: impl FnMut(&mut Expr)) {
     // This visitor has no errors.

@@ -20,6 +20,7 @@ use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, ParsedQuery, TableRequest};
+use crate::statements::summarize;
 
 /// SQL under one of [`SqlQuery::FRONT_ENDS`].
 pub(super) struct SqlFrontEnd(pub &'static str);
@@ -32,7 +33,7 @@ impl FrontEnd for SqlFrontEnd {
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
         let source = QuerySource { front_end: self.0.into(), bytes: bytes.to_vec().into() };
         match SqlQuery::derive(&source, &Derivation::default())? {
-            (query, StatementKind::Query) => Ok(query),
+            (query, StatementKind::Query | StatementKind::Summarize) => Ok(query),
             _ => Err(Error::invalid("the statement is not a query", "for example SELECT * FROM 'trips/*.csv'")),
         }
     }
@@ -62,6 +63,7 @@ pub(crate) struct SqlQuery {
     text: String,
     statement: Statement,
     tables: Vec<TableRequest>,
+    is_summarized: bool,
 }
 
 impl SqlQuery {
@@ -82,7 +84,7 @@ impl SqlQuery {
         inline_views(&mut statement, &derivation.views)?;
         desugar(&mut statement)?;
         let tables = table_refs(&mut statement)?.into_iter().map(table_request).collect::<Result<_>>()?;
-        Ok((Box::new(Self { text, statement, tables }), kind))
+        Ok((Box::new(Self { text, statement, tables, is_summarized: kind == StatementKind::Summarize }), kind))
     }
 
     async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {
@@ -110,8 +112,10 @@ impl ParsedQuery for SqlQuery {
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
-        bind_names(&mut statement, &columns).map_err(external)?;
-        analyze(volatile::draw_once(session.statement_to_plan(statement).await?)?)
+        bind_names(&mut statement, &columns, &|name| session.aggregate_functions().contains_key(name))
+            .map_err(external)?;
+        let plan = volatile::draw_once(session.statement_to_plan(statement).await?)?;
+        analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
     }
 }
 

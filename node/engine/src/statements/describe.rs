@@ -13,16 +13,8 @@ use crate::catalog::Catalog;
 use crate::planner::{Planner, PreparedQuery};
 
 pub(super) async fn plan(planner: &Planner, query: &PreparedQuery, planning: &Arc<dyn Planning>) -> Result<JobPlan> {
-    let schema = schema_of_query(planner, query, planning).await?;
+    let schema = Catalog::new(planner, planning).schema_of(query).await?;
     planner.constant_job(query.parsed.text(), &column_rows(&schema)?, planning)
-}
-
-pub(super) async fn schema_of_query(
-    planner: &Planner,
-    query: &PreparedQuery,
-    planning: &Arc<dyn Planning>,
-) -> Result<SchemaRef> {
-    Catalog::new(planner, planning).schema_of(query).await
 }
 
 fn column_rows(schema: &SchemaRef) -> Result<RecordBatch> {

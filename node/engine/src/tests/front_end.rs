@@ -118,3 +118,14 @@ async fn every_statement_finds_a_table_with_capitals() {
         assert!(mesh.sql(&format!("{keyword} Rides")).await.unwrap().text().contains("fare"), "{keyword}");
     }
 }
+
+#[tokio::test]
+async fn a_summary_takes_any_names_and_runs_in_one_task_too() {
+    let mesh = Mesh::new(2);
+    let odd = r#"SUMMARIZE WITH RECURSIVE r AS (SELECT 1 AS n UNION ALL SELECT n + 2 FROM r WHERE n < 5)
+        SELECT n AS "it\'s", DATE '2026-01-01' + n AS "a.b", [n] AS figures FROM r -- a comment"#;
+    let answer = mesh.sql(odd).await.unwrap();
+    let text = answer.text();
+    assert!(answer.is_whole() && answer.rows() == 3, "{text}");
+    assert!(text.contains(r"| it\'s") && text.contains("| 3.0") && text.contains("| 2026-01-04"), "{text}");
+}

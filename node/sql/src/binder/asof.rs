@@ -11,15 +11,16 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, ExcludeSelectItem, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, SelectItem,
-    Spanned, TableAlias, TableFactor, Value, WildcardAdditionalOptions,
+    BinaryOperator, ExcludeSelectItem, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, OrderByExpr,
+    OrderByOptions, OrderBySort, SelectItem, Spanned, Value, WildcardAdditionalOptions, WindowSpec, WindowType,
 };
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
-use super::Binder;
 use super::scope::{self, Relation, Scope};
-use crate::dialect::parse_generated_query;
+use super::{Binder, NamePriority};
+use crate::desugar::call;
+use crate::tree;
 use crate::walk::visit_expressions;
 
 /// The helper column that ends a row's validity. Wildcards exclude it.
@@ -28,11 +29,9 @@ const UNTIL: &str = "__until";
 const FORM: &str = "write one comparison of times and any number of keys: a ASOF JOIN b ON a.k = b.k AND a.t >= b.t";
 
 impl Binder<'_> {
-    /// Binds the right table of a join, and rewrites an ASOF JOIN as an ordinary join.
-    pub(super) fn bind_join_table(&mut self, join: &mut Join) -> Result<Relation> {
-        let JoinOperator::AsOf { match_condition, constraint } = &join.join_operator else {
-            return self.relation(&mut join.relation);
-        };
+    /// Adds the right table of an ASOF JOIN to the scope, and rewrites the join as an ordinary one.
+    pub(super) fn add_asof_table(&mut self, join: &mut Join) -> Result<()> {
+        let JoinOperator::AsOf { match_condition, constraint } = &join.join_operator else { return Ok(()) };
         let at = source_position(match_condition.span());
         let refused = |what: &str| Error::invalid(format!("{what}{at}"), FORM);
         let mut terms = Vec::new();
@@ -52,7 +51,7 @@ impl Binder<'_> {
                 return Err(refused("ASOF JOIN with USING is not supported"));
             }
         }
-        let mut right = self.relation(&mut join.relation.clone())?;
+        let mut right = self.relation(&mut join.relation)?;
         let (mut keys, mut order) = (Vec::new(), None);
         for term in &terms {
             let Expr::BinaryOp { left, op, right: other } = term else {
@@ -68,11 +67,11 @@ impl Binder<'_> {
                 }
             };
             match op {
-                BinaryOperator::Eq => keys.push(there.to_string()),
+                BinaryOperator::Eq => keys.push(there.as_ref().clone()),
                 BinaryOperator::GtEq | BinaryOperator::Gt | BinaryOperator::LtEq | BinaryOperator::Lt
                     if order.is_none() =>
                 {
-                    order = Some((here.clone(), op, there.to_string()));
+                    order = Some((here.as_ref().clone(), op, there.as_ref().clone()));
                 }
                 _ => return Err(refused("an ASOF JOIN takes one comparison by <, <=, > or >=, and others by =")),
             }
@@ -82,42 +81,39 @@ impl Binder<'_> {
         };
         // Sort so that the next row ends the validity of this one.
         let (direction, ends) = match op {
-            BinaryOperator::GtEq => ("", "<"),
-            BinaryOperator::Gt => ("", "<="),
-            BinaryOperator::LtEq => (" DESC", ">"),
-            _ => (" DESC", ">="),
+            BinaryOperator::GtEq => (OrderBySort::Asc, BinaryOperator::Lt),
+            BinaryOperator::Gt => (OrderBySort::Asc, BinaryOperator::LtEq),
+            BinaryOperator::LtEq => (OrderBySort::Desc, BinaryOperator::Gt),
+            _ => (OrderBySort::Desc, BinaryOperator::GtEq),
         };
-        let of_keys = if keys.is_empty() { String::new() } else { format!("PARTITION BY {} ", keys.join(", ")) };
-        let alias = Ident::with_quote('"', right.path.last().map_or("__right", String::as_str));
-        let subquery = parse_generated_query(&format!(
-            "SELECT *, lead({there}) OVER ({of_keys}ORDER BY {there}{direction} NULLS FIRST) AS \"{UNTIL}\" FROM {}",
-            join.relation
-        ))?;
-        join.relation = TableFactor::Derived {
-            lateral: false,
-            subquery: Box::new(subquery),
-            alias: Some(TableAlias { explicit: true, name: alias.clone(), columns: Vec::new(), at: None }),
-            sample: None,
-        };
-        let until = format!("{alias}.\"{UNTIL}\"");
-        let holds = format!("SELECT 1 WHERE {until} IS NULL OR {time} {ends} {until}");
-        let holds = condition_of(&holds)?;
-        let all = terms.into_iter().chain([Expr::Nested(Box::new(holds))]);
-        let both = |one, other| Expr::BinaryOp { left: Box::new(one), op: BinaryOperator::And, right: Box::new(other) };
-        let condition = JoinConstraint::On(all.reduce(both).ok_or_else(|| refused("an ASOF JOIN needs a condition"))?);
+        let mut next = next_time(there, keys, direction);
+        self.scopes.push(Scope { relations: vec![right.clone()], ..Scope::default() });
+        self.expr(&mut next, NamePriority::Inputs)?;
+        self.scopes.pop();
+
+        let alias = right.path.pop().unwrap_or_else(|| "__right".to_owned());
+        let items = vec![tree::wildcard([]), tree::named(next, UNTIL)];
+        let subquery = tree::query_of(tree::select(items, Some(tree::take_table(&mut join.relation))));
+        join.relation = tree::derived(subquery, Some(tree::alias(&alias)));
+        let until = Expr::CompoundIdentifier(vec![tree::quoted(&alias), tree::quoted(UNTIL)]);
+        let holds = tree::any([Expr::IsNull(Box::new(until.clone())), tree::binary(time, ends, until)]);
+        let condition = JoinConstraint::On(tree::all(terms.into_iter().chain([tree::nested(holds)])));
         join.join_operator = if is_left { JoinOperator::LeftOuter(condition) } else { JoinOperator::Inner(condition) };
-        right = self.relation(&mut join.relation)?;
-        right.columns.retain(|column| column.name != UNTIL);
-        right.has_until = true;
-        Ok(right)
+        self.scope().relations.push(Relation { path: vec![alias], has_until: true, ..right });
+        Ok(())
     }
 }
 
-/// Parses an internal query and returns its WHERE condition.
-fn condition_of(sql: &str) -> Result<Expr> {
-    let query = parse_generated_query(sql)?;
-    let condition = query.body.as_select().and_then(|select| select.selection.clone());
-    condition.ok_or_else(|| Error::bug(format!("no condition in {sql}")))
+/// Builds `lead(time) OVER (PARTITION BY keys ORDER BY time NULLS FIRST)`.
+fn next_time(time: Expr, keys: Vec<Expr>, direction: OrderBySort) -> Expr {
+    let mut next = call("lead", [time.clone()]);
+    let options = OrderByOptions { sort: Some(direction), nulls_first: Some(true) };
+    let order_by = vec![OrderByExpr { expr: time, options, with_fill: None }];
+    if let Expr::Function(lead) = &mut next {
+        let window = WindowSpec { window_name: None, partition_by: keys, order_by, window_frame: None };
+        lead.over = Some(WindowType::WindowSpec(window));
+    }
+    next
 }
 
 /// Splits a condition into its conjuncts.

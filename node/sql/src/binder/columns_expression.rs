@@ -1,4 +1,4 @@
-//! Expands `COLUMNS(…)` and wildcards with RENAME or ILIKE, which DataFusion lacks.
+//! Expands `COLUMNS(…)` and the wildcards that DataFusion lacks: with RENAME or ILIKE, over merged columns, of structs.
 //!
 //! ```text
 //! before:  SELECT max(COLUMNS('^p')) FROM t
@@ -8,15 +8,18 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, IdentWithAlias,
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, IdentWithAlias, ObjectName,
     RenameSelectItem, SelectItem, SelectItemQualifiedWildcardKind, Spanned, Value, WildcardAdditionalOptions,
 };
 use regex::Regex;
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
+use super::nested_types::fields_of;
 use super::scope::{self, Scope, WildcardColumn};
-use crate::walk::{rewrite_expressions, visit_expressions};
+use crate::limits;
+use crate::tree::{self, named};
+use crate::walk::{count_expressions, rewrite_expressions, visit_expressions};
 
 const WANTED: &str = "COLUMNS takes a regular expression, COLUMNS('^price'), names, COLUMNS(['a', 'b']), or a star, COLUMNS(* EXCLUDE (a))";
 
@@ -42,8 +45,9 @@ struct SelectedColumn {
     found: Vec<String>,
 }
 
-/// Expands each select item that stands for several columns.
-pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scope: &Scope) -> Result<()> {
+/// Expands each select item that stands for several columns. Returns whether the list has fields of a struct.
+pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scopes: &[Scope]) -> Result<bool> {
+    let Some(scope) = scopes.last() else { return Ok(false) };
     let mut all = Vec::with_capacity(items.len());
     for item in std::mem::take(items) {
         match item {
@@ -61,23 +65,36 @@ pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scope: &Scope) -> 
                     all.push(named(expr, &substitute_captures(&alias.value, &found)));
                 }
             }
-            SelectItem::UnnamedExpr(expr) => match fields(&expr, scope) {
-                Some(fields) => all.extend(fields),
+            SelectItem::UnnamedExpr(expr) => match unnested_fields(&expr, scopes) {
+                Some(fields) => all.extend(fields.into_iter().map(|field| named(field.meant, field.name))),
                 None => all.push(SelectItem::UnnamedExpr(expr)),
             },
-            SelectItem::Wildcard(options) if renames(&options) => {
+            SelectItem::Wildcard(options) if is_beyond_datafusion(&options) || !scope.merged.is_empty() => {
                 all.extend(star(scope.wildcard_columns(None), options)?)
             }
-            SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options)
-                if renames(&options) =>
-            {
-                all.extend(star(scope.wildcard_columns(Some(&of)), options)?);
+            SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options) => {
+                let columns = scope.wildcard_columns(Some(&of));
+                if let Some(fields) = struct_fields(&of, columns.as_deref(), scopes) {
+                    all.extend(star(Some(fields), options)?);
+                } else if is_beyond_datafusion(&options) || (columns.is_some() && !scope.merged.is_empty()) {
+                    all.extend(star(columns, options)?);
+                } else {
+                    all.push(SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options));
+                }
+            }
+            SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::Expr(of), options) => {
+                let what = || format!("the fields of {of} are not known{}", source_position(of.span()));
+                let fields = fields_of(scopes, &of).ok_or_else(|| Error::invalid(what(), "name them: s.a, s.b"))?;
+                all.extend(star(Some(fields), options)?);
             }
             other => all.push(other),
         }
+        limits::check_columns("a SELECT", all.len())?;
     }
+    let is_field = |expr: &Expr| matches!(expr, Expr::Function(call) if tree::function_name(call) == "get_field");
+    let has_fields = all.iter().filter_map(tree::expression_of).any(is_field);
     *items = all;
-    Ok(())
+    Ok(has_fields)
 }
 
 /// Expands `COLUMNS(…)` in a condition into a conjunction over the columns.
@@ -90,36 +107,28 @@ pub(super) fn condition(condition: &mut Expr, scope: &Scope) -> Result<()> {
         self::condition(left, scope)?;
         return self::condition(right, scope);
     }
-    let both = |one, other| Expr::BinaryOp { left: Box::new(one), op: BinaryOperator::And, right: Box::new(other) };
-    let all = each(condition, scope)?.into_iter().map(|(_, one)| Expr::Nested(Box::new(one))).reduce(both);
-    if let Some(all) = all {
-        *condition = Expr::Nested(Box::new(all));
-    }
+    *condition = tree::nested(tree::all(each(condition, scope)?.into_iter().map(|(_, one)| tree::nested(one))));
     Ok(())
 }
 
-fn named(expr: Expr, name: &str) -> SelectItem {
-    SelectItem::ExprWithAlias { expr, alias: Ident::with_quote('"', name) }
+/// Lists the fields of the struct in `unnest(home)`.
+fn unnested_fields(expr: &Expr, scopes: &[Scope]) -> Option<Vec<WildcardColumn>> {
+    let Expr::Function(call) = expr else { return None };
+    let [of] = tree::arguments(call)[..] else { return None };
+    (tree::function_name(call) == "unnest").then(|| fields_of(scopes, of))?
 }
 
-/// Expands `unnest(home)` of a struct into its fields.
-fn fields(expr: &Expr, scope: &Scope) -> Option<Vec<SelectItem>> {
-    let Expr::Function(call) = expr else { return None };
-    let FunctionArguments::List(list) = &call.args else { return None };
-    let [FunctionArg::Unnamed(FunctionArgExpr::Expr(of @ (Expr::Identifier(_) | Expr::CompoundIdentifier(_))))] =
-        &list.args[..]
-    else {
-        return None;
-    };
-    if !call.name.to_string().eq_ignore_ascii_case("unnest") {
+/// Lists the fields of the struct in `home.*`. A table of that name comes first, unless the struct is all it has.
+fn struct_fields(of: &ObjectName, table: Option<&[WildcardColumn]>, scopes: &[Scope]) -> Option<Vec<WildcardColumn>> {
+    let parts: Vec<Ident> = of.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
+    let is_table = scopes.last()?.relations.iter().any(|relation| relation.is_called(&parts));
+    if is_table && !matches!(table, Some([only]) if only.table.last() == Some(&only.name.to_lowercase())) {
         return None;
     }
-    let names = scope.fields_of(of)?;
-    let field = |name: String| {
-        let text = Expr::value(Value::SingleQuotedString(name.clone()));
-        named(crate::desugar::call("get_field", [of.clone(), text]), &name)
-    };
-    Some(names.into_iter().map(field).collect())
+    match &parts[..] {
+        [name] => fields_of(scopes, &Expr::Identifier(name.clone())),
+        _ => fields_of(scopes, &Expr::CompoundIdentifier(parts)),
+    }
 }
 
 /// Copies an expression once for each column that its COLUMNS selects.
@@ -143,7 +152,9 @@ fn each(expr: &Expr, scope: &Scope) -> Result<Vec<(SelectedColumn, Expr)>> {
         });
         (chosen, expr)
     };
-    Ok(select_columns(first, scope)?.into_iter().map(one).collect())
+    let chosen = select_columns(first, scope)?;
+    limits::check_expressions(chosen.len() * count_expressions(expr))?;
+    Ok(chosen.into_iter().map(one).collect())
 }
 
 fn select_columns(call: &Function, scope: &Scope) -> Result<Vec<SelectedColumn>> {
@@ -160,7 +171,7 @@ fn select_columns(call: &Function, scope: &Scope) -> Result<Vec<SelectedColumn>>
         FunctionArgExpr::Wildcard | FunctionArgExpr::QualifiedWildcard(_) => all.iter().cloned().map(whole).collect(),
         FunctionArgExpr::WildcardWithOptions(options) if options.opt_replace.is_none() => {
             let left_out = left_out(options, &all)?;
-            all.iter().filter(|column| !left_out.contains(&column.name)).cloned().map(whole).collect()
+            all.iter().filter(|column| !column.is_among(&left_out)).cloned().map(whole).collect()
         }
         FunctionArgExpr::Expr(Expr::Value(value)) => {
             let Value::SingleQuotedString(pattern) = &value.value else { return Err(refused()) };
@@ -198,7 +209,7 @@ fn select_columns(call: &Function, scope: &Scope) -> Result<Vec<SelectedColumn>>
 }
 
 fn known(shown: Option<Vec<WildcardColumn>>) -> Result<Vec<WildcardColumn>> {
-    let what = "the columns of a table are not known here, as COLUMNS and RENAME need them";
+    let what = "the columns of a table are not known here, as COLUMNS, RENAME and a star over USING need them";
     shown
         .ok_or_else(|| Error::invalid(what, "write the columns out, or put a SELECT with their names around the table"))
 }
@@ -216,16 +227,39 @@ fn column<'a>(name: &Ident, all: &'a [WildcardColumn]) -> Result<&'a WildcardCol
     })
 }
 
-/// Returns the columns that EXCLUDE or EXCEPT names.
-fn left_out(options: &WildcardAdditionalOptions, all: &[WildcardColumn]) -> Result<Vec<String>> {
-    let excluded = scope::excluded(options).iter().filter_map(scope::last);
+/// Returns the columns that EXCLUDE or EXCEPT names. A name without a table stands for that of every table.
+fn left_out<'a>(options: &WildcardAdditionalOptions, all: &'a [WildcardColumn]) -> Result<Vec<&'a WildcardColumn>> {
+    let excluded =
+        scope::excluded(options).iter().map(|name| name.0.iter().filter_map(|part| part.as_ident()).collect());
     let except = options.opt_except.iter();
     let except = except.flat_map(|except| std::iter::once(&except.first_element).chain(&except.additional_elements));
-    excluded.chain(except).map(|name| Ok(column(name, all)?.name.clone())).collect()
+    let mut found = Vec::new();
+    for parts in excluded.chain(except.map(|name| vec![name])) {
+        let [tables @ .., name] = &parts[..] else { continue };
+        let is_of_table = |column: &WildcardColumn| match (tables.last(), column.table.last()) {
+            (Some(table), Some(its)) => scope::matches(table, its),
+            (table, _) => table.is_none(),
+        };
+        let (spelling, before) = (&column(name, all)?.name, found.len());
+        found.extend(all.iter().filter(|column| column.name == *spelling && is_of_table(column)));
+        if found.len() == before {
+            let what = format!("the star has no column {} of that table{}", name.value, source_position(name.span));
+            return Err(Error::invalid(what, there_are(all)));
+        }
+    }
+    Ok(found)
 }
 
-fn renames(options: &WildcardAdditionalOptions) -> bool {
-    options.opt_rename.is_some() || options.opt_ilike.is_some()
+impl WildcardColumn {
+    fn is_among(&self, columns: &[&Self]) -> bool {
+        columns.iter().any(|column| std::ptr::eq(*column, self))
+    }
+}
+
+fn is_beyond_datafusion(options: &WildcardAdditionalOptions) -> bool {
+    options.opt_rename.is_some()
+        || options.opt_ilike.is_some()
+        || scope::excluded(options).iter().any(|name| name.0.len() > 1)
 }
 
 /// Expands a wildcard and applies all its options.
@@ -246,12 +280,14 @@ fn star(shown: Option<Vec<WildcardColumn>>, options: WildcardAdditionalOptions) 
         replaced.map(|item| Ok((column(&item.column_name, &all)?.name.clone(), &item.expr))).collect::<Result<_>>()?;
     let pattern = options.opt_ilike.as_ref().map(|like| like_pattern(&like.pattern)).transpose()?;
     let is_wanted = |column: &&WildcardColumn| {
-        !left_out.contains(&column.name) && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&column.name))
+        !column.is_among(&left_out) && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&column.name))
     };
     let one = |column: &WildcardColumn| {
         let expr = replaced.iter().find(|(of, _)| *of == column.name).map_or(&column.meant, |(_, expr)| expr);
         match renamed.iter().find(|(of, _)| *of == column.name) {
             Some((_, alias)) => SelectItem::ExprWithAlias { expr: expr.clone(), alias: (*alias).clone() },
+            // Without an alias, the columns of two tables may have the same name.
+            None if *expr == column.meant && is_called(expr, &column.name) => SelectItem::UnnamedExpr(expr.clone()),
             None => named(expr.clone(), &column.name),
         }
     };
@@ -260,6 +296,10 @@ fn star(shown: Option<Vec<WildcardColumn>>, options: WildcardAdditionalOptions) 
         true => Err(Error::invalid("the star matches no column", there_are(&all))),
         false => Ok(items),
     }
+}
+
+fn is_called(column: &Expr, name: &str) -> bool {
+    matches!(column, Expr::CompoundIdentifier(parts) if parts.last().is_some_and(|last| last.value == name))
 }
 
 /// Compiles a LIKE pattern into a case-insensitive regular expression.

@@ -1,21 +1,27 @@
-//! Binds the merged columns of `JOIN … USING` and `NATURAL JOIN`.
+//! Binds the tables of FROM and their joins. `USING` and `NATURAL` become conditions and merged columns.
 //!
 //! ```text
 //! before:  SELECT k FROM a FULL JOIN b USING (k)
-//! after:   SELECT coalesce(a.k, b.k) AS k FROM a FULL JOIN b USING (k)
+//! after:   SELECT coalesce(a.k, b.k) AS k FROM a FULL JOIN b ON a.k = b.k
 //! ```
 
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, ExcludeSelectItem, Expr, Ident, JoinConstraint, JoinOperator, ObjectName, ReplaceSelectElement,
-    ReplaceSelectItem, SelectItem, SelectItemQualifiedWildcardKind, WildcardAdditionalOptions,
-};
-use shoal_types::Result;
+use std::collections::HashMap;
+use std::ops::Range;
 
-use super::scope::{self, MergedColumn, Relation, Scope};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, Expr, Ident, JoinConstraint, JoinOperator, SelectItem, TableFactor, TableWithJoins,
+};
+use shoal_arrow::error::source_position;
+use shoal_types::{Error, Result};
+
+use super::scope::{self, MergedColumn, Scope};
 use super::{Binder, NamePriority};
 use crate::desugar::call;
+use crate::tree;
 
-/// The side of a join that is present in every output row.
+const NAME_COLUMNS: &str = "write the condition out with ON, or name the columns of the table: AS t (a, b)";
+
+/// The side of a join whose values a merged column has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PreservedSide {
     Left,
@@ -23,180 +29,194 @@ enum PreservedSide {
     Neither,
 }
 
-/// A join column that both sides have.
-struct JoinKey {
-    merged: MergedColumn,
-    left: Expr,
-    right: Expr,
-    /// Whether both sides spell it the same, and neither is merged already.
-    plain: bool,
-}
-
 impl Binder<'_> {
-    /// Adds the right side of a join to the scope, and binds the join condition.
-    pub(super) fn join(&mut self, operator: &mut JoinOperator, right: Relation) -> Result<()> {
+    /// Adds a table and those joined to it to the scope.
+    pub(super) fn joined_tables(&mut self, from: &mut TableWithJoins) -> Result<()> {
+        let first = self.scope().relations.len();
+        self.add_table(&mut from.relation)?;
+        for join in &mut from.joins {
+            let middle = self.scope().relations.len();
+            match join.join_operator {
+                JoinOperator::AsOf { .. } => self.add_asof_table(join)?,
+                _ => self.add_table(&mut join.relation)?,
+            }
+            let end = self.scope().relations.len();
+            self.join(&mut join.join_operator, first..middle, middle..end)?;
+        }
+        Ok(())
+    }
+
+    fn add_table(&mut self, table: &mut TableFactor) -> Result<()> {
+        // The tables of a nested join stay visible individually.
+        if let TableFactor::NestedJoin { table_with_joins, alias: None } = table {
+            return self.joined_tables(table_with_joins);
+        }
+        let relation = self.relation(table)?;
+        self.scope().relations.push(relation);
+        Ok(())
+    }
+
+    /// Binds the condition of a join between two ranges of the scope's tables.
+    fn join(&mut self, operator: &mut JoinOperator, left: Range<usize>, right: Range<usize>) -> Result<()> {
         use JoinOperator as J;
-        let (constraint, certain) = match operator {
-            J::Join(on) | J::Inner(on) | J::Left(on) | J::LeftOuter(on) | J::CrossJoin(on) => (on, PreservedSide::Left),
-            J::Right(on) | J::RightOuter(on) => (on, PreservedSide::Right),
-            J::FullOuter(on) => (on, PreservedSide::Neither),
+        let (constraint, preserved, dropped) = match operator {
+            J::Join(on) | J::Inner(on) | J::Left(on) | J::LeftOuter(on) | J::CrossJoin(on) => {
+                (on, PreservedSide::Left, None)
+            }
+            J::Right(on) | J::RightOuter(on) => (on, PreservedSide::Right, None),
+            J::FullOuter(on) => (on, PreservedSide::Neither, None),
             J::Semi(on) | J::LeftSemi(on) | J::Anti(on) | J::LeftAnti(on) => {
-                self.scope().relations.push(right);
-                if let JoinConstraint::On(condition) = on {
-                    self.expr(condition, NamePriority::Inputs)?;
-                }
-                self.scope().relations.pop();
-                return Ok(());
+                (on, PreservedSide::Left, Some(right.clone()))
             }
-            J::RightSemi(on) | J::RightAnti(on) => {
-                self.scope().relations.push(right);
-                if let JoinConstraint::On(condition) = on {
-                    self.expr(condition, NamePriority::Inputs)?;
-                }
-                let scope = self.scope();
-                scope.relations.drain(..scope.relations.len() - 1);
-                scope.merged.clear();
-                return Ok(());
-            }
-            _ => {
-                self.scope().relations.push(right);
-                return Ok(());
-            }
+            J::RightSemi(on) | J::RightAnti(on) => (on, PreservedSide::Right, Some(left.clone())),
+            _ => return Ok(()),
         };
-        let names: Option<Vec<Ident>> = match &*constraint {
-            JoinConstraint::On(_) | JoinConstraint::None => None,
-            JoinConstraint::Using(names) => names.iter().map(|name| scope::last(name).cloned()).collect(),
-            JoinConstraint::Natural => self.scope().common(&right),
-        };
-        let keys: Option<Vec<JoinKey>> =
-            names.and_then(|names| names.iter().map(|name| self.scope().key(name, &right, certain)).collect());
-        self.scope().relations.push(right);
         if let JoinConstraint::On(condition) = constraint {
-            return self.expr(condition, NamePriority::Inputs);
-        }
-        let Some(keys) = keys else { return Ok(()) };
-        if keys.iter().all(|key| key.plain) {
-            if !keys.is_empty() {
-                let names = keys.iter().map(|key| ObjectName::from(vec![Ident::with_quote('"', &key.merged.name)]));
-                *constraint = JoinConstraint::Using(names.collect());
-            }
-        } else {
-            let equal = keys.iter().map(|key| both(key.left.clone(), BinaryOperator::Eq, key.right.clone()));
-            if let Some(condition) = equal.reduce(|one, other| both(one, BinaryOperator::And, other)) {
-                *constraint = JoinConstraint::On(condition);
+            self.expr(condition, NamePriority::Inputs)?;
+        } else if *constraint != JoinConstraint::None {
+            let scope = self.scope();
+            let keys = scope.keys(constraint, left, right)?;
+            let equal = |[left, right]: &[MergedColumn; 2]| {
+                tree::binary(left.meant.clone(), BinaryOperator::Eq, right.meant.clone())
+            };
+            *constraint = JoinConstraint::On(tree::all(keys.iter().map(equal)));
+            if dropped.is_none() {
+                keys.into_iter().for_each(|key| scope.merge(key, preserved));
             }
         }
-        for key in keys {
-            let merged = &mut self.scope().merged;
-            merged.retain(|known| known.name != key.merged.name);
-            merged.push(key.merged);
+        if let Some(dropped) = dropped {
+            let Scope { relations, merged, .. } = self.scope();
+            for relation in relations.drain(dropped) {
+                merged.retain(|merged| merged.shown.0 != relation.path);
+            }
         }
         Ok(())
     }
 }
 
 impl Scope {
-    /// Returns the column names that both sides share, or `None` if some columns are unknown.
-    fn common(&self, right: &Relation) -> Option<Vec<Ident>> {
-        let left = self.all();
-        if left.open || right.open {
-            return None;
-        }
-        let names = left.columns.iter().map(|column| &column.name);
-        let common = names.filter(|name| !name.is_empty() && right.columns.iter().any(|column| column.name == **name));
-        Some(common.map(|name| Ident::with_quote('"', name)).collect())
-    }
-
-    /// Finds the join column of this name, if each side has exactly one.
-    fn key(&self, name: &Ident, right: &Relation, certain: PreservedSide) -> Option<JoinKey> {
-        let of = |relation: &Relation| {
-            let mut found = relation.columns.iter().filter(|column| scope::matches(name, &column.name));
-            match (found.next(), found.next()) {
-                (Some(column), None) if !relation.path.is_empty() => Some((relation.path.clone(), column.name.clone())),
-                _ => None,
+    /// Finds the columns of the left and the right side that `USING` or `NATURAL` compares.
+    fn keys(&self, using: &JoinConstraint, left: Range<usize>, right: Range<usize>) -> Result<Vec<[MergedColumn; 2]>> {
+        let is_open = [&left, &right].map(|side| self.relations[side.clone()].iter().any(|table| table.open));
+        let sides = [left, right].map(|side| self.side(side));
+        let mut names: Vec<Ident> = match using {
+            JoinConstraint::Using(names) => names.iter().filter_map(scope::last).cloned().collect(),
+            _ if is_open.contains(&true) => {
+                return Err(Error::invalid("NATURAL JOIN does not know the columns of a table", NAME_COLUMNS));
+            }
+            _ => {
+                let names = sides[0].iter().map(|column| Ident::new(&column.name));
+                names.filter(|name| sides[1].iter().any(|column| scope::matches(name, &column.name))).collect()
             }
         };
-        let on_right = of(right)?;
-        let right = qualified(&on_right);
-        let (left, shown, mut hidden, is_merged) = match self.merged(name) {
-            Some(merged) => (merged.meant.clone(), merged.shown.clone(), merged.hidden.clone(), true),
+        names.dedup();
+        if names.is_empty() {
+            let what = "the tables of a NATURAL JOIN have no column of the same name";
+            return Err(Error::invalid(what, "write the condition out with ON, or CROSS JOIN for all pairs of rows"));
+        }
+        let find = |name: &Ident, at: usize| {
+            let mut found: Vec<_> = sides[at].iter().filter(|column| scope::matches(name, &column.name)).collect();
+            if found.iter().any(|column| column.name == name.value) {
+                found.retain(|column| column.name == name.value);
+            }
+            let (side, position) = (["left", "right"][at], source_position(name.span));
+            let (count, hint) = match found[..] {
+                [only] => return Ok(only.clone()),
+                [] if is_open[at] => ("no known", NAME_COLUMNS),
+                [] => ("no", "USING names columns that both sides have; for others write ON a.x = b.y"),
+                _ => ("more than one", "write the condition out with ON"),
+            };
+            Err(Error::invalid(format!("the {side} side of a join has {count} column {}{position}", name.value), hint))
+        };
+        names.iter().map(|name| Ok([find(name, 0)?, find(name, 1)?])).collect()
+    }
+
+    /// Lists the columns that some tables show together.
+    fn side(&self, tables: Range<usize>) -> Vec<MergedColumn> {
+        let places = self.relations[tables].iter().flat_map(|table| {
+            let named = table.columns.iter().filter(|column| !column.name.is_empty());
+            named.map(|column| (table.path.clone(), column.name.clone()))
+        });
+        let visible = places.filter(|place| !self.merged.iter().any(|merged| merged.hidden.contains(place)));
+        let column = |shown: (Vec<String>, String)| match self.merged.iter().find(|merged| merged.shown == shown) {
+            Some(merged) => merged.clone(),
             None => {
-                let mut found = self.relations.iter().filter_map(of);
-                let (Some(on_left), None) = (found.next(), found.next()) else { return None };
-                (qualified(&on_left), on_left, Vec::new(), false)
+                let meant = Expr::CompoundIdentifier(shown.0.iter().chain([&shown.1]).map(tree::quoted).collect());
+                MergedColumn { name: shown.1.clone(), meant, shown, hidden: Vec::new() }
             }
         };
-        let plain = !is_merged && shown.1 == on_right.1;
-        hidden.push(on_right);
-        let meant = match certain {
-            PreservedSide::Left => left.clone(),
-            PreservedSide::Right => right.clone(),
-            PreservedSide::Neither => call("coalesce", [left.clone(), right.clone()]),
+        visible.map(column).collect()
+    }
+
+    /// Makes one column of two, at the position of the left one.
+    fn merge(&mut self, [left, right]: [MergedColumn; 2], preserved: PreservedSide) {
+        self.merged.retain(|known| known.shown != left.shown && known.shown != right.shown);
+        let meant = match preserved {
+            PreservedSide::Left => left.meant,
+            PreservedSide::Right => right.meant,
+            // One flat call, or a chain of joins would nest them.
+            PreservedSide::Neither => match (left.meant, right.meant) {
+                (Expr::Function(mut before), next) => {
+                    tree::push_argument(&mut before, next);
+                    Expr::Function(before)
+                }
+                (left, right) => call("coalesce", [left, right]),
+            },
         };
-        Some(JoinKey { merged: MergedColumn { name: shown.1.clone(), meant, shown, hidden }, left, right, plain })
+        let hidden = [left.hidden, right.hidden, vec![right.shown]].concat();
+        self.merged.push(MergedColumn { name: left.name, meant, shown: left.shown, hidden });
     }
 }
 
-/// Expands `*` so that each merged column appears once, at its position on the left side.
-pub(super) fn expand_wildcards(items: &mut Vec<SelectItem>, scope: &Scope) {
-    if scope.merged.is_empty() || scope.relations.iter().any(|relation| relation.path.is_empty()) {
-        return;
-    }
-    let expanded = std::mem::take(items).into_iter().flat_map(|item| match item {
-        SelectItem::Wildcard(options) if only_excludes(&options) => {
-            scope.relations.iter().filter_map(|relation| columns_of(relation, scope, &options)).collect()
-        }
-        other => vec![other],
-    });
-    *items = expanded.collect();
-}
-
-fn only_excludes(options: &WildcardAdditionalOptions) -> bool {
-    let WildcardAdditionalOptions { opt_ilike, opt_except, opt_replace, opt_rename, opt_alias, .. } = options;
-    opt_ilike.is_none() && opt_except.is_none() && opt_replace.is_none() && opt_rename.is_none() && opt_alias.is_none()
-}
-
-/// Returns the part of `*` that comes from one table.
-fn columns_of(relation: &Relation, scope: &Scope, options: &WildcardAdditionalOptions) -> Option<SelectItem> {
-    let mut left_out: Vec<String> = Vec::new();
-    for name in scope::excluded(options).iter().filter_map(scope::last) {
-        let there = relation.columns.iter().filter(|column| scope::matches(name, &column.name));
-        left_out.extend(there.map(|column| column.name.clone()));
-    }
-    let mut replaced = Vec::new();
-    for merged in &scope.merged {
-        let here = |(path, _): &&(Vec<String>, String)| *path == relation.path;
-        left_out.extend(merged.hidden.iter().filter(here).map(|(_, name)| name.clone()));
-        if merged.shown.0 == relation.path && merged.meant != qualified(&merged.shown) {
-            let column_name = Ident::with_quote('"', &merged.shown.1);
-            replaced.push(Box::new(ReplaceSelectElement { expr: merged.meant.clone(), column_name, as_keyword: true }));
-        }
-    }
-    left_out.sort_unstable();
-    left_out.dedup();
-    replaced.retain(|item| !left_out.contains(&item.column_name.value));
-    if !relation.open && relation.columns.iter().all(|column| left_out.contains(&column.name)) {
-        return None;
-    }
-    let names = left_out.into_iter().map(|name| ObjectName::from(vec![Ident::with_quote('"', name)])).collect();
-    let options = WildcardAdditionalOptions {
-        opt_exclude: Some(ExcludeSelectItem::Multiple(names)).filter(|names| !is_empty(names)),
-        opt_replace: (!replaced.is_empty()).then_some(ReplaceSelectItem { items: replaced }),
-        ..WildcardAdditionalOptions::default()
+/// Whether a join compares columns by their names, or is rewritten so that each table needs a name.
+pub(super) fn needs_table_names(from: &TableWithJoins) -> bool {
+    let is_nested = |table: &TableFactor| match table {
+        TableFactor::NestedJoin { table_with_joins, .. } => needs_table_names(table_with_joins),
+        _ => false,
     };
-    let name = ObjectName::from(relation.path.iter().map(|part| Ident::with_quote('"', part)).collect::<Vec<_>>());
-    Some(SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(name), options))
+    is_nested(&from.relation)
+        || from.joins.iter().any(|join| {
+            let by_name = matches!(tree::constraint(join), Some(JoinConstraint::Using(_) | JoinConstraint::Natural));
+            by_name || matches!(join.join_operator, JoinOperator::AsOf { .. }) || is_nested(&join.relation)
+        })
 }
 
-fn is_empty(excluded: &ExcludeSelectItem) -> bool {
-    matches!(excluded, ExcludeSelectItem::Multiple(names) if names.is_empty())
+/// Gives each subquery and table function without an alias one. `count` numbers them within a statement.
+pub(super) fn name_tables(from: &mut TableWithJoins, count: &mut usize) {
+    for table in std::iter::once(&mut from.relation).chain(from.joins.iter_mut().map(|join| &mut join.relation)) {
+        match table {
+            TableFactor::NestedJoin { table_with_joins, alias: None } => name_tables(table_with_joins, count),
+            TableFactor::Derived { alias: alias @ None, .. }
+            | TableFactor::Table { args: Some(_), alias: alias @ None, .. }
+            | TableFactor::UNNEST { alias: alias @ None, .. } => {
+                *count += 1;
+                *alias = Some(tree::alias(format!("unnamed_subquery{count}")));
+            }
+            _ => {}
+        }
+    }
 }
 
-fn qualified((path, name): &(Vec<String>, String)) -> Expr {
-    let parts = path.iter().chain([name]).map(|part| Ident::with_quote('"', part));
-    Expr::CompoundIdentifier(parts.collect())
-}
-
-fn both(left: Expr, op: BinaryOperator, right: Expr) -> Expr {
-    Expr::BinaryOp { left: Box::new(left), op, right: Box::new(right) }
+/// Numbers the repetitions of a name in a bound select list: `SELECT k, a.k` gives `k` and `k_1`.
+///
+/// DataFusion takes a name twice only from two tables, and a merged column or a field belongs to none.
+pub(super) fn number_repeated_names(items: &mut [SelectItem]) {
+    let mut seen: HashMap<String, Vec<Option<String>>> = HashMap::new();
+    for item in items {
+        let (name, table, expr) = match &*item {
+            SelectItem::ExprWithAlias { expr, alias } => (alias, None, expr),
+            SelectItem::UnnamedExpr(expr @ Expr::Identifier(name)) => (name, None, expr),
+            SelectItem::UnnamedExpr(expr @ Expr::CompoundIdentifier(parts)) => match &parts[..] {
+                [.., table, name] => (name, Some(scope::normalize_name(table)), expr),
+                _ => continue,
+            },
+            _ => continue,
+        };
+        let name = scope::normalize_name(name);
+        let before = seen.entry(name.clone()).or_default();
+        if before.iter().any(|other| other.is_none() || table.is_none() || *other == table) {
+            *item = tree::named(expr.clone(), format!("{name}_{}", before.len()));
+        }
+        before.push(table);
+    }
 }

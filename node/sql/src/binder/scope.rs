@@ -5,6 +5,8 @@
 //! after:   SELECT price * n AS total, (price * n) * 0.19 AS tax FROM t
 //! ```
 
+use std::collections::{HashMap, HashSet};
+
 use arrow::datatypes::{DataType, FieldRef};
 use datafusion::sql::sqlparser::ast::{
     ExcludeSelectItem, Expr, Ident, ObjectName, ObjectNamePart, SelectItemQualifiedWildcardKind, TableAliasColumnDef,
@@ -13,11 +15,13 @@ use datafusion::sql::sqlparser::ast::{
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
+use crate::tree::quoted;
+
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Column {
     /// The name as the table spells it; empty for an unnamed expression.
     pub name: String,
-    /// The type, known only for table columns. It resolves the fields of structs.
+    /// The type, where `nested_types` knows it. It resolves the fields of structs.
     pub data_type: Option<DataType>,
 }
 
@@ -46,6 +50,8 @@ pub(super) struct Relation {
 /// A column that a wildcard expands to.
 #[derive(Debug, Clone)]
 pub(super) struct WildcardColumn {
+    /// The name of its table.
+    pub table: Vec<String>,
     pub name: String,
     /// An expression that refers to the column from any clause.
     pub meant: Expr,
@@ -81,8 +87,12 @@ impl Relation {
         Self { path: Vec::new(), columns: Vec::new(), open: true, has_until: false }
     }
 
-    /// Renames the columns after an alias list, as in `t (a, b)`.
-    pub(super) fn rename(&mut self, names: &mut [TableAliasColumnDef]) {
+    /// Renames the columns after an alias list, as in `t (a, b)`. Completes a list that names only the first ones.
+    pub(super) fn rename(&mut self, names: &mut Vec<TableAliasColumnDef>) {
+        self.number_duplicates(':');
+        if names.is_empty() {
+            return;
+        }
         for (at, name) in names.iter_mut().enumerate() {
             preserve_case(&mut name.name);
             let name = normalize_name(&name.name);
@@ -91,6 +101,30 @@ impl Relation {
                 None => self.columns.push(Column::named(name)),
             }
         }
+        if !self.open {
+            let others = self.columns[names.len()..].iter().take_while(|column| !column.name.is_empty());
+            names.extend(others.map(|column| TableAliasColumnDef { name: quoted(&column.name), data_type: None }));
+        }
+        // DataFusion takes only a list of all columns.
+        self.open = false;
+    }
+
+    /// Numbers repeated names as DataFusion does: `a:1` under an alias, `a_1` in a union.
+    pub(super) fn number_duplicates(&mut self, separator: char) {
+        let mut counts: HashMap<String, usize> = HashMap::new();
+        for column in self.columns.iter_mut().filter(|column| !column.name.is_empty()) {
+            let before = *counts.entry(column.name.clone()).and_modify(|count| *count += 1).or_default();
+            if before > 0 {
+                column.name = format!("{}{separator}{before}", column.name);
+            }
+        }
+    }
+
+    /// Appends the columns that only the other side of `UNION BY NAME` has.
+    pub(super) fn unite_by_name(&mut self, other: Self) {
+        let known: HashSet<String> = self.columns.iter().map(|column| column.name.clone()).collect();
+        self.columns.extend(other.columns.into_iter().filter(|column| !known.contains(&column.name)));
+        self.open |= other.open;
     }
 
     /// Appends the columns of a wildcard.
@@ -117,11 +151,11 @@ impl Scope {
         self.merged.iter().find(|merged| matches(name, &merged.name))
     }
 
-    fn names(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.relations.iter().flat_map(|relation| &relation.columns).map(|column| column.name.as_str())
     }
 
-    fn is_open(&self) -> bool {
+    pub(super) fn is_open(&self) -> bool {
         self.relations.iter().any(|relation| relation.open)
     }
 
@@ -160,14 +194,13 @@ impl Scope {
                 if parts.is_none() && self.merged.iter().any(|merged| merged.hidden.contains(&place)) {
                     continue;
                 }
-                let quoted = |part: &String| Ident::with_quote('"', part);
                 let merged = self.merged.iter().find(|merged| parts.is_none() && merged.shown == place);
                 let meant = match merged {
                     Some(merged) => merged.meant.clone(),
                     None if relation.path.is_empty() => Expr::Identifier(quoted(name)),
                     None => Expr::CompoundIdentifier(relation.path.iter().chain([name]).map(quoted).collect()),
                 };
-                all.push(WildcardColumn { name: name.clone(), meant });
+                all.push(WildcardColumn { table: relation.path.clone(), name: name.clone(), meant });
             }
         }
         (!all.is_empty() && all.iter().all(|column| !column.name.is_empty())).then_some(all)
@@ -180,34 +213,6 @@ impl Scope {
             relation.is_called(table) && relation.columns.iter().any(|column| matches(name, &column.name))
         };
         !table.is_empty() && !self.is_open() && !self.relations.iter().any(is_column)
-    }
-
-    /// Returns the field names of the struct column that `name` refers to.
-    pub(super) fn fields_of(&self, name: &Expr) -> Option<Vec<String>> {
-        let (name, table) = match name {
-            Expr::Identifier(name) => (name, &[][..]),
-            Expr::CompoundIdentifier(parts) => parts.split_last()?,
-            _ => return None,
-        };
-        let tables = self.relations.iter().filter(|relation| table.is_empty() || relation.is_called(table));
-        let mut found = tables.flat_map(|table| &table.columns).filter(|column| matches(name, &column.name));
-        match (found.next(), found.next()) {
-            (Some(Column { data_type: Some(DataType::Struct(fields)), .. }), None) => {
-                Some(fields.iter().map(|field| field.name().clone()).collect())
-            }
-            _ => None,
-        }
-    }
-
-    /// Returns the name of a bound expression, and its type if it is a column.
-    pub(super) fn column_of(&self, expr: &Expr) -> Column {
-        let name = match expr {
-            Expr::Identifier(name) => normalize_name(name),
-            Expr::CompoundIdentifier(parts) => parts.last().map(normalize_name).unwrap_or_default(),
-            _ => return Column::named(""),
-        };
-        let same = self.relations.iter().flat_map(|relation| &relation.columns).find(|column| column.name == name);
-        same.cloned().unwrap_or(Column { name, data_type: None })
     }
 
     /// Corrects the case of the names in `* EXCLUDE (…)` and `* REPLACE (…)`.
@@ -284,9 +289,11 @@ pub(super) fn resolve_alias(scopes: &[Scope], name: &Ident) -> Option<Expr> {
     (!scopes.iter().any(may_be_column)).then(|| Expr::Nested(Box::new(meant.clone())))
 }
 
-/// Resolves a compound name: table, column, then struct fields.
-pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<()> {
-    for scope in scopes.iter().rev() {
+/// Resolves a compound name: table, column, then struct fields. For a column of an outer query, returns the
+/// number of parts before the fields.
+pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<Option<usize>> {
+    for (level, scope) in scopes.iter().rev().enumerate() {
+        let outer = |before_fields: usize| (level > 0).then_some(before_fields);
         for relation in &scope.relations {
             let Some(tables) = (1..parts.len()).rev().find(|count| relation.is_called(&parts[..*count])) else {
                 continue;
@@ -296,17 +303,17 @@ pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<()> 
             if let Some(spelling) = pick(&rest[0], names)? {
                 let known = &relation.path[relation.path.len() - path.len()..];
                 path.iter_mut().zip(known).for_each(|(part, name)| spell(part, name));
-                return spell_fields(rest, &spelling, &relation.columns);
+                return spell_fields(rest, &spelling, &relation.columns).map(|()| outer(tables + 1));
             }
             if relation.open {
-                return Ok(());
+                return Ok(None);
             }
         }
         let structs = scope.relations.iter().flat_map(|relation| &relation.columns);
         let structs: Vec<Column> =
             structs.filter(|column| matches!(column.data_type, Some(DataType::Struct(_)))).cloned().collect();
         if let Some(spelling) = pick(&parts[0], structs.iter().map(|column| column.name.as_str()))? {
-            return spell_fields(parts, &spelling, &structs);
+            return spell_fields(parts, &spelling, &structs).map(|()| outer(1));
         }
         // The table 'data/orders.csv' also answers to `orders`.
         let is_called = |relation: &&Relation| {
@@ -318,13 +325,13 @@ pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<()> 
             && let Some(file) = relation.path.last()
         {
             spell(&mut parts[0], file);
-            return spell_fields(&mut parts[1..], &spelling, &relation.columns);
+            return spell_fields(&mut parts[1..], &spelling, &relation.columns).map(|()| outer(2));
         }
         if scope.is_open() {
             break;
         }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Returns a file name without directories and extensions; `None` if it has no extension.
@@ -368,12 +375,13 @@ fn pick<'n>(name: &Ident, among: impl Iterator<Item = &'n str>) -> Result<Option
 pub(super) fn matches(name: &Ident, known: &str) -> bool {
     match name.quote_style {
         Some(_) => name.value == known,
-        None => name.value == known || name.value.to_lowercase() == known.to_lowercase(),
+        None if name.value.is_ascii() && known.is_ascii() => name.value.eq_ignore_ascii_case(known),
+        None => name.value.to_lowercase() == known.to_lowercase(),
     }
 }
 
 /// Normalizes a name as DataFusion does: lowercase unless quoted.
-pub(super) fn normalize_name(name: &Ident) -> String {
+pub(crate) fn normalize_name(name: &Ident) -> String {
     match name.quote_style {
         Some(_) => name.value.clone(),
         None => name.value.to_lowercase(),

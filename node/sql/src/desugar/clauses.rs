@@ -12,18 +12,21 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, JoinOperator, LimitClause, Query, Select, Spanned, TableFactor, TopQuantity, VisitorMut,
+    Expr, Function, FunctionArguments, Ident, JoinOperator, LimitClause, ObjectName, Query, Select, Spanned,
+    TableFactor, TopQuantity, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
-use super::{pivot, tuple_in};
-use crate::walk::walk;
+use super::{pivot, row_comparisons, table_functions, tuple_in};
+use crate::walk::{flow, walk};
+use crate::{limits, tree};
 
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
-    walk(statement, &mut ClauseRewriter)
+    walk(statement, &mut ClauseRewriter { expressions: 0 })?;
+    limits::check(statement)
 }
 
 /// Builds the error for an unsupported clause, with an alternative as its hint.
@@ -31,7 +34,10 @@ fn unsupported_clause(clause: &str, at: Span, instead: impl Into<String>) -> Err
     Error::invalid(format!("{clause} is not supported{}", source_position(at)), instead)
 }
 
-struct ClauseRewriter;
+struct ClauseRewriter {
+    /// The expressions seen so far. Rewrites copy operands, so nested ones multiply.
+    expressions: usize,
+}
 
 impl VisitorMut for ClauseRewriter {
     type Break = Error;
@@ -49,6 +55,8 @@ impl VisitorMut for ClauseRewriter {
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        self.expressions += 1;
+        flow(limits::check_expressions(self.expressions))?;
         flow(match expr {
             Expr::Collate { .. } => Err(unsupported_clause(
                 "COLLATE",
@@ -61,16 +69,28 @@ impl VisitorMut for ClauseRewriter {
                     "the table function lines('…') tells the file of each line; else query the files one by one";
                 Err(unsupported_clause("input_file_name()", expr.span(), instead))
             }
-            Expr::InSubquery { .. } => tuple_in::as_value(expr),
-            _ => Ok(()),
+            Expr::Function(function) => {
+                ordered_any_value(function);
+                Ok(())
+            }
+            Expr::InSubquery { .. } => {
+                tuple_in::as_value(expr);
+                Ok(())
+            }
+            _ => row_comparisons::desugar(expr),
         })
     }
 }
 
-fn flow(checked: Result<()>) -> ControlFlow<Error> {
-    match checked {
-        Ok(()) => ControlFlow::Continue(()),
-        Err(error) => ControlFlow::Break(error),
+/// Rewrites `any_value(x ORDER BY y)` as the first value that is not NULL. DataFusion ignores the order.
+fn ordered_any_value(call: &mut Function) {
+    if tree::function_name(call) == "any_value"
+        && matches!(&call.args, FunctionArguments::List(list) if !list.clauses.is_empty())
+        && let [value] = tree::arguments(call)[..]
+    {
+        let has_value = Expr::IsNotNull(Box::new(tree::nested(value.clone())));
+        call.filter = Some(Box::new(tree::all(call.filter.take().map(Expr::Nested).into_iter().chain([has_value]))));
+        call.name = ObjectName::from(vec![Ident::new("first_value")]);
     }
 }
 
@@ -105,26 +125,15 @@ fn one_select(select: &mut Select) -> Result<()> {
         return Err(unsupported_clause(
             "LATERAL VIEW",
             view.lateral_view.span(),
-            "SELECT unnest(…) gives a row per element",
+            "FROM t, unnest(t.tags) AS tag gives a row per element",
         ));
     }
     if select.into.is_some() {
         return Err(unsupported_clause("SELECT … INTO", at, "write the rows to a file with: shoal sql -o FILE"));
     }
-    let tables = select
-        .from
-        .iter()
-        .flat_map(|from| std::iter::once(&from.relation).chain(from.joins.iter().map(|join| &join.relation)));
-    for table in tables {
-        if let TableFactor::UNNEST { array_exprs, .. } = table
-            && array_exprs.iter().any(|list| matches!(list, Expr::Identifier(_) | Expr::CompoundIdentifier(_)))
-        {
-            let instead = "put it behind SELECT, which gives a row per element: SELECT id, unnest(tags) AS tag FROM …";
-            return Err(unsupported_clause("unnest(…) of a column behind FROM", table.span(), instead));
-        }
-    }
+    table_functions::desugar(&mut select.from)?;
     if let Some(condition) = &mut select.selection {
-        tuple_in::in_condition(condition)?;
+        tuple_in::in_condition(condition);
     }
     select.from.iter_mut().flat_map(|from| &mut from.joins).try_for_each(|join| one_join(&mut join.join_operator, at))
 }

@@ -20,7 +20,8 @@ use shoal_types::{Error, Result};
 
 use super::{interval_arithmetic, output_names, time_formats, timestamps, window_macros};
 use crate::dialect::ShoalDialect;
-use crate::walk::{rewrite_expressions, walk};
+use crate::limits;
+use crate::walk::{count_expressions, rewrite_expressions, walk};
 
 /// Each macro's call and expansion. Calls with another number of arguments are left to DataFusion,
 /// which knows some of the names too.
@@ -293,6 +294,8 @@ fn expand_macro(call: &Function, rule: &FunctionMacro) -> Result<Expr> {
             };
         }
     });
+    // A macro may copy an argument, so nested calls multiply.
+    limits::check_expressions(count_expressions(&meant))?;
     if rule.has_window {
         window_macros::apply_window(call, &mut meant);
     } else {

@@ -7,6 +7,8 @@
 //!
 //! DataFusion's own names include types and full table paths.
 
+use std::collections::HashMap;
+
 use datafusion::sql::sqlparser::ast::{
     Distinct, Expr, Ident, ObjectNamePart, OrderByKind, Query, Select, SelectItem, SetExpr, Value,
 };
@@ -16,7 +18,7 @@ use crate::walk::rewrite_expressions;
 
 /// Aliases each select item that is not a plain column. Duplicates get a numeric suffix.
 pub(super) fn name_outputs(select: &mut Select) {
-    let mut known: Vec<String> = Vec::new();
+    let mut known: HashMap<String, usize> = HashMap::new();
     for item in &mut select.projection {
         let SelectItem::UnnamedExpr(expr) = item else { continue };
         // An item that expands to several columns names them itself.
@@ -27,8 +29,7 @@ pub(super) fn name_outputs(select: &mut Select) {
         }
         let is_column = matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
         let text = format_expr(expr);
-        let before = known.iter().filter(|other| **other == text).count();
-        known.push(text.clone());
+        let before = *known.entry(text.clone()).and_modify(|count| *count += 1).or_default();
         let name = match expr {
             Expr::Identifier(name) => name.value.clone(),
             Expr::CompoundIdentifier(parts) => parts.last().map(|name| name.value.clone()).unwrap_or_default(),

@@ -5,22 +5,34 @@
 //! after:   (SELECT * EXCLUDE (kind, x), sum(x) FILTER (WHERE kind = 'a') AS "a" FROM t GROUP BY ALL)
 //!
 //! before:  t UNPIVOT (v FOR name IN (jan, feb))
-//! after:   (SELECT * EXCLUDE (jan, feb), 'jan' AS name, jan AS v FROM t WHERE jan IS NOT NULL UNION ALL …)
+//! after:   (WITH __wide AS (SELECT * FROM t)
+//!           SELECT * EXCLUDE (jan, feb), 'jan' AS name, jan AS v FROM __wide WHERE jan IS NOT NULL UNION ALL …)
 //! ```
 
 use std::ops::ControlFlow;
 
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    Expr, ExprWithAlias, Ident, NullInclusion, PivotValueSource, TableFactor, Value,
+    BinaryOperator, Cte, Expr, ExprWithAlias, GroupByExpr, Ident, NullInclusion, PivotValueSource, Query, Select,
+    SelectItem, SetExpr, SetQuantifier, TableFactor, Value, With,
 };
 use shoal_types::{Error, Result};
 
-use crate::dialect::parse_generated_query;
+use crate::binder::normalize_name;
 use crate::walk::visit_expressions;
+use crate::{limits, tree};
+
+/// The name of the table that is unpivoted.
+const WIDE: &str = "__wide";
+
+/// The most columns that one UNPIVOT turns into rows. Each is a pass over the table.
+const UNPIVOTED_MAX: usize = 1_000;
+
+const LIST: &str = "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))";
 
 /// Replaces a pivoted or unpivoted table by a subquery.
 pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
-    let (sql, alias) = match table {
+    let (subquery, alias) = match table {
         TableFactor::Pivot { table, aggregate_functions, value_column, value_source, default_on_null, alias } => {
             let [column] = &value_column[..] else {
                 return Err(unsupported_error(
@@ -34,83 +46,112 @@ pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
             if default_on_null.is_some() {
                 return Err(unsupported_error("DEFAULT ON NULL", "use coalesce(…, 0) in the SELECT around it"));
             }
-            (pivot(table, aggregate_functions, column, values)?, alias.take())
+            (pivot(tree::take_table(table), aggregate_functions, column, values)?, alias.take())
         }
         TableFactor::Unpivot { table, value, name, columns, null_inclusion, alias } => {
             let with_nulls = matches!(null_inclusion, Some(NullInclusion::IncludeNulls));
-            (unpivot(table, value, name, columns, with_nulls), alias.take())
+            (unpivot(tree::take_table(table), value, name, columns, with_nulls)?, alias.take())
         }
         _ => return Ok(()),
     };
-    *table =
-        TableFactor::Derived { lateral: false, subquery: Box::new(parse_generated_query(&sql)?), alias, sample: None };
+    *table = tree::derived(subquery, alias);
     Ok(())
 }
-
-const LIST: &str = "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))";
 
 fn unsupported_error(what: &str, hint: &str) -> Error {
     Error::invalid(format!("{what} is not supported"), hint)
 }
 
 /// Builds a query with one filtered aggregate per value, grouped by all other columns.
-fn pivot(table: &TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[ExprWithAlias]) -> Result<String> {
-    let mut used = vec![by.to_string()];
-    for aggregate in aggregates {
-        let _ = visit_expressions(&aggregate.expr, |part| {
-            if let Expr::Identifier(name) = part
-                && !used.contains(&name.to_string())
-            {
-                used.push(name.to_string());
-            }
+fn pivot(table: TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[ExprWithAlias]) -> Result<Query> {
+    limits::check_columns("the PIVOT", values.len() * aggregates.len())?;
+    let (mut used, mut size) = (Vec::<Ident>::new(), 0);
+    for expr in aggregates.iter().map(|aggregate| &aggregate.expr).chain([by]) {
+        let _ = visit_expressions(expr, |part| {
+            let is_new = |name: &&Ident| used.iter().all(|known| normalize_name(known) != normalize_name(name));
+            used.extend(column_name(part).filter(is_new).cloned());
+            size += 1;
             ControlFlow::<()>::Continue(())
         });
     }
-    let mut outputs = Vec::with_capacity(values.len() * aggregates.len());
+    limits::check_expressions(size * values.len())?;
+    let mut items = vec![tree::wildcard(used)];
     for value in values {
-        let of = value.alias.as_ref().map_or_else(|| plain(&value.expr), |alias| alias.value.clone());
+        let of = label(value);
         for ExprWithAlias { expr, alias } in aggregates {
-            let Expr::Function(function) = expr else {
+            let Expr::Function(mut function) = tree::without_parentheses(expr).clone() else {
                 return Err(unsupported_error(&format!("{expr} in PIVOT"), "it takes aggregates, as sum(x)"));
             };
-            let mut function = function.clone();
-            let is_value = format!("{by} = {}", value.expr);
-            let condition = match function.filter.take() {
-                Some(filter) => format!("{is_value} AND ({filter})"),
-                None => is_value,
+            let is_value = match &value.expr {
+                Expr::Value(null) if null.value == Value::Null => Expr::IsNull(Box::new(by.clone())),
+                value => tree::binary(by.clone(), BinaryOperator::Eq, value.clone()),
             };
+            let own = function.filter.take().map(Expr::Nested);
+            function.filter = Some(Box::new(tree::all(std::iter::once(is_value).chain(own))));
             let name = match alias {
                 Some(alias) if aggregates.len() > 1 => format!("{of}_{}", alias.value),
                 None if aggregates.len() > 1 => format!("{of}_{expr}"),
                 _ => of.clone(),
             };
-            outputs.push(format!("{function} FILTER (WHERE {condition}) AS {}", Ident::with_quote('"', name)));
+            items.push(tree::named(Expr::Function(function), name));
         }
     }
-    Ok(format!("SELECT * EXCLUDE ({}), {} FROM {table} GROUP BY ALL", used.join(", "), outputs.join(", ")))
+    Ok(tree::query_of(Select { group_by: GroupByExpr::All(Vec::new()), ..tree::select(items, Some(table)) }))
 }
 
 /// Builds a union with one branch per listed column.
-fn unpivot(table: &TableFactor, value: &Expr, name: &Ident, columns: &[ExprWithAlias], with_nulls: bool) -> String {
-    let all: Vec<String> = columns.iter().map(|column| column.expr.to_string()).collect();
-    let all = all.join(", ");
-    let one = |column: &ExprWithAlias| {
-        let of = column.alias.as_ref().map_or_else(|| plain(&column.expr), |alias| alias.value.clone());
-        let of = Value::SingleQuotedString(of);
-        let only = if with_nulls { String::new() } else { format!(" WHERE {} IS NOT NULL", column.expr) };
-        format!("SELECT * EXCLUDE ({all}), {of} AS {name}, {} AS {value} FROM {table}{only}", column.expr)
+fn unpivot(
+    table: TableFactor,
+    value: &Expr,
+    name: &Ident,
+    columns: &[ExprWithAlias],
+    with_nulls: bool,
+) -> Result<Query> {
+    const HINT: &str = "name one value and plain columns: FROM t UNPIVOT (x FOR month IN (jan, feb))";
+    let names: Option<Vec<Ident>> = columns.iter().map(|column| column_name(&column.expr).cloned()).collect();
+    let (Some(names), Some(value)) = (names, column_name(value)) else {
+        return Err(unsupported_error("UNPIVOT of expressions or into several values", HINT));
     };
-    columns.iter().map(one).collect::<Vec<_>>().join(" UNION ALL ")
+    if names.len() > UNPIVOTED_MAX {
+        let what = format!("UNPIVOT of more than {UNPIVOTED_MAX} columns");
+        return Err(unsupported_error(&what, "use SELECT unnest(['jan', 'feb']) AS month, unnest([jan, feb]) AS x"));
+    }
+    let branch = |(column, listed): (&Ident, &ExprWithAlias)| {
+        let column = Expr::Identifier(column.clone());
+        let items = vec![
+            tree::wildcard(names.iter().cloned()),
+            SelectItem::ExprWithAlias { expr: tree::text(label(listed)), alias: name.clone() },
+            SelectItem::ExprWithAlias { expr: column.clone(), alias: value.clone() },
+        ];
+        let selection = (!with_nulls).then(|| Expr::IsNotNull(Box::new(column)));
+        SetExpr::Select(Box::new(Select { selection, ..tree::select(items, Some(tree::table(tree::quoted(WIDE)))) }))
+    };
+    let branches = names.iter().zip(columns).map(branch).collect();
+    let body = tree::balanced(branches, |left, right| tree::union(left, SetQuantifier::All, right));
+    let wide = Cte {
+        alias: tree::alias(WIDE),
+        query: Box::new(tree::query_of(tree::select(vec![tree::wildcard([])], Some(table)))),
+        from: None,
+        materialized: None,
+        closing_paren_token: AttachedToken::empty(),
+    };
+    let with = With { with_token: AttachedToken::empty(), recursive: false, cte_tables: vec![wide] };
+    Ok(Query { with: Some(with), ..tree::query(body.ok_or_else(|| unsupported_error("UNPIVOT of no columns", HINT))?) })
 }
 
-/// Returns a value or column name without quotes.
-fn plain(expr: &Expr) -> String {
-    match expr {
-        Expr::Value(value) => match &value.value {
-            Value::SingleQuotedString(text) => text.clone(),
-            other => other.to_string(),
-        },
-        Expr::Identifier(name) => name.value.clone(),
-        other => other.to_string(),
+fn column_name(expr: &Expr) -> Option<&Ident> {
+    match tree::without_parentheses(expr) {
+        Expr::Identifier(name) => Some(name),
+        Expr::CompoundIdentifier(parts) => parts.last(),
+        _ => None,
+    }
+}
+
+/// Returns the alias of a listed value or column, or else its text without quotes.
+fn label(listed: &ExprWithAlias) -> String {
+    match (listed.alias.as_ref().or_else(|| column_name(&listed.expr)), &listed.expr) {
+        (Some(name), _) => name.value.clone(),
+        (None, Expr::Value(value)) => value.value.clone().into_string().unwrap_or_else(|| value.to_string()),
+        (None, other) => other.to_string(),
     }
 }

@@ -6,97 +6,85 @@
 //!                        WHERE __rows.__0 = a AND __rows.__1 = b)
 //! ```
 
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CaseWhen, Expr, Ident, Query, Select, SelectItem, SetExpr, TableAlias, TableAliasColumnDef,
-    TableFactor, TableWithJoins, Value,
+    BinaryOperator, CaseWhen, Expr, Ident, Query, Select, SelectItem, TableAlias, TableAliasColumnDef, Value,
 };
-use shoal_types::Result;
 
-use crate::dialect::parse_generated_query;
+use super::row_comparisons::values;
+use crate::tree;
 
 /// The alias of the subquery.
 const ROWS: &str = "__rows";
 
+/// A filter joins a list of this many constant rows, instead of comparing with each.
+const LONG_LIST: usize = 32;
+
 /// Rewrites the conjuncts of a filter, where NULL and false are equivalent.
-pub(super) fn in_condition(expr: &mut Expr) -> Result<()> {
+pub(super) fn in_condition(expr: &mut Expr) {
     match expr {
         Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
-            in_condition(left)?;
-            in_condition(right)
+            in_condition(left);
+            in_condition(right);
         }
         Expr::Nested(inner) => in_condition(inner),
-        Expr::InSubquery { expr: tuple, subquery, negated } if is_tuple(tuple) => {
-            let (equal, negated) = (equal(tuple), *negated);
-            let condition = if negated { Expr::IsNotFalse(Box::new(Expr::Nested(Box::new(equal)))) } else { equal };
-            *expr = exists(tuple_len(tuple), subquery, condition, negated)?;
-            Ok(())
+        Expr::InSubquery { expr: tuple, subquery, negated } => {
+            let Some((width, equal)) = equal(tuple) else { return };
+            let condition = if *negated { Expr::IsNotFalse(Box::new(tree::nested(equal))) } else { equal };
+            *expr = exists(width, subquery, condition, *negated);
         }
-        _ => Ok(()),
+        Expr::InList { expr: tuple, list, negated } if list.len() >= LONG_LIST => {
+            let Some(width) = values(tuple).map(|values| values.len()).filter(|width| *width > 1) else { return };
+            let is_constant =
+                |row: &Vec<&Expr>| row.len() == width && row.iter().all(|value| matches!(value, Expr::Value(_)));
+            let rows = list.iter().map(|row| Some(values(row).filter(is_constant)?.into_iter().cloned().collect()));
+            let Some(rows) = rows.collect() else { return };
+            let subquery = Box::new(tree::query(tree::values(rows)));
+            *expr = Expr::InSubquery { expr: tuple.clone(), subquery, negated: *negated };
+            in_condition(expr);
+        }
+        _ => {}
     }
 }
 
 /// Rewrites a tuple `IN` used as a value, where NULL differs from false.
-pub(super) fn as_value(expr: &mut Expr) -> Result<()> {
-    let Expr::InSubquery { expr: tuple, subquery, negated } = expr else { return Ok(()) };
-    if !is_tuple(tuple) {
-        return Ok(());
-    }
-    let (width, equal) = (tuple_len(tuple), equal(tuple));
-    let unknown = Expr::IsNull(Box::new(Expr::Nested(Box::new(equal.clone()))));
+pub(super) fn as_value(expr: &mut Expr) {
+    let Expr::InSubquery { expr: tuple, subquery, negated } = expr else { return };
+    let Some((width, equal)) = equal(tuple) else { return };
+    let unknown = Expr::IsNull(Box::new(tree::nested(equal.clone())));
     let then = |condition, result| CaseWhen { condition, result: Expr::value(result) };
     let conditions = vec![
-        then(exists(width, subquery, equal, false)?, Value::Boolean(!*negated)),
-        then(exists(width, subquery, unknown, false)?, Value::Null),
+        then(exists(width, subquery, equal, false), Value::Boolean(!*negated)),
+        then(exists(width, subquery, unknown, false), Value::Null),
     ];
     *expr = Expr::Case {
-        case_token: datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken::empty(),
-        end_token: datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken::empty(),
+        case_token: AttachedToken::empty(),
+        end_token: AttachedToken::empty(),
         operand: None,
         conditions,
         else_result: Some(Box::new(Expr::value(Value::Boolean(*negated)))),
     };
-    Ok(())
-}
-
-fn is_tuple(expr: &Expr) -> bool {
-    tuple_len(expr) > 1
-}
-
-fn tuple_len(expr: &Expr) -> usize {
-    if let Expr::Tuple(parts) = expr { parts.len() } else { 0 }
 }
 
 fn column(at: usize) -> Ident {
-    Ident::with_quote('"', format!("__{at}"))
+    tree::quoted(format!("__{at}"))
 }
 
-fn equal(tuple: &Expr) -> Expr {
-    let parts = if let Expr::Tuple(parts) = tuple { &parts[..] } else { &[] };
-    let terms = parts.iter().enumerate().map(|(at, part)| Expr::BinaryOp {
-        left: Box::new(Expr::CompoundIdentifier(vec![Ident::with_quote('"', ROWS), column(at)])),
-        op: BinaryOperator::Eq,
-        right: Box::new(Expr::Nested(Box::new(part.clone()))),
+/// Returns the width of a tuple, and the condition that it equals a row of the subquery; `None` for one value.
+fn equal(tuple: &Expr) -> Option<(usize, Expr)> {
+    let parts = values(tuple).filter(|parts| parts.len() > 1)?;
+    let terms = parts.iter().enumerate().map(|(at, part)| {
+        let theirs = Expr::CompoundIdentifier(vec![tree::quoted(ROWS), column(at)]);
+        tree::binary(theirs, BinaryOperator::Eq, tree::nested((*part).clone()))
     });
-    let all = terms.reduce(|one, other| Expr::BinaryOp {
-        left: Box::new(one),
-        op: BinaryOperator::And,
-        right: Box::new(other),
-    });
-    all.unwrap_or_else(|| Expr::value(Value::Boolean(true)))
+    Some((parts.len(), tree::all(terms)))
 }
 
 /// Builds `EXISTS (SELECT 1 FROM (subquery) AS __rows (…) WHERE condition)`.
-fn exists(width: usize, subquery: &Query, condition: Expr, negated: bool) -> Result<Expr> {
-    let mut query = parse_generated_query("SELECT 1")?;
-    if let SetExpr::Select(select) = query.body.as_mut() {
-        let select: &mut Select = select;
-        let columns = (0..width).map(|at| TableAliasColumnDef { name: column(at), data_type: None }).collect();
-        let alias = TableAlias { explicit: true, name: Ident::with_quote('"', ROWS), columns, at: None };
-        let subquery = Box::new(subquery.clone());
-        let relation = TableFactor::Derived { lateral: false, subquery, alias: Some(alias), sample: None };
-        select.projection = vec![SelectItem::UnnamedExpr(Expr::value(Value::Number("1".into(), false)))];
-        select.from = vec![TableWithJoins { relation, joins: Vec::new() }];
-        select.selection = Some(condition);
-    }
-    Ok(Expr::Exists { subquery: Box::new(query), negated })
+fn exists(width: usize, subquery: &Query, condition: Expr, negated: bool) -> Expr {
+    let columns = (0..width).map(|at| TableAliasColumnDef { name: column(at), data_type: None }).collect();
+    let rows = tree::derived(subquery.clone(), Some(TableAlias { columns, ..tree::alias(ROWS) }));
+    let one = vec![SelectItem::UnnamedExpr(tree::number(1))];
+    let query = tree::query_of(Select { selection: Some(condition), ..tree::select(one, Some(rows)) });
+    Expr::Exists { subquery: Box::new(query), negated }
 }

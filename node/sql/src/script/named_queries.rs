@@ -10,6 +10,7 @@ use shoal_types::{Error, Result};
 
 use super::{ScriptStatement, leading_words};
 use crate::dialect::ShoalDialect;
+use crate::limits;
 use crate::parameters::Parameters;
 use crate::statement::{tables_of, tokenize};
 use crate::table_name::TableName;
@@ -34,14 +35,22 @@ impl NamedQueries {
     /// # Errors
     /// The CREATE has no query or its name is taken, or the DROP names an unknown query.
     pub fn take(&mut self, statement: &ScriptStatement) -> Result<Option<Named>> {
+        limits::with_stack_for(&statement.sql, || self.apply(statement))
+    }
+
+    fn apply(&mut self, statement: &ScriptStatement) -> Result<Option<Named>> {
         self.refuse_outdated(statement)?;
         if !statement.names_query() {
             self.note_change(statement);
             return Ok(None);
         }
-        let parsed = parse_one(&statement.sql);
+        let mut parsed = parse_one(&statement.sql);
+        parsed.iter_mut().try_for_each(limits::check)?;
         let is_table = matches!(parsed, Ok(Statement::CreateTable(_)));
         let (name, query, replaces, may_be_there) = match parsed {
+            Ok(Statement::CreateView(CreateView { materialized: true, .. })) => {
+                return Err(Error::invalid("CREATE MATERIALIZED VIEW is not supported", USAGE));
+            }
             Ok(Statement::CreateView(CreateView { name, query, or_replace, if_not_exists, .. })) => {
                 (name, Some(query), or_replace, if_not_exists)
             }

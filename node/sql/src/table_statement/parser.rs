@@ -10,17 +10,17 @@ use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Query, SetExpr, With};
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
-use shoal_arrow::error::syntax_error;
 use shoal_types::{Error, Result};
 
 use super::new_values::prepare_values;
 use super::tree::{all_of, table, under};
 use super::{CopyTo, DropKind, Insert, InsertColumns, TableAction, TableStatement};
 use crate::dialect::ShoalDialect;
+use crate::limits::{self, checked};
 use crate::parameters::Parameters;
 use crate::script::leading_words;
 use crate::shorthand::parse_with_shorthand;
-use crate::statement::{NESTING_MAX, check_length, tokenize};
+use crate::statement::{check_length, tokenize};
 use crate::table_name::{TableName, is_bare};
 
 const VERBS: [&str; 18] = [
@@ -70,7 +70,8 @@ pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Optio
             Err(Fault::Syntax(error)) => Err(DataFusionError::from(error)),
         }
     };
-    parse_with_shorthand(sql, parse).map_err(|(error, text)| syntax_error(&error, &text))?
+    limits::with_stack_for(sql, || parse_with_shorthand(sql, parse))
+        .map_err(|(error, text)| limits::parser_error(&error, &text))?
 }
 
 /// Whether a CREATE or DROP is about a bare name, which lasts for a script only.
@@ -122,14 +123,14 @@ pub(super) struct StatementParser {
 
 impl StatementParser {
     fn new(tokens: Vec<TokenWithSpan>) -> Self {
-        let parser = Parser::new(&ShoalDialect).with_recursion_limit(NESTING_MAX);
+        let parser = Parser::new(&ShoalDialect).with_recursion_limit(limits::PARSER_DEPTH_MAX);
         Self { inner: parser.with_tokens_with_locations(tokens), with: None }
     }
 
     fn statement(&mut self) -> Parsed<TableStatement> {
         if self.take("WITH") {
             let recursive = self.take("RECURSIVE");
-            let cte_tables = self.inner.parse_comma_separated(Parser::parse_cte)?;
+            let cte_tables = checked(self.inner.parse_comma_separated(Parser::parse_cte)?)?;
             self.with = Some(With { with_token: AttachedToken::empty(), recursive, cte_tables });
         }
         let (name, action) = match self.inner.next_token().token.to_string().to_ascii_uppercase().as_str() {
@@ -314,7 +315,7 @@ impl StatementParser {
     }
 
     pub(super) fn query(&mut self) -> Parsed<Box<Query>> {
-        let query = self.inner.parse_query()?;
+        let query = checked(self.inner.parse_query()?)?;
         Ok(under(self.with.as_ref(), query))
     }
 }

@@ -10,6 +10,7 @@ use super::TableAction;
 use super::new_values::prepare_values;
 use super::parser::{Parsed, StatementParser, refuse};
 use super::tree::{number, select};
+use crate::limits::checked;
 use crate::table_name::TableName;
 
 /// A statement that changes the rows of a table.
@@ -89,7 +90,7 @@ impl StatementParser {
         self.expect("FROM")?;
         let (name, target) = self.target()?;
         let others = if self.take("USING") {
-            self.inner.parse_comma_separated(Parser::parse_table_and_joins)?
+            checked(self.inner.parse_comma_separated(Parser::parse_table_and_joins)?)?
         } else {
             Vec::new()
         };
@@ -110,8 +111,11 @@ impl StatementParser {
     pub(super) fn update(&mut self) -> Parsed<(TableName, TableAction)> {
         let (name, target) = self.target()?;
         self.expect("SET")?;
-        let effect = Effect::Assign(assignments(self.inner.parse_comma_separated(Parser::parse_assignment)?, &target)?);
-        let other = if self.take("FROM") { Some(self.inner.parse_table_and_joins()?) } else { None };
+        let effect = Effect::Assign(assignments(
+            checked(self.inner.parse_comma_separated(Parser::parse_assignment)?)?,
+            &target,
+        )?);
+        let other = if self.take("FROM") { Some(checked(self.inner.parse_table_and_joins()?)?) } else { None };
         let (source, condition) = match (other, self.condition()?) {
             (None, condition) => (None, condition),
             (Some(other), on) if other.joins.is_empty() => {
@@ -125,7 +129,7 @@ impl StatementParser {
     }
 
     pub(super) fn merge(&mut self) -> Parsed<(TableName, TableAction)> {
-        let merge = self.inner.parse_merge(self.inner.get_current_token().clone())?;
+        let merge = checked(self.inner.parse_merge(self.inner.get_current_token().clone())?)?;
         let TableFactor::Table { name, alias, args: None, .. } = &merge.table else {
             return refuse("MERGE writes into a table", MERGE);
         };
@@ -148,7 +152,7 @@ impl StatementParser {
     }
 
     fn condition(&mut self) -> Parsed<Option<Expr>> {
-        Ok(if self.take("WHERE") { Some(self.inner.parse_expr()?) } else { None })
+        Ok(if self.take("WHERE") { Some(checked(self.inner.parse_expr()?)?) } else { None })
     }
 
     fn row_change(

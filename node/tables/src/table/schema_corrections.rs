@@ -85,17 +85,6 @@ impl SchemaCorrections {
         Ok(())
     }
 
-    /// Copies the corrections of `from` to `to`, a query derived from it.
-    pub fn share(&self, from: &QuerySource, to: &QuerySource) {
-        let corrections = self.of(from);
-        let to = key_of(to);
-        let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
-        queries.retain(|(known, _)| *known != to);
-        if !corrections.is_empty() {
-            queries.push_back((to, corrections));
-        }
-    }
-
     pub fn of(&self, source: &QuerySource) -> Vec<SchemaCorrection> {
         let query = key_of(source);
         let queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
