@@ -19,8 +19,14 @@ pub(crate) use function::functions;
 pub use function::is_reader;
 pub(crate) use refusal::reader_of;
 
-/// A column is given up once this many more of its values do not fit than do.
+/// A column is given up once its lead falls this far below zero.
 const MISFITS_AHEAD_MAX: isize = 32;
+
+/// Any text has a number here and there, so it takes this many numbers to outweigh a value that is none.
+const NUMBERS_PER_MISFIT: isize = 4;
+
+/// Texts that stand for a missing value. They say nothing about the kind of the others.
+const PLACEHOLDERS: [&str; 10] = ["n/a", "#n/a", "na", "null", "none", "nan", "unknown", "-", "--", "?"];
 
 /// The order of the numbers in a date, or the decimal mark of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +70,7 @@ pub struct SpelledColumn {
     misfit: Option<String>,
     /// The first value with a currency, a percent sign, parentheses or a time zone.
     with_unit: Option<String>,
-    /// The number of values that fit, less that of those that do not.
+    /// The number of values that fit, less the weight of those that do not.
     lead: isize,
 }
 
@@ -234,7 +240,9 @@ impl SpelledColumn {
     /// Takes a value, and returns whether any of `all` spellings fits it.
     fn see(&mut self, text: &str, all: &[Spelling], fits: impl Fn(Spelling) -> bool, is_marked: bool) -> bool {
         if !all.iter().any(|spelling| fits(*spelling)) {
-            self.lead -= 1;
+            if !PLACEHOLDERS.iter().any(|placeholder| placeholder.eq_ignore_ascii_case(text.trim())) {
+                self.lead -= if self.is_dates() { 1 } else { NUMBERS_PER_MISFIT };
+            }
             self.misfit.get_or_insert_with(|| shorten_value(text));
             return false;
         }

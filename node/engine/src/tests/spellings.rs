@@ -80,6 +80,7 @@ async fn what_can_be_read_in_two_ways_is_refused_with_the_option() {
 #[tokio::test]
 async fn marks_between_thousands_are_read_where_they_leave_no_doubt() {
     let german = [("b/t.csv", &b"k;n;price\na;2.500;1,75\nb;90;0,5\n"[..])];
+    check(&[("b/t.csv", b"v\nsale\n20%\n")], "SELECT v FROM 'b/t.csv' ORDER BY v", &["20%", "sale"]).await;
     check(&german, "SELECT sum(n) FROM 'b/t.csv'", &["2590.0"]).await;
     check(&german, "SELECT n FROM 'b/t.csv' WHERE n > 10 ORDER BY n", &["90", "2.500"]).await;
     check(&[("b/t.csv", b"v\n1.5\n")], "SELECT v FROM read_csv('b/t.csv', thousands => '.')", &["1.5"]).await;
