@@ -41,5 +41,6 @@ mod resume;
 mod simulation;
 mod storage;
 mod streaming;
+mod tables;
 mod traces;
 mod versions;

@@ -22,7 +22,7 @@ fn tpch(mesh: &Mesh, sf: &str) -> String {
 }
 
 /// Starts a command against a peer, with pipes for what it says.
-fn begin(peer: &Peer, args: &[&str]) -> Child {
+pub(crate) fn begin(peer: &Peer, args: &[&str]) -> Child {
     let mut command = Command::new(SHOAL);
     command.args(args).env("SHOAL_PEER", &peer.gateway);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
@@ -171,7 +171,7 @@ fn a_worker_that_is_killed_in_the_middle_of_a_query_changes_nothing_in_the_answe
 }
 
 /// A peer that runs a task now, other than `not`.
-fn busy_peer(job: &Value, not: &str) -> Option<String> {
+pub(crate) fn busy_peer(job: &Value, not: &str) -> Option<String> {
     let events = job["events"].as_array()?;
     let over: Vec<&Value> = events.iter().filter(|e| e["event"] != "started").map(|e| &e["attempt"]).collect();
     events
