@@ -88,6 +88,25 @@ fn sql_on_the_page_gives_a_table_a_chart_and_the_place_of_an_error() {
 }
 
 #[test]
+fn a_table_that_is_made_on_the_page_is_listed_with_its_columns_as_text() {
+    let Some(browser) = Browser::start() else { return };
+    let mesh = Mesh::of(1);
+    browser.open(&format!("{}#sql", page_of(&mesh.peers[0])));
+    browser.write("#statement", r#"CREATE TABLE shop.orders COMMENT '<img src=x>' AS SELECT 7 AS "<i>n""#);
+    browser.click("#run");
+    browser.reads("#answer", &["inserted", "shop.orders"]);
+
+    browser.click("nav a[href='#tables']");
+    browser.reads("#table-list", &["shop.orders", "table", "<img src=x>"]);
+    browser.click("#table-list a");
+    browser.reads("#table", &["<i>n", "BIGINT"]);
+    assert_eq!(browser.value("document.querySelectorAll('#tables img, #tables i').length"), 0);
+    browser.click("#table a:last-child");
+    browser.click("#run");
+    browser.reads("#answer", &["<i>n", "7"]);
+}
+
+#[test]
 fn the_page_goes_on_with_another_peer_when_its_own_dies() {
     let Some(browser) = Browser::start() else { return };
     let mut mesh = Mesh::of(3);

@@ -97,7 +97,7 @@ function drawError(panel, error) {
     return;
   }
   const gone = error instanceof TypeError;
-  const message = gone ? "The peer does not answer any more. Run it again: another one takes it." : error.message;
+  const message = gone ? "The peer does not answer any more. Run a query again: another one takes it. Whether a statement that writes took effect is unknown: see DESCRIBE HISTORY first." : error.message;
   put(panel, el("p", { class: "notice bad" }, message), error.hint && el("p", { class: "quiet" }, error.hint));
   const [, line, column] = message.match(/\(line (\d+), column (\d+)\)/) ?? [];
   if (line) mark(Number(line), Number(column));

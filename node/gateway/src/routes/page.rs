@@ -45,6 +45,7 @@ const FILES: &[PageFile] = files![
     "jobs.js" SCRIPT,
     "tasks.js" SCRIPT,
     "objects.js" SCRIPT,
+    "tables.js" SCRIPT,
     "query.js" SCRIPT,
     "chart.js" SCRIPT,
 ];
