@@ -1,9 +1,11 @@
 //! `shoal bench`: what it prints. No test claims a speed.
 
 use std::fs;
+use std::process::Command;
 
 use serde_json::Value;
 
+use crate::browser::skipped;
 use crate::mesh::{alone, said};
 
 fn number(value: &Value, field: &str) -> f64 {
@@ -90,6 +92,23 @@ fn small_queries_are_timed_beside_those_of_another_binary() {
         let (mesh, versus) = (&query["mesh"], &query["versus"]);
         assert!(number(mesh, "p50_ms") <= number(mesh, "p99_ms"), "{query}");
         check_ratio(number(query, "ratio"), number(mesh, "p50_ms"), number(versus, "p50_ms"));
+    }
+}
+
+#[test]
+fn writing_tables_is_timed_beside_duckdb_and_deltalake() {
+    let imports = Command::new("python3").args(["-c", "import deltalake, duckdb, pyarrow"]).output();
+    if !imports.is_ok_and(|output| output.status.success()) {
+        return skipped("python3 lacks deltalake, duckdb or pyarrow");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let args: Vec<&str> = "bench tables --sf 0.001 --commits 12 --runs 1 --json".split(' ').collect();
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    let rows = report["rows"].as_array().unwrap();
+    assert_eq!(rows.len(), 4);
+    for row in rows {
+        check_ratio(number(row, "ratio"), number(row, "mesh_seconds"), number(row, "versus_seconds"));
+        assert_eq!(row["equal"], true, "{row}");
     }
 }
 

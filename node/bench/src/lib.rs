@@ -14,6 +14,7 @@ mod programs;
 pub mod sample_text;
 mod sort;
 mod store;
+mod tables;
 mod text;
 mod tpcds;
 mod tpch;
@@ -37,6 +38,7 @@ use shoal_host::{memory_bytes, slots};
   shoal bench tpcds --python venv/bin/python
   shoal bench text --mb 256 --peers 3
   shoal bench sort --mb 1000 --peers 2
+  shoal bench tables --python venv/bin/python
   shoal bench latency --versus old/shoal
   shoal bench programs --mb 256
   shoal bench placement
@@ -54,6 +56,7 @@ enum Benchmark {
     Tpcds(tpcds::TpcdsArgs),
     Text(text::TextArgs),
     Sort(sort::SortArgs),
+    Tables(tables::TablesArgs),
     Latency(latency::LatencyArgs),
     Programs(programs::ProgramsArgs),
     Placement(placement::PlacementArgs),
@@ -72,6 +75,7 @@ impl BenchArgs {
                 Benchmark::Tpcds(args) => args.run().await,
                 Benchmark::Text(args) => args.run().await,
                 Benchmark::Sort(args) => args.run().await,
+                Benchmark::Tables(args) => args.run().await,
                 Benchmark::Latency(args) => args.run().await,
                 Benchmark::Programs(args) => args.run().await,
                 Benchmark::Placement(args) => args.run().await,

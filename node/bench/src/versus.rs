@@ -15,8 +15,7 @@ use shoal_host::cores;
 use shoal_runtime::PutCondition;
 use shoal_types::{ObjectName, Query};
 
-pub(super) use self::python::HINT;
-use self::python::PythonEngine;
+pub(super) use self::python::{HINT, PythonEngine};
 use super::median;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
@@ -173,7 +172,7 @@ impl BaselineEngine {
 }
 
 /// Runs a query on the mesh. Returns its rows and its numbers of stages and tasks.
-async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
+pub(super) async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
     let mut rows = client.sql(&Query::new(sql)).await?;
     let (mut reader, mut batches) = (AnswerReader::new(), Vec::new());
     while let Some(update) = rows.next().await? {

@@ -18,7 +18,7 @@ const PROGRAM: &str = include_str!("run_queries.py");
 const DIFFERENCE_MAX: f64 = 1e-6;
 
 /// A Python process that has the tables and answers queries one at a time.
-pub(super) struct PythonEngine {
+pub(crate) struct PythonEngine {
     queries: ChildStdin,
     answers: Lines<BufReader<ChildStdout>>,
     /// The engine's Python package.
@@ -29,17 +29,27 @@ pub(super) struct PythonEngine {
 
 /// The engine's summary of a result: time, row count and column sums.
 #[derive(Debug, Deserialize)]
-pub(super) struct ResultSummary {
-    pub(super) seconds: f64,
+pub(crate) struct ResultSummary {
+    pub(crate) seconds: f64,
     rows: usize,
     sums: Vec<Option<f64>>,
 }
 
 impl PythonEngine {
     /// Starts the engine `name` with a Python that has its package.
-    pub(super) fn start(name: &'static str, python: &Path, files: &[PathBuf]) -> Result<Self, Failure> {
+    pub(crate) fn start(name: &'static str, python: &Path, files: &[PathBuf]) -> Result<Self, Failure> {
+        Self::with_program(PROGRAM, name, python, files)
+    }
+
+    /// Starts another program that answers each line with a [`ResultSummary`].
+    pub(crate) fn with_program(
+        program: &str,
+        name: &'static str,
+        python: &Path,
+        files: &[PathBuf],
+    ) -> Result<Self, Failure> {
         let mut process = Command::new(python)
-            .args(["-c", PROGRAM, name])
+            .args(["-c", program, name])
             .args(files)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -52,7 +62,7 @@ impl PythonEngine {
         Ok(Self { queries, answers: BufReader::new(answers).lines(), name, _process: process })
     }
 
-    pub(super) async fn ask(&mut self, sql: &str) -> Result<ResultSummary, Failure> {
+    pub(crate) async fn ask(&mut self, sql: &str) -> Result<ResultSummary, Failure> {
         let name = self.name;
         let ended = || Failure::request(format!("{name} has ended: what it said is above"), HINT);
         let line = format!("{}\n", serde_json::Value::from(sql));
@@ -63,11 +73,11 @@ impl PythonEngine {
 }
 
 /// The hint on installing the packages.
-pub(in super::super) const HINT: &str = "name a Python that has it: python3 -m venv v && v/bin/pip install duckdb pyarrow polars, then --python v/bin/python";
+pub(crate) const HINT: &str = "name a Python that has it: python3 -m venv v && v/bin/pip install duckdb pyarrow polars deltalake, then --python v/bin/python";
 
 impl ResultSummary {
     /// Whether `batches` have the same row count and the same sums of numeric columns.
-    pub(super) fn matches(&self, batches: &[RecordBatch]) -> bool {
+    pub(crate) fn matches(&self, batches: &[RecordBatch]) -> bool {
         let rows: usize = batches.iter().map(RecordBatch::num_rows).sum();
         let same = |(at, theirs): (usize, &Option<f64>)| {
             let Some(theirs) = theirs else { return true };
