@@ -30,6 +30,7 @@ use self::session::Session;
   shoal sql \"SELECT count(*) FROM 'trips/*.parquet'\"
   shoal sql \"SELECT zone, sum(fare) FROM 'trips/*.csv' GROUP BY zone\" -o fares.csv
   shoal sql \"SUMMARIZE 'trips/2026.csv'\"                also DESCRIBE 'FILE', SHOW TABLES
+  shoal sql \"CREATE TABLE city.trips AS FROM 'a.csv'\"   a Delta table; also INSERT, UPDATE, DELETE, MERGE
   cat trips.csv | shoal sql \"SELECT count(*) FROM stdin\"
   shoal sql                                             a prompt, with history and completion
   shoal sql -f report.sql                               several statements, with semicolons between
