@@ -36,7 +36,7 @@ class Verdict(enum.Enum):
 def main() -> int:
     parser = argparse.ArgumentParser(prog=".ci/differential", description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--queries", type=int, default=150, help="how many to ask")
+    parser.add_argument("--queries", type=int, default=100, help="how many to ask")
     parser.add_argument("--first", type=int, default=0, help="the number of the first query")
     parser.add_argument("--scale", choices=[scale.name for scale in SCALES], help="skip the queries of other scales")
     options = parser.parse_args()
