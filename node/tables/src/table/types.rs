@@ -1,5 +1,6 @@
 //! Widens and merges column types, and parses SQL type names.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, TimeUnit};
@@ -58,9 +59,11 @@ fn finer(one: TimeUnit, other: TimeUnit) -> TimeUnit {
 /// Merges the schemas of a table's files by column name, in order of first appearance. Every column is nullable.
 pub(crate) fn merge<'a>(schemas: impl IntoIterator<Item = (&'a str, &'a Schema)>, guessed: bool) -> Result<Schema> {
     let mut fields: Vec<FieldRef> = Vec::new();
+    let mut places: HashMap<&str, usize> = HashMap::new();
     for (file, schema) in schemas {
         for field in schema.fields() {
-            let Some(known) = fields.iter_mut().find(|known| known.name() == field.name()) else {
+            let place = *places.entry(field.name()).or_insert(fields.len());
+            let Some(known) = fields.get_mut(place) else {
                 fields.push(Arc::new(Field::new(field.name(), field.data_type().clone(), true)));
                 continue;
             };
