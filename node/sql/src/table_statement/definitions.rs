@@ -11,6 +11,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::parser::{Parsed, StatementParser, refuse, values_of};
 use super::tree::{alias, all_of, alone, argument, derived_table, select, table, text};
 use super::{Columns, CreateTable, CreateView, IfExists, TableAction};
+use crate::limits::checked;
 use crate::table_name::TableName;
 
 impl StatementParser {
@@ -146,6 +147,7 @@ impl StatementParser {
             let arg = FunctionArgExpr::Expr(parser.parse_expr()?);
             Ok(FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow })
         })?;
+        let options = checked(options)?;
         self.inner.expect_token(&Token::RParen)?;
         Ok(options)
     }

@@ -99,7 +99,7 @@ impl RowChange {
         let values =
             columns.iter().zip(arms).map(|(name, arms)| case(Some(clause.clone()), arms, column(&self.target, name)));
         let values = values.chain([self.action(clause.clone())]).enumerate();
-        let projection = values.map(|(at, value)| named(value, &format!("__shoal_{at}"))).collect();
+        let projection = values.map(|(at, value)| named(value, format!("__shoal_{at}"))).collect();
         Ok(under(self.with.as_ref(), select(projection, vec![from], None, Vec::new())))
     }
 

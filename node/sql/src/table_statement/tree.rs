@@ -1,11 +1,14 @@
-//! Builds the nodes of generated queries.
+//! Builds the nodes of the queries of table statements.
 
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CaseWhen, CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
-    FunctionArguments, GroupByExpr, Ident, ObjectName, Query, Select, SelectFlavor, SelectItem, SetExpr, TableAlias,
-    TableFactor, TableFunctionArgs, TableWithJoins, Value, With,
+    FunctionArguments, GroupByExpr, Ident, ObjectName, Query, Select, SelectItem, SetExpr, TableAlias, TableFactor,
+    TableFunctionArgs, TableWithJoins, Value, With,
 };
+
+use crate::tree;
+pub(super) use crate::tree::{named, number, quoted};
 
 /// `SELECT projection FROM from WHERE selection GROUP BY group_by`.
 pub(crate) fn select(
@@ -14,53 +17,14 @@ pub(crate) fn select(
     selection: Option<Expr>,
     group_by: Vec<Expr>,
 ) -> Box<Query> {
-    query(SetExpr::Select(Box::new(Select {
-        select_token: AttachedToken::empty(),
-        optimizer_hints: Vec::new(),
-        distinct: None,
-        select_modifiers: None,
-        top: None,
-        top_before_distinct: false,
-        projection,
-        exclude: None,
-        into: None,
-        from,
-        lateral_views: Vec::new(),
-        prewhere: None,
-        selection,
-        connect_by: Vec::new(),
-        group_by: GroupByExpr::Expressions(group_by, Vec::new()),
-        cluster_by: Vec::new(),
-        distribute_by: Vec::new(),
-        sort_by: Vec::new(),
-        having: None,
-        named_window: Vec::new(),
-        qualify: None,
-        window_before_qualify: false,
-        value_table_mode: None,
-        flavor: SelectFlavor::Standard,
-    })))
-}
-
-fn query(body: SetExpr) -> Box<Query> {
-    Box::new(Query {
-        with: None,
-        body: Box::new(body),
-        order_by: None,
-        limit_clause: None,
-        fetch: None,
-        locks: Vec::new(),
-        for_clause: None,
-        settings: None,
-        format_clause: None,
-        pipe_operators: Vec::new(),
-    })
+    let group_by = GroupByExpr::Expressions(group_by, Vec::new());
+    Box::new(tree::query_of(Select { from, selection, group_by, ..tree::select(projection, None) }))
 }
 
 /// Puts a query under a WITH clause.
 pub(super) fn under(with: Option<&With>, inner: Box<Query>) -> Box<Query> {
     let Some(with) = with else { return inner };
-    let mut outer = if inner.with.is_none() { inner } else { query(SetExpr::Query(inner)) };
+    let mut outer = if inner.with.is_none() { inner } else { Box::new(tree::query(SetExpr::Query(inner))) };
     outer.with = Some(with.clone());
     outer
 }
@@ -75,19 +39,16 @@ pub(super) fn alone(relation: TableFactor) -> TableWithJoins {
     TableWithJoins { relation, joins: Vec::new() }
 }
 
-pub(super) fn table(name: ObjectName, args: Option<Vec<FunctionArg>>, alias: Option<TableAlias>) -> TableFactor {
-    TableFactor::Table {
-        name,
-        alias,
-        args: args.map(|args| TableFunctionArgs { args, settings: None }),
-        with_hints: Vec::new(),
-        version: None,
-        with_ordinality: false,
-        partitions: Vec::new(),
-        json_path: None,
-        sample: None,
-        index_hints: Vec::new(),
+pub(super) fn table(
+    table_name: ObjectName,
+    arguments: Option<Vec<FunctionArg>>,
+    given: Option<TableAlias>,
+) -> TableFactor {
+    let mut table = tree::table(quoted(""));
+    if let TableFactor::Table { name, args, alias, .. } = &mut table {
+        (*name, *args, *alias) = (table_name, arguments.map(|args| TableFunctionArgs { args, settings: None }), given);
     }
+    table
 }
 
 pub(crate) fn derived_table(subquery: Box<Query>, alias: TableAlias) -> TableFactor {
@@ -98,20 +59,8 @@ pub(crate) fn alias(name: Ident) -> TableAlias {
     TableAlias { explicit: true, name, columns: Vec::new(), at: None }
 }
 
-pub(super) fn quoted(name: &str) -> Ident {
-    Ident::with_quote('"', name)
-}
-
-pub(super) fn named(expr: Expr, name: &str) -> SelectItem {
-    SelectItem::ExprWithAlias { expr, alias: quoted(name) }
-}
-
 pub(super) fn column(table: &Ident, name: &str) -> Expr {
     Expr::CompoundIdentifier(vec![table.clone(), quoted(name)])
-}
-
-pub(super) fn number(value: usize) -> Expr {
-    Expr::value(Value::Number(value.to_string(), false))
 }
 
 pub(crate) fn text(value: Option<&str>) -> Expr {
