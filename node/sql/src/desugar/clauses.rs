@@ -12,8 +12,8 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArguments, Ident, JoinOperator, LimitClause, ObjectName, Query, Select, Spanned,
-    TableFactor, TopQuantity, VisitorMut,
+    AccessExpr, Expr, Function, FunctionArguments, Ident, JoinOperator, LimitClause, ObjectName, OrderBy, OrderByKind,
+    Query, Select, Spanned, Subscript, TableFactor, TopQuantity, Value, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_arrow::error::source_position;
@@ -43,7 +43,7 @@ impl VisitorMut for ClauseRewriter {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
-        flow(whole_query(query))
+        flow(whole_query(query).and_then(|()| constant_sort_keys(query)))
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
@@ -71,6 +71,10 @@ impl VisitorMut for ClauseRewriter {
             }
             Expr::Function(function) => {
                 ordered_any_value(function);
+                Ok(())
+            }
+            Expr::CompoundFieldAccess { access_chain, .. } => {
+                close_slices(access_chain);
                 Ok(())
             }
             Expr::InSubquery { .. } => {
@@ -102,6 +106,34 @@ fn whole_query(query: &Query) -> Result<()> {
             Err(unsupported_clause("LIMIT … BY", query.body.span(), instead))
         }
         _ => Ok(()),
+    }
+}
+
+/// A number in parentheses, as a parameter gives it, is a position. A text would sort nothing.
+fn constant_sort_keys(query: &mut Query) -> Result<()> {
+    let Some(OrderBy { kind: OrderByKind::Expressions(keys), .. }) = &mut query.order_by else { return Ok(()) };
+    for key in keys {
+        let Expr::Value(constant) = tree::without_parentheses(&key.expr) else { continue };
+        match &constant.value {
+            Value::Number(..) => key.expr = Expr::Value(constant.clone()),
+            Value::SingleQuotedString(text) => {
+                let instead =
+                    "it is a constant; write a column's name without quotes or in double quotes, or its position";
+                return Err(unsupported_clause(&format!("ORDER BY the text '{text}'"), constant.span, instead));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Rewrites `list[2:]` as `list[2:-1]`, and `list[:2]` as `list[1:2]`.
+fn close_slices(accesses: &mut [AccessExpr]) {
+    for access in accesses {
+        if let AccessExpr::Subscript(Subscript::Slice { lower_bound, upper_bound, stride: None }) = access {
+            lower_bound.get_or_insert_with(|| tree::number(1));
+            upper_bound.get_or_insert_with(|| tree::number(-1));
+        }
     }
 }
 
