@@ -22,6 +22,9 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::Result;
 
+pub(crate) use self::exact_numbers::{as_decimal, number_literal};
+pub(crate) use self::interval_arithmetic::unwrap_counts;
+
 pub(crate) use table_functions::{SERIES_COLUMN, series};
 
 /// Rewrites a statement into syntax that DataFusion plans correctly, or refuses what it would ignore.

@@ -6,6 +6,7 @@ use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
 use shoal_types::{Error, Result};
 
+use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
 use crate::parameters::Parameters;
 use crate::script::{blank, leading_words};
@@ -93,7 +94,7 @@ pub(crate) fn check_length(sql: &str) -> Result<()> {
 pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
     let tokens = parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?);
     limits::check_tokens(&tokens)?;
-    Ok(clauses_as_arguments(tokens))
+    Ok(clauses_as_arguments(unwrap_counts(tokens)))
 }
 
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.

@@ -165,7 +165,10 @@ impl TableStatement {
             (TableAction::ChangeRows(change), QueryPart::ChangedRows(columns)) => Some(change.changed_rows(columns)?),
             _ => None,
         };
-        let query = query.ok_or_else(|| Error::bug(format!("a statement about {} has no {part:?}", self.name)))?;
+        let mut query = query.ok_or_else(|| Error::bug(format!("a statement about {} has no {part:?}", self.name)))?;
+        if matches!(self.action, TableAction::CreateTable(_) | TableAction::Insert(_) | TableAction::ChangeRows(_)) {
+            new_values::keep_digits(&mut query)?;
+        }
         check_query(Statement::Statement(Box::new(ast::Statement::Query(query))))
     }
 

@@ -32,7 +32,7 @@ pub(super) async fn plan(request: &Request<'_>, change: &RowChange) -> Result<Jo
     };
     // A wrong statement fails before any row is read, and also if no row matches.
     let checked = changed_rows(&[]).await?;
-    request.schema_of(&checked).await?;
+    request.schema_of(&checked).await.map_err(without_own_columns)?;
 
     let mut transaction = begin(change.operation, Some(snapshot), Isolation::ReadsTable);
     let (mut read, mut deleted) = (Vec::new(), 0);
@@ -75,6 +75,17 @@ pub(super) async fn plan(request: &Request<'_>, change: &RowChange) -> Result<Jo
     let mapping = ColumnMapping { action: Some(columns.len()), ..ColumnMapping::in_order(columns.len()) };
     let write = request.table_write(&snapshot.metadata, mapping, transaction, deleted)?;
     request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Takes the columns that only the generated query has out of a hint that lists columns.
+fn without_own_columns(error: Error) -> Error {
+    match error {
+        Error::Invalid { what, hint } if hint.contains("__shoal_") => {
+            let listed: Vec<&str> = hint.split(", ").filter(|column| !column.contains("__shoal_")).collect();
+            Error::invalid(what, listed.join(", "))
+        }
+        other => other,
+    }
 }
 
 /// Runs the job that searches the table, and returns its files in their order.

@@ -29,10 +29,12 @@ pub(super) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<Arr
         }
         let value = (!rows.is_empty()).then(|| array_value_to_string(&rows, 0).ok()).flatten().unwrap_or_default();
         let value: String = value.chars().take(SHOWN_CHARS_MAX).collect();
-        let (from, to) = (sql_type_name(values.data_type()), sql_type_name(to));
+        // Literals of any kind arrive as texts.
+        let from = if values.data_type().is_string() { String::new() } else { sql_type_name(values.data_type()) + " " };
+        let to = sql_type_name(to);
         let reason = if let ArrowError::SchemaError(reason) = error { format!(": {reason}") } else { String::new() };
         Error::invalid(
-            format!("the {from} value '{value}' does not fit the column {name}, which is {to}{reason}"),
+            format!("the {from}value '{value}' does not fit the column {name}, which is {to}{reason}"),
             format!("nothing was changed; correct the value, or let it become NULL with TRY_CAST(… AS {to})"),
         )
     })
@@ -76,6 +78,10 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
                 true => Err(ArrowError::CastError("out of range".into())),
                 false => Ok(floats),
             }
+        }
+        // As a literal, '2.0' may have been a number.
+        _ if from.is_string() && to.is_integer() => {
+            strictly(values, to).or_else(|_| strictly(&strictly(values, &DataType::Decimal128(38, 0))?, to))
         }
         // Arrow would take a number for days or microseconds, and a value for a list of one.
         _ if from.is_numeric() && to.is_temporal() || from.is_temporal() && to.is_numeric() => Err(unrelated()),
@@ -151,9 +157,13 @@ mod tests {
     fn the_first_value_that_does_not_fit_is_named() {
         let texts: ArrayRef = Arc::new(StringArray::from(vec![Some("1"), None, Some("many"), Some("few")]));
         let error = assign(&texts, &DataType::Int32, "n").unwrap_err().to_string();
-        assert_eq!(error, "the VARCHAR value 'many' does not fit the column n, which is INTEGER");
+        assert_eq!(error, "the value 'many' does not fit the column n, which is INTEGER");
         let large: ArrayRef = Arc::new(Int64Array::from(vec![1, 1 << 40]));
         assert!(assign(&large, &DataType::Int32, "n").unwrap_err().to_string().contains("1099511627776"));
+        for text in ["", ".", "-", "1x"] {
+            let texts: ArrayRef = Arc::new(StringArray::from(vec![text]));
+            assert!(assign(&texts, &DataType::Int32, "n").is_err(), "{text}");
+        }
         assert!(assign(&large, &DataType::Date32, "day").is_err());
     }
 

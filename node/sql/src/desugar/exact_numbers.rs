@@ -33,26 +33,36 @@ pub(super) fn desugar(statement: &mut Statement) {
 }
 
 fn keep_long(expr: &mut Expr) {
+    let digits = |number: String| number.replace(['-', '.'], "").trim_matches('0').len();
+    if with_point(expr).is_some_and(|number| digits(number) > DOUBLE_DIGITS_MAX) {
+        as_decimal(expr);
+    }
+}
+
+/// Makes a DECIMAL of a literal with a point, if one can hold it.
+pub(crate) fn as_decimal(expr: &mut Expr) {
     let Some(number) = with_point(expr) else { return };
     let Some((whole, fraction)) = number.trim_start_matches('-').split_once('.') else { return };
     let digits = whole.len() + fraction.len();
-    if format!("{whole}{fraction}").trim_matches('0').len() > DOUBLE_DIGITS_MAX && digits <= DECIMAL_DIGITS_MAX {
+    if digits <= DECIMAL_DIGITS_MAX {
         let exact = ExactNumberInfo::PrecisionAndScale(digits as u64, fraction.len() as i64);
         *expr = cast(text(Some(&number)), DataType::Decimal(exact));
     }
 }
 
-/// Returns a literal such as `-1.25` as it was written.
 fn with_point(expr: &Expr) -> Option<String> {
+    number_literal(expr).filter(|number| number.contains('.') && !number.contains(['e', 'E']))
+}
+
+/// Returns a literal such as `-1.25` as it was written.
+pub(crate) fn number_literal(expr: &Expr) -> Option<String> {
     match expr {
         Expr::Value(value) => match &value.value {
-            Value::Number(digits, _) if digits.contains('.') && !digits.contains(['e', 'E']) => {
-                Some(digits.replace('_', ""))
-            }
+            Value::Number(digits, _) => Some(digits.replace('_', "")),
             _ => None,
         },
         Expr::UnaryOp { op: UnaryOperator::Minus, expr } if matches!(**expr, Expr::Value(_)) => {
-            with_point(expr).map(|digits| format!("-{digits}"))
+            number_literal(expr).map(|digits| format!("-{digits}"))
         }
         _ => None,
     }

@@ -6,6 +6,8 @@
 //! ```
 
 use datafusion::sql::sqlparser::ast::{Expr, Interval, Value};
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace};
 use shoal_arrow::function_names::SCALED_INTERVAL;
 
 /// Replaces a computed interval by a function call.
@@ -22,3 +24,24 @@ pub(super) fn desugar(expr: &mut Expr) {
         *expr = super::call(SCALED_INTERVAL, [expr.clone(), *count]);
     }
 }
+
+/// Takes the parentheses out of `INTERVAL (3) DAY`, as a parameter gives it. The parser would take 3 for a precision.
+pub(crate) fn unwrap_counts(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let places: Vec<usize> =
+        (0..tokens.len()).filter(|at| !matches!(tokens[*at].token, Token::Whitespace(_))).collect();
+    for places in places.windows(5) {
+        let token = |at: usize| &tokens[places[at]].token;
+        if let (Token::Word(first), Token::LParen, Token::Number(..), Token::RParen, Token::Word(unit)) =
+            (token(0), token(1), token(2), token(3), token(4))
+            && first.keyword == Keyword::INTERVAL
+            && UNITS.contains(&unit.value.to_ascii_lowercase().trim_end_matches('s'))
+        {
+            for at in [places[1], places[3]] {
+                tokens[at].token = Token::Whitespace(Whitespace::Space);
+            }
+        }
+    }
+    tokens
+}
+
+const UNITS: [&str; 9] = ["year", "month", "week", "day", "hour", "minute", "second", "millisecond", "microsecond"];

@@ -1,14 +1,21 @@
-//! Prepares the values that a statement gives to a column.
+//! Prepares the values that a statement stores, so that only the type of their column converts them.
 
-use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator, Value};
+use std::ops::ControlFlow;
 
-use super::tree::text;
+use datafusion::sql::sqlparser::ast::{
+    DataType, Expr, Query, Select, SelectItem, SetExpr, Value, VisitMut, VisitorMut,
+};
+use shoal_types::{Error, Result};
 
-/// The decimal digits that a DOUBLE always keeps.
-const DOUBLE_DIGITS: usize = 15;
+use super::tree::{cast, text};
+use crate::desugar::{as_decimal, number_literal};
+use crate::tree::take;
+use crate::walk::walk;
 
-/// Turns DEFAULT into NULL, every column's default. Numbers that would lose digits as DOUBLE become texts,
-/// which the writer converts to the column's own type.
+/// Prepares the values of one column. DEFAULT becomes NULL, which is every column's default.
+///
+/// VALUES would find a common type for them, in which `'007'` beside `8` loses its zeros, and a fraction its digits.
+/// So literals of several kinds become texts, which the writer converts.
 pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
     for value in &mut values {
         if matches!(value, Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default"))
@@ -16,25 +23,58 @@ pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
             **value = text(None);
         }
     }
-    let numbers: Vec<Option<String>> = values.iter().map(|value| number(value)).collect();
-    let is_null = |value: &Expr| matches!(value, Expr::Value(value) if value.value == Value::Null);
-    let are_numbers = values.iter().zip(&numbers).all(|(value, number)| number.is_some() || is_null(value));
-    let is_long = |number: &String| number.chars().filter(char::is_ascii_digit).count() > DOUBLE_DIGITS;
-    let is_double = |number: &String| number.parse::<i64>().is_err();
-    if are_numbers && numbers.iter().flatten().any(is_long) && numbers.iter().flatten().any(is_double) {
-        values.into_iter().zip(numbers).for_each(|(value, number)| *value = text(number.as_deref()));
+    values.retain(|value| !matches!(value, Expr::Value(value) if value.value == Value::Null));
+    let is_text =
+        |value: &Expr| matches!(value, Expr::Value(value) if matches!(value.value, Value::SingleQuotedString(_)));
+    let is_integer = |value: &Expr| number_literal(value).is_some_and(|number| number.parse::<i64>().is_ok());
+    // Without a literal they may be lists or structs, which no text holds.
+    let has_literal = values.iter().any(|value| is_text(value) || number_literal(value).is_some());
+    if !has_literal || values.iter().all(|value| is_integer(value)) {
+        return;
+    }
+    for value in values.into_iter().filter(|value| !is_text(value)) {
+        *value = match number_literal(value) {
+            Some(number) => text(Some(&number)),
+            None => cast(take(value), DataType::Varchar(None)),
+        };
     }
 }
 
-fn number(value: &Expr) -> Option<String> {
-    match value {
-        Expr::Value(value) => match &value.value {
-            Value::Number(digits, _) => Some(digits.replace('_', "")),
-            _ => None,
-        },
-        Expr::UnaryOp { op: UnaryOperator::Minus, expr } if matches!(**expr, Expr::Value(_)) => {
-            number(expr).map(|digits| format!("-{digits}"))
+/// Makes a DECIMAL of each literal that a query selects or lists and that a DOUBLE cannot hold.
+pub(super) fn keep_digits(query: &mut impl VisitMut) -> Result<()> {
+    walk(query, &mut DigitKeeper)
+}
+
+struct DigitKeeper;
+
+impl VisitorMut for DigitKeeper {
+    type Break = Error;
+
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        if let SetExpr::Values(values) = query.body.as_mut() {
+            for at in 0..values.rows.first().map_or(0, |row| row.len()) {
+                if values.rows.iter().filter_map(|row| row.get(at)).any(loses_digits) {
+                    values.rows.iter_mut().filter_map(|row| row.get_mut(at)).for_each(as_decimal);
+                }
+            }
         }
-        _ => None,
+        ControlFlow::Continue(())
     }
+
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        for item in &mut select.projection {
+            if let SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } = item
+                && loses_digits(expr)
+            {
+                as_decimal(expr);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+fn loses_digits(value: &Expr) -> bool {
+    let digits = |number: &str| number.replace(['-', '.'], "").trim_matches('0').to_owned();
+    number_literal(value)
+        .is_some_and(|number| number.parse::<f64>().is_ok_and(|double| digits(&double.to_string()) != digits(&number)))
 }

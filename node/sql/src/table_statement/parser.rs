@@ -151,7 +151,8 @@ impl StatementParser {
             }
             "USE" => return refuse("USE is not supported", "write the schema in each name: shop.orders"),
             "RESTORE" => {
-                let hint = "write the old rows as a new version: INSERT OVERWRITE shop.t FROM shop.t VERSION AS OF 3";
+                let hint =
+                    "write the old rows as a new version: INSERT OVERWRITE shop.t BY NAME FROM shop.t VERSION AS OF 3";
                 return refuse("RESTORE is not supported", hint);
             }
             "SHOW" => {
