@@ -113,12 +113,17 @@ fn prepare(operands: &mut [Operand]) -> Option<(DataType, bool)> {
     are_times.then(|| (microseconds, operands.iter_mut().fold(false, |any, time| any | append_seconds(time.expr))))
 }
 
-/// Casts dates and texts. A text without an offset is read in the zone of `microseconds`.
+/// Casts dates and texts. A date, and a text without an offset, are read in the zone of `microseconds`.
 fn to_microseconds(operands: &mut [Operand], microseconds: &DataType) -> bool {
+    let is_local =
+        matches!(microseconds, DataType::Timestamp(_, Some(zone)) if !["UTC", "+00:00"].contains(&zone.as_ref()));
     let mut is_changed = false;
     for operand in operands.iter_mut().filter(|operand| is_date(&operand.of) || operand.of.is_string()) {
-        let to = if is_date(&operand.of) { TIMESTAMP } else { microseconds.clone() };
-        operand.wrap(|time| cast(time, to));
+        match is_date(&operand.of) {
+            true if is_local => operand.wrap(|day| cast(cast(day, DataType::Utf8), microseconds.clone())),
+            true => operand.wrap(|day| cast(day, TIMESTAMP)),
+            false => operand.wrap(|text| cast(text, microseconds.clone())),
+        }
         is_changed = true;
     }
     is_changed

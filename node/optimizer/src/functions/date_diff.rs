@@ -10,7 +10,7 @@ use chrono::Datelike;
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 
-use super::clock::{TIMESTAMP, ticks_of};
+use super::clock::{Clock, TIMESTAMP, ticks_of};
 
 const DAY_US: i64 = 86_400_000_000;
 
@@ -48,7 +48,11 @@ impl ScalarUDFImpl for DateDiff {
                 Ok(vec![DataType::Utf8, time.clone(), time])
             }
             [unit, from, to] if unit.is_string() && is_time(from) && is_time(to) => {
-                Ok(vec![DataType::Utf8, TIMESTAMP, TIMESTAMP])
+                let in_its_zone = |of: &DataType| match of {
+                    DataType::Timestamp(_, zone) => DataType::Timestamp(TimeUnit::Microsecond, zone.clone()),
+                    _ => TIMESTAMP,
+                };
+                Ok(vec![DataType::Utf8, in_its_zone(from), in_its_zone(to)])
             }
             _ => plan_err!("date_diff takes a unit and two times, as in date_diff('day', ordered, shipped)"),
         }
@@ -64,12 +68,18 @@ impl ScalarUDFImpl for DateDiff {
         let rows = if constant { 1 } else { args.number_rows };
         let (unit, from, to) = (unit.to_array(rows)?, from.to_array(rows)?, to.to_array(rows)?);
         let units = unit.as_string::<i32>();
+        let (from_clock, to_clock) = (Clock::of(from.data_type())?, Clock::of(to.data_type())?);
         let (from, to) = (ticks_of(&from)?, ticks_of(&to)?);
         let one = |at: usize| -> DfResult<Option<i64>> {
             if units.is_null(at) || from.is_null(at) || to.is_null(at) {
                 return Ok(None);
             }
-            match difference(units.value(at), from.value(at), to.value(at)) {
+            let unit = units.value(at);
+            match difference(
+                unit,
+                in_calendar(unit, from_clock, from.value(at)),
+                in_calendar(unit, to_clock, to.value(at)),
+            ) {
                 Some(count) => Ok(Some(count)),
                 None => {
                     exec_err!("date_diff knows no unit '{}': day, week, month, quarter, year, hour, …", units.value(at))
@@ -81,6 +91,16 @@ impl ScalarUDFImpl for DateDiff {
             true => ColumnarValue::Scalar(ScalarValue::try_from_array(&differences, 0)?),
             false => ColumnarValue::Array(Arc::new(differences)),
         })
+    }
+}
+
+/// Days and longer units are counted in a moment's own zone. Shorter ones count the time that passes.
+fn in_calendar(unit: &str, clock: Clock, time_us: i64) -> i64 {
+    const HOUR_US: i64 = 3_600_000_000;
+    let is_of_calendar = || difference(unit, 0, HOUR_US) == Some(0);
+    match clock.zone.filter(|_| is_of_calendar()).and_then(|_| clock.read(time_us)) {
+        Some(local) => local.naive_local().and_utc().timestamp_micros(),
+        None => time_us,
     }
 }
 
