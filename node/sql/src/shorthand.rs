@@ -1,6 +1,7 @@
 //! Expands DuckDB shorthand that the parser rejects.
 //!
-//! The parser's error gives the position of the omitted syntax. This module inserts it and parses again.
+//! The parser's error gives the position of the omitted syntax. This module inserts it and parses again. An ASOF
+//! join is completed among the tokens, since the parser forgets an error within a derived table.
 //!
 //! ```text
 //! before:  FROM t WHERE x > 1
@@ -17,6 +18,8 @@ use std::collections::VecDeque;
 
 use datafusion::common::DataFusionError;
 use datafusion::sql::parser::{DFParserBuilder, Statement};
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_arrow::error::parser_stop;
 
 use crate::dialect::ShoalDialect;
@@ -62,10 +65,10 @@ pub(super) fn parse_with_shorthand<T>(
         Ok(parsed) => return Ok(parsed),
         Err(error) => error,
     };
-    let (mut text, mut is_left) = (sql.to_owned(), false);
+    let mut text = sql.to_owned();
     let mut latest = None;
     for _ in 0..PLACES_MAX {
-        let Some(longer) = expand_shorthand(&text, latest.as_ref().unwrap_or(&first), &mut is_left) else { break };
+        let Some(longer) = expand_shorthand(&text, latest.as_ref().unwrap_or(&first)) else { break };
         match parse(&longer) {
             Ok(parsed) => return Ok(parsed),
             Err(error) => (text, latest) = (longer, Some(error)),
@@ -80,21 +83,12 @@ pub(super) fn parse_with_shorthand<T>(
     }
 }
 
-fn expand_shorthand(text: &str, error: &DataFusionError, is_left: &mut bool) -> Option<String> {
+fn expand_shorthand(text: &str, error: &DataFusionError) -> Option<String> {
     let (what, line, column) = parser_stop(error)?;
     let (wanted, found) = what.strip_prefix("Expected: ")?.split_once(", found: ")?;
     let at = offset(text, line, column)?;
     let (before, behind) = text.split_at(at);
     match wanted {
-        "JOIN" if found.eq_ignore_ascii_case("LEFT") => {
-            *is_left = true;
-            let mut rest = blank(behind, "LEFT")?;
-            if rest.trim_start().get(..5).is_some_and(|word| word.eq_ignore_ascii_case("OUTER")) {
-                let spaces = rest.len() - rest.trim_start().len();
-                rest = rest[..spaces].to_owned() + &blank(rest.trim_start(), "OUTER")?;
-            }
-            Some(format!("{before}{rest}"))
-        }
         // Whether a CTE is kept or computed again changes no result.
         "(" if found.eq_ignore_ascii_case("MATERIALIZED") => Some(format!("{before}{}", blank(behind, found)?)),
         "(" if found.eq_ignore_ascii_case("NOT")
@@ -102,15 +96,57 @@ fn expand_shorthand(text: &str, error: &DataFusionError, is_left: &mut bool) -> 
         {
             Some(format!("{before}{}", blank(behind, found)?))
         }
-        "MATCH_CONDITION" => {
-            let marks = if std::mem::take(is_left) { "NULL" } else { "TRUE" };
-            Some(format!("{before}MATCH_CONDITION ({marks}) {behind}"))
-        }
         _ if CLAUSES_AFTER_FROM.iter().any(|clause| found.eq_ignore_ascii_case(clause)) => {
             Some(format!("{before}SELECT * {behind}"))
         }
         _ => None,
     }
+}
+
+/// Gives each ASOF join the MATCH_CONDITION that the parser wants, which also tells whether it is a left join.
+pub(crate) fn complete_asof_joins(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let keyword =
+        |token: &TokenWithSpan| if let Token::Word(word) = &token.token { word.keyword } else { Keyword::NoKeyword };
+    let mut completed = Vec::with_capacity(tokens.len());
+    // The joins that wait for their condition: the depth of parentheses, and whether it is a left join.
+    let (mut open, mut depth): (Vec<(usize, bool)>, usize) = (Vec::new(), 0);
+    // The words between ASOF and JOIN that are still to be left out.
+    let mut skipped = 0;
+    for (at, token) in tokens.iter().enumerate() {
+        match (keyword(token), &token.token) {
+            (Keyword::ASOF, _) => {
+                let words = tokens[at + 1..].iter().filter(|next| !matches!(next.token, Token::Whitespace(_)));
+                let words: Vec<Keyword> = words.take(3).map(keyword).collect();
+                let forms: [&[Keyword]; 3] = [
+                    &[Keyword::JOIN],
+                    &[Keyword::LEFT, Keyword::JOIN],
+                    &[Keyword::LEFT, Keyword::OUTER, Keyword::JOIN],
+                ];
+                if let Some(between) = forms.iter().position(|form| words.starts_with(form)) {
+                    skipped = between;
+                    open.push((depth, between > 0));
+                }
+            }
+            (Keyword::LEFT | Keyword::OUTER, _) if skipped > 0 => {
+                skipped -= 1;
+                continue;
+            }
+            (word @ (Keyword::ON | Keyword::USING | Keyword::MATCH_CONDITION), _) => {
+                if let Some((_, is_left)) = open.pop_if(|(its, _)| *its == depth)
+                    && word != Keyword::MATCH_CONDITION
+                {
+                    let mark = Token::make_keyword(if is_left { "NULL" } else { "TRUE" });
+                    let clause = [Token::make_keyword("MATCH_CONDITION"), Token::LParen, mark, Token::RParen];
+                    completed.extend(clause.map(|new| TokenWithSpan::new(new, token.span)));
+                }
+            }
+            (_, Token::LParen) => depth += 1,
+            (_, Token::RParen) => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        completed.push(token.clone());
+    }
+    completed
 }
 
 /// Replaces the leading word by spaces, so that later positions stay the same.
@@ -131,7 +167,12 @@ mod tests {
     use super::*;
 
     fn check(sql: &str) -> Result<String, String> {
-        let parse = |sql: &str| DFParserBuilder::new(sql).with_dialect(&ShoalDialect).build()?.parse_statements();
+        let parse = |sql: &str| {
+            DFParserBuilder::new(tokenize(sql, &Parameters::default())?)
+                .with_dialect(&ShoalDialect)
+                .build()?
+                .parse_statements()
+        };
         parse_with_shorthand(sql, parse)
             .map(|all| all[0].to_string())
             .map_err(|(error, _)| parser_stop(&error).unwrap().0)
@@ -145,6 +186,10 @@ mod tests {
             (
                 "WITH a AS MATERIALIZED (FROM t), b AS NOT MATERIALIZED (FROM a) FROM b",
                 "WITH a AS (FROM t), b AS (FROM a) FROM b",
+            ),
+            (
+                "FROM (FROM a ASOF JOIN (FROM b JOIN c ON y) d ON x) e",
+                "FROM (FROM a ASOF JOIN (FROM b JOIN c ON y) d MATCH_CONDITION (TRUE) ON x) e",
             ),
             ("SELECT 1 FROM a ASOF JOIN b ON x", "SELECT 1 FROM a ASOF JOIN b MATCH_CONDITION (TRUE) ON x"),
             (

@@ -94,7 +94,7 @@ pub(crate) fn check_length(sql: &str) -> Result<()> {
 pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
     let tokens = parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?);
     limits::check_tokens(&tokens)?;
-    Ok(clauses_as_arguments(unwrap_counts(tokens)))
+    Ok(clauses_as_arguments(unwrap_counts(shorthand::complete_asof_joins(tokens))))
 }
 
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
