@@ -12,14 +12,15 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, Expr, Function, FunctionArguments, Ident, JoinOperator, LimitClause, ObjectName, OrderBy, OrderByKind,
-    Query, Select, Spanned, Subscript, TableFactor, TopQuantity, Value, VisitorMut,
+    AccessExpr, DataType, Expr, Function, FunctionArguments, Ident, JoinOperator, LimitClause, ObjectName, OrderBy,
+    OrderByKind, Query, Select, Spanned, Subscript, TableFactor, TopQuantity, UnaryOperator, Value, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 use super::{pivot, row_comparisons, table_functions, tuple_in};
+use crate::table_statement::cast;
 use crate::walk::{flow, walk};
 use crate::{limits, tree};
 
@@ -77,6 +78,10 @@ impl VisitorMut for ClauseRewriter {
                 close_slices(access_chain);
                 Ok(())
             }
+            Expr::UnaryOp { op: UnaryOperator::Minus, expr: operand } => {
+                sign_rank(operand);
+                Ok(())
+            }
             Expr::InSubquery { .. } => {
                 tuple_in::as_value(expr);
                 Ok(())
@@ -125,6 +130,15 @@ fn constant_sort_keys(query: &mut Query) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Makes a BIGINT of a rank, which is unsigned and could not be negated.
+fn sign_rank(operand: &mut Expr) {
+    if let Expr::Function(call) = tree::without_parentheses(operand)
+        && ["rank", "dense_rank", "row_number", "ntile"].contains(&tree::function_name(call).as_str())
+    {
+        *operand = cast(tree::take(operand), DataType::BigInt(None));
+    }
 }
 
 /// Rewrites `list[2:]` as `list[2:-1]`, and `list[:2]` as `list[1:2]`.
