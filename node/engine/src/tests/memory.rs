@@ -51,12 +51,14 @@ async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
         "SELECT a.s, b.s AS t FROM a FULL JOIN b ON a.k = b.k",
         "SELECT a.s, b.s AS t FROM a LEFT JOIN b ON a.k = b.k AND a.id % 3 < b.id % 2",
         "SELECT a.k, b.id FROM a FULL JOIN b ON a.s = b.s AND a.id = b.id",
-        "SELECT s FROM a WHERE EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.s <> a.s)",
-        "SELECT s FROM a WHERE NOT EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.s <> a.s)",
+        // Without random(), an aggregate would reduce `b` first, and that needs room for a whole batch.
+        "SELECT a.s FROM a LEFT SEMI JOIN b ON b.k = a.k AND b.s <> a.s AND a.id + b.id + random() >= 0",
+        "SELECT a.s FROM a LEFT ANTI JOIN b ON b.k = a.k AND b.s <> a.s AND a.id + b.id + random() >= 0",
         "SELECT count(*) FROM (SELECT a.s FROM a FULL JOIN b ON a.k = b.k LIMIT 5000)",
     ] {
         check_spilled(256 << 10, sql).await;
     }
+    check_spilled(4 << 20, "SELECT s FROM a WHERE EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.s <> a.s)").await;
 }
 
 #[tokio::test]
