@@ -16,7 +16,7 @@ use datafusion::common::float_semantics::has_float_leaf;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::execution::context::QueryPlanner;
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::expr_rewriter::{NamePreserver, normalize_col};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
@@ -69,7 +69,15 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 
 fn normalize_node(mut node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
     normalize_all(node_keys(&mut node));
-    normalize_all(join_keys(&mut node).into_iter().flatten());
+    if normalize_all(join_keys(&mut node).into_iter().flatten())
+        && let LogicalPlan::Join(join) = &mut node
+    {
+        // The physical planner finds a computed key by its name, in which columns are qualified.
+        for (left, right) in &mut join.on {
+            *left = normalize_col(std::mem::take(left), &join.left)?;
+            *right = normalize_col(std::mem::take(right), &join.right)?;
+        }
+    }
     if let LogicalPlan::Aggregate(aggregate) = &mut node {
         let inputs = Arc::clone(aggregate.input.schema());
         let named = |mut key: Expr| {
