@@ -334,9 +334,9 @@ mod tests {
         for link in ["+1", "||a", "::INT", " IS NULL", "^2", "[1]", "[a]", ".a", " = 1"] {
             assert!(refusal(&format!("SELECT x{}", link.repeat(30_000))).contains("levels deep"), "{link}");
         }
-        assert!(refusal(&format!("SELECT 1{} +", "+1".repeat(100_000))).contains("expected"));
+        assert!(refusal(&format!("SELECT 1{} +", "+1".repeat(100_000))).contains("found: EOF"));
         assert!(refusal(&format!("SELECT 1::INT{}", "[]".repeat(30_000))).contains("levels deep"));
-        assert!(refusal(&format!("SELECT {}x", "NOT ".repeat(30_000))).contains("levels deep"));
+        assert!(refusal(&format!("SELECT {}x", "NOT ".repeat(30_000))).contains("found NOT"));
         assert!(refusal(&format!("SELECT arrow_cast(1, '{}')", "List(".repeat(30_000))).contains("levels deep"));
         assert!(refusal(&format!("{}SELECT 1", "EXPLAIN ".repeat(30_000))).contains("levels deep"));
         for link in [" EXCEPT SELECT 1", ", t", " JOIN t ON true", " |> WHERE true", " UNPIVOT (a FOR b IN (c))"] {
