@@ -114,14 +114,16 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    /// Whether a query could read files by this name. Those that a failed write has left do not count.
+    /// Whether a folder has visible files, or is a file. Those that a failed write has left do not count.
     pub(crate) async fn has_plain_files(&self, folder: &str) -> Result<bool> {
         let is_left_over = |name: &str| {
             let parts: Vec<&str> = name.rsplit('/').next().unwrap_or_default().split('-').collect();
             matches!(parts[..], ["part", _, _, id, _] if id.len() == 32) && name.ends_with(".parquet")
         };
+        // The mesh also finds `orders.csv` by the name `orders`.
+        let is_beside = |name: &str| name.strip_prefix(folder).is_some_and(|ending| ending.starts_with('.'));
         match self.planning.resolve(folder.to_owned()).await {
-            Ok(files) => Ok(files.iter().any(|file| !is_left_over(&file.name))),
+            Ok(files) => Ok(files.iter().any(|file| !is_left_over(&file.name) && !is_beside(&file.name))),
             Err(Error::NotFound { .. }) => Ok(false),
             Err(error) => Err(error),
         }
