@@ -62,7 +62,7 @@ pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scopes: &[Scope]) 
             }
             SelectItem::ExprWithAlias { expr, alias } if has_columns(&expr) => {
                 for (SelectedColumn { found, .. }, expr) in each(&expr, scope)? {
-                    all.push(named(expr, &substitute_captures(&alias.value, &found)));
+                    all.push(named(expr, substitute_captures(&alias.value, &found)));
                 }
             }
             SelectItem::UnnamedExpr(expr) => match unnested_fields(&expr, scopes) {
