@@ -1,4 +1,4 @@
-//! A statement changes a table wholly and once, or not at all, whoever dies.
+//! Writes to a table are atomic and happen at most once, even when peers die.
 
 use std::collections::BTreeSet;
 use std::fs;

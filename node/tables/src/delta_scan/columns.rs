@@ -75,7 +75,7 @@ pub(super) fn conform(values: &ArrayRef, stored: &DataType, wanted: &DataType) -
             let (DataType::Struct(stored), DataType::Struct(pair)) = (stored.data_type(), wanted.data_type()) else {
                 return Err(ArrowError::SchemaError("a map without keys and values".into()));
             };
-            // Keys and values are told by their order, whatever a file calls them.
+            // The first field holds the keys and the second the values; files name them differently.
             let maps = values.as_map();
             let parts = maps.entries().columns().iter().zip(stored.iter().zip(pair));
             let parts = parts.map(|(part, (stored, wanted))| conform(part, stored.data_type(), wanted.data_type()));

@@ -30,7 +30,7 @@ pub fn split_archive_path(pattern: &str) -> Option<(&str, &str)> {
 
 /// Replaces each zip among `files` by its members that match `wanted`, or by its tables if that is empty.
 ///
-/// A zip is told by its name, or by its first bytes if it is the only file and its name says nothing.
+/// A zip is recognised by its extension. A single file of unknown format is recognised by its first bytes.
 pub async fn expand_archives(
     files: Vec<FileSnapshot>,
     wanted: &str,

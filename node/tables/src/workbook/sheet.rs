@@ -15,7 +15,7 @@ use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 pub(super) const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
 
-/// The members by which a zip is told as a workbook.
+/// The members that mark a zip as a workbook.
 pub(super) const XLSX_PART: &str = "xl/workbook.xml";
 pub(super) const XLSB_PART: &str = "xl/workbook.bin";
 pub(super) const ODS_PART: &str = "META-INF/manifest.xml";

@@ -168,7 +168,7 @@ fn estimate(count: Option<usize>) -> Precision<usize> {
     count.map_or(Precision::Absent, Precision::Inexact)
 }
 
-/// Converts the files' JSON values into bounds that hold whoever wrote them.
+/// Converts the files' JSON values into bounds that are true even if the writer rounded them.
 fn bounds<'a>(values: impl Iterator<Item = &'a Value>, data_type: &DataType, side: Side) -> ArrayRef {
     let text = |value: &Value| match (value, data_type) {
         // It may be only the beginning of the greatest text.
