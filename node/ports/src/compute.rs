@@ -59,6 +59,12 @@ pub trait Compute: Send + Sync {
         futures::future::ready(Err(Error::invalid("this engine runs programs without options only", ""))).boxed()
     }
 
+    /// Whether a statement may change tables, views or objects. It reads the text alone, and is
+    /// quick. Such a job gets a record before it is planned, so that it is made once.
+    fn is_write(&self, _source: &QuerySource) -> bool {
+        false
+    }
+
     /// Whether tasks that run programs may run here.
     fn runs_programs(&self) -> bool {
         false
@@ -141,6 +147,17 @@ pub trait Planning: Send + Sync {
     /// The answer of a query inside the query (an uncorrelated scalar
     /// subquery), run as a job of its own.
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>>;
+
+    /// The job that is planned. A write derives its transaction's id from it.
+    fn job(&self) -> Option<JobId> {
+        None
+    }
+
+    /// Whether an earlier coordinator may have planned this job, and so have made the changes
+    /// that a statement makes while it is planned.
+    fn is_repeated(&self) -> bool {
+        false
+    }
 
     /// Where tables and views are kept; `None` where there are none.
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {

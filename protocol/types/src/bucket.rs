@@ -16,6 +16,9 @@ pub struct BucketName(String);
 impl BucketName {
     pub const CHARS_MAX: usize = 63;
 
+    /// The bucket in which the mesh keeps its own records. Clients neither see nor change it.
+    pub const SYSTEM: &str = ".shoal";
+
     pub fn new(text: impl Into<String>) -> Result<Self, Error> {
         let text = text.into();
         match Self::complaint(&text) {

@@ -1,6 +1,9 @@
 //! Jobs: a plan as a graph of stages, and the tasks that run it.
 
+mod details;
 mod pins;
+mod submission;
+mod takeover;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,6 +11,9 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub use self::details::{JobDetails, JobWait};
+pub use self::submission::{JobOptions, JobWork};
+pub use self::takeover::{JobStanding, Salvage, StandbyNote, TaskTerms};
 use crate::{ChunkId, Error, FragmentId, JobId, PeerId, StageId, TaskId};
 
 /// A query of a user.

@@ -40,8 +40,9 @@ pub use former_names::*;
 pub use hashed::HashedChunk;
 pub use ids::{ChunkId, FragmentId, JobId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId};
 pub use job::{
-    Fingerprint, InputPin, JobEvent, JobPlan, JobState, JobSummary, OutputId, Query, QuerySource, StageInput,
-    StagePlan, StageProgress, TaskReport, TaskSpec,
+    Fingerprint, InputPin, JobDetails, JobEvent, JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobWait,
+    JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, TaskReport,
+    TaskSpec, TaskTerms,
 };
 pub use layout::{Layout, LayoutId, Member};
 pub use merkle_tree::MerkleTree;

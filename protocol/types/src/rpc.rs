@@ -4,9 +4,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Ballot, ChunkId, FragmentId, JobId, JobSummary, Layout, LayoutId, MeshId, OutputId, PeerCondition, PeerId,
-    PeerInfo, ProgramLog, ProgramReport, RecoveryStats, RegisterEntry, RegisterKey, RegisterKind, RegisterOp,
-    RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RoleChange, Secrets, TaskSpec,
+    Ballot, ChunkId, FragmentId, JobDetails, JobId, JobStanding, JobSummary, Layout, LayoutId, MeshId, OutputId,
+    PeerCondition, PeerId, PeerInfo, ProgramLog, ProgramReport, RecoveryStats, RegisterEntry, RegisterKey,
+    RegisterKind, RegisterOp, RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RoleChange, Secrets,
+    StandbyNote, TaskSpec, TaskTerms,
 };
 
 /// A small hint. It is not answered and may be lost; neither data nor jobs depend on it.
@@ -152,6 +153,20 @@ pub enum Request {
     ProgramReport {
         job: JobId,
     },
+    /// Like [`Request::JobShow`], with more of the job.
+    JobDetails {
+        job: JobId,
+    },
+    /// Whether the receiver coordinates this job, or has ended it.
+    JobStanding {
+        job: JobId,
+    },
+    /// The receiver is to take the job over if the sender dies.
+    JobStandBy(StandbyNote),
+    /// The tasks of a job that wait for a slot at the receiver.
+    WaitingTasks {
+        job: JobId,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -203,6 +218,9 @@ pub enum Response {
     ChunkSums(Option<Vec<u64>>),
     ProgramLogs(Vec<ProgramLog>),
     ProgramReport(Option<Box<ProgramReport>>),
+    JobDetails(Option<Box<JobDetails>>),
+    JobStanding(JobStanding),
+    WaitingTasks(Vec<OutputId>),
 }
 
 /// The answer to [`Request::Examine`].
@@ -249,6 +267,17 @@ pub enum FlowHeader {
     /// Like `OutputGet`, for several outputs in their order, with an empty frame between
     /// two. The flow ends before the empty frame of one that the receiver does not have.
     OutputsGet { outputs: Vec<OutputId>, bucket: u32 },
+    /// Like `TaskRun`. Ending the flow cancels the task; if the flow breaks, the task runs on
+    /// for the job's next coordinator.
+    TaskStart { spec: TaskSpec, terms: TaskTerms },
+    /// Like `TaskStart`, for a task that an earlier coordinator has started.
+    TaskAwait { output: OutputId, epoch: u32 },
+    /// The sender coordinates the job from now on. The receiver's frames: a `Result<(), Error>`,
+    /// then each [`Salvage`](crate::Salvage) that it has of this plan.
+    JobAdopt { job: JobId, epoch: u32, plan: u32 },
+    /// Follows a job that the receiver coordinates, for a client of the sender. With
+    /// `takes_answer` that client has submitted the job, and ending the flow cancels it.
+    JobFollow { job: JobId, takes_answer: bool },
 }
 
 /// Whether a peer has its slot for writing a contended register.

@@ -109,6 +109,13 @@ planted! {
     /// An owner that was unreachable when a chunk got a higher number of copies is not
     /// told of it.
     KeepsOldNumber = "keeps-old-number",
+    /// A coordinator that takes a job over plans it again, and adopts the outputs of the
+    /// earlier plan all the same.
+    ReplansOnTakeover = "replans-on-takeover",
+    /// A request that is sent again starts a new job, so a write is made twice.
+    IgnoresRequestId = "ignores-request-id",
+    /// A coordinator that takes a job over runs all of its tasks again.
+    AdoptsNothing = "adopts-nothing",
 }
 
 impl fmt::Display for InjectedBug {

@@ -85,6 +85,10 @@ impl Services {
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
+            Request::JobDetails { .. }
+            | Request::JobStanding { .. }
+            | Request::JobStandBy(_)
+            | Request::WaitingTasks { .. } => Err(self.not_ready("it takes no jobs over")),
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }
@@ -129,6 +133,10 @@ impl Services {
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await
             }
+            FlowHeader::TaskStart { .. }
+            | FlowHeader::TaskAwait { .. }
+            | FlowHeader::JobAdopt { .. }
+            | FlowHeader::JobFollow { .. } => Err(self.not_ready("it takes no jobs over")),
             FlowHeader::RegisterSlot { key } => self.consensus.serve_slot(from, key, flow).await,
         }
     }
