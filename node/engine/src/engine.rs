@@ -12,7 +12,7 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
 use shoal_exec::operators::Cancellation;
-use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
+use shoal_ports::{Compute, Cutter, FrameStream, Planning, RemoteStores, TaskIo};
 use shoal_sql::{STACK_BYTES, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
@@ -64,6 +64,16 @@ impl Engine {
         peer: PeerId,
         front_ends: Vec<Arc<dyn FrontEnd>>,
     ) -> Result<Arc<Self>> {
+        Self::with_remote(config, peer, front_ends, None)
+    }
+
+    /// Creates an engine whose queries may also name files in these stores.
+    pub fn with_remote(
+        config: EngineConfig,
+        peer: PeerId,
+        front_ends: Vec<Arc<dyn FrontEnd>>,
+        remote: Option<Arc<dyn RemoteStores>>,
+    ) -> Result<Arc<Self>> {
         let disk = |why: String| Error::DiskFailed { peer, why };
         let spill_dir = Arc::new(SpillDir::new(config.spill_dir.join("outputs"), peer)?);
         let operators = config.spill_dir.join("operators");
@@ -96,6 +106,7 @@ impl Engine {
             plans: PlanCache::default(),
             delta_snapshots: Default::default(),
             sessions: Sessions::default(),
+            remote,
         };
         let worker = WorkerContext {
             planner,
@@ -245,6 +256,10 @@ impl Compute for Engine {
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { worker.planner.plan_program(&job, &options, planning).await })
+    }
+
+    fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
+        self.worker.planner.remote.clone()
     }
 
     fn runs_programs(&self) -> bool {

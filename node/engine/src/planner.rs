@@ -102,6 +102,8 @@ pub(crate) struct Planner {
     pub plans: PlanCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
     pub sessions: Sessions,
+    /// The stores outside the mesh, if the engine reaches any.
+    pub remote: Option<Arc<dyn shoal_ports::RemoteStores>>,
 }
 
 /// A job, and a readable text of each stage.

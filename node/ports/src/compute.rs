@@ -9,7 +9,7 @@ use shoal_types::{
     ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, Result, TaskReport, TaskSpec,
 };
 
-use crate::{ByteStream, TableStore};
+use crate::{ByteStream, RemoteStores, TableStore};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -68,6 +68,11 @@ pub trait Compute: Send + Sync {
     /// Whether tasks that run programs may run here.
     fn runs_programs(&self) -> bool {
         false
+    }
+
+    /// The stores outside the mesh that this engine reads and writes; `None` if it reaches none.
+    fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
+        None
     }
 
     /// What programs of a job have written to their standard error here.

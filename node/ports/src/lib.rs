@@ -8,6 +8,7 @@ mod clock;
 mod compute;
 mod disk;
 mod programs;
+mod remote;
 mod rng;
 mod spawner;
 mod store;
@@ -21,6 +22,7 @@ pub use compute::{Compute, Cut, Cutter, FrameStream, LocalFiles, Planning, Table
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
+pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
 pub use store::{RegisterPut, Store, StoreUsage};

@@ -25,6 +25,7 @@ mod peer_map;
 mod program;
 mod recovery;
 mod register;
+mod remote;
 mod replication_factor;
 mod role;
 mod rpc;
@@ -58,6 +59,7 @@ pub use register::{
     AcceptReply, Ballot, PrepareReply, RegisterEntry, RegisterKey, RegisterKind, RegisterOp, RegisterPlace,
     RegisterReply, RegisterSpan,
 };
+pub use remote::{Credential, CredentialSummary, RemoteFile, RemoteStats, is_remote_url, is_web_url, shown_url};
 pub use replication_factor::ReplicationFactor;
 pub use role::RoleChange;
 pub use rpc::{Examined, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
