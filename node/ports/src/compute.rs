@@ -1,4 +1,5 @@
 use std::io::Write;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -6,7 +7,8 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
     ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob, ProgramLog,
-    ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, Result, TaskReport, TaskSpec,
+    ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result, TaskReport, TaskSpec,
+    shown_url,
 };
 
 use crate::{ByteStream, RemoteStores, TableStore};
@@ -149,6 +151,11 @@ pub trait Planning: Send + Sync {
     /// Bytes of a chunk, as in [`TaskIo::read_chunk`].
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<Bytes>>;
 
+    /// Bytes of a remote file, as in [`TaskIo::read_remote`].
+    fn read_remote(&self, file: &RemoteFile, _: Range<u64>) -> BoxFuture<'static, Result<Bytes>> {
+        futures::future::ready(Err(no_remote(&file.url))).boxed()
+    }
+
     /// The answer of a query inside the query (an uncorrelated scalar
     /// subquery), run as a job of its own.
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>>;
@@ -189,11 +196,16 @@ pub struct TableFile {
 }
 
 impl TableFile {
+    /// A file outside the mesh, under a name that holds no secret.
+    pub fn remote(file: RemoteFile) -> Self {
+        Self { name: shown_url(&file.url), source: TableSource::Remote(file) }
+    }
+
     /// Of the object that it is, if it is in the mesh.
     pub fn manifest(&self) -> Option<&Manifest> {
         match &self.source {
             TableSource::Object(_, manifest) => Some(manifest),
-            TableSource::Local { .. } => None,
+            TableSource::Local { .. } | TableSource::Remote(_) => None,
         }
     }
 
@@ -212,6 +224,12 @@ pub enum TableSource {
     Object(ObjectName, Manifest),
     /// On the local disk of the only peer there is.
     Local { path: String, bytes: u64 },
+    /// In another store: this version of the file. Reading fails once it is replaced.
+    Remote(RemoteFile),
+}
+
+fn no_remote(url: &str) -> Error {
+    Error::invalid(format!("'{}' cannot be reached from here", shown_url(url)), "")
 }
 
 /// What a running task may ask of its peer.
@@ -220,6 +238,18 @@ pub trait TaskIo: Send + Sync {
     /// to its end), verified against the name, from this peer's disk or from another's. The flag says whether
     /// they were here.
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>>;
+
+    /// Exactly these bytes of this version of a remote file, through the caches of the peers that
+    /// own its blocks. The flag says whether no other peer was asked.
+    fn read_remote(&self, file: &RemoteFile, _: Range<u64>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
+        futures::future::ready(Err(no_remote(&file.url))).boxed()
+    }
+
+    /// Like [`TaskIo::store`] for a remote file, which has its URL as soon as it is complete.
+    /// Publishing it changes nothing.
+    fn upload(&self, url: String, _: ByteStream) -> BoxFuture<'static, Result<Manifest>> {
+        futures::future::ready(Err(no_remote(&url))).boxed()
+    }
 
     /// One bucket of an output held by another peer. For one held here the
     /// engine looks at its own.

@@ -55,6 +55,12 @@ pub trait RemoteStores: Send + Sync {
     /// `content` fails or the future is dropped.
     fn upload(&self, url: &str, content: ByteStream) -> BoxFuture<'static, Result<RemoteFile>>;
 
+    /// Copies a file to another URL of its store, whatever had that. It fails as [`RemoteStores::read`] does.
+    fn copy(&self, file: &RemoteFile, to: &str) -> BoxFuture<'static, Result<()>> {
+        let uploaded = self.upload(to, self.stream(file));
+        Box::pin(async move { uploaded.await.map(drop) })
+    }
+
     /// Removes a file. One that does not exist is no error.
     fn delete(&self, url: &str) -> BoxFuture<'static, Result<()>>;
 

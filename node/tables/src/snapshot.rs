@@ -6,7 +6,7 @@ mod store;
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::{TableFile, TableSource};
-use shoal_types::{ChunkId, Error, Manifest, Result};
+use shoal_types::{ChunkId, Error, Manifest, RemoteFile, Result};
 
 pub use member::Member;
 pub use source::{ByteSource, ScanCounters};
@@ -33,6 +33,7 @@ pub enum SnapshotSource {
     },
     /// A file in a zip archive.
     Member(Box<Member>),
+    Remote(RemoteFile),
 }
 
 impl FileSnapshot {
@@ -57,15 +58,28 @@ impl FileSnapshot {
                 hasher.update(&modified_ns.to_le_bytes());
                 (bytes, SnapshotSource::Local { path, modified_ns })
             }
+            TableSource::Remote(remote) => {
+                hasher.update(b"\0remote\0").update(remote.block_id(0).as_bytes());
+                // A listing and a look-up give the time in different precision, and the plan's key holds it.
+                (remote.bytes, SnapshotSource::Remote(RemoteFile { modified_ms: 0, ..remote }))
+            }
         };
         let key = hasher.finalize().to_hex()[..32].to_owned();
         Ok(Self { key, name: file.name, bytes, source })
     }
 
-    /// Returns the chunks that hold the bytes from `start` to `end`.
+    /// Whether it lies in another store, where each request takes long.
+    pub fn is_remote(&self) -> bool {
+        matches!(self.source, SnapshotSource::Remote(_))
+    }
+
+    /// Returns the chunks, or the blocks of a remote file, that hold the bytes from `start` to `end`.
     pub fn chunks(&self, start: u64, end: u64) -> Vec<ChunkId> {
         match &self.source {
             SnapshotSource::Local { .. } => Vec::new(),
+            SnapshotSource::Remote(file) => {
+                RemoteFile::cut_at_blocks(start..end.min(file.bytes)).map(|part| file.block_id(part.start)).collect()
+            }
             SnapshotSource::Member(member) => {
                 member.archive.chunks(member.header_start, member.header_start.saturating_add(member.packed_bytes))
             }

@@ -1,5 +1,7 @@
 //! Files outside the mesh, and the credentials that reach them.
 
+mod block;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};

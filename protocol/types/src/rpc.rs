@@ -278,6 +278,9 @@ pub enum FlowHeader {
     /// Follows a job that the receiver coordinates, for a client of the sender. With
     /// `takes_answer` that client has submitted the job, and ending the flow cancels it.
     JobFollow { job: JobId, takes_answer: bool },
+    /// The receiver's frames: a `Result<(u32, RemoteStats), Error>` with the length and the requests
+    /// that it took, then the bytes of the range (start, end), which lies within one block.
+    RemoteGet { file: crate::RemoteFile, range: (u64, u64) },
 }
 
 /// Whether a peer has its slot for writing a contended register.

@@ -117,7 +117,7 @@ fn splits(spec: &JobSpec, mut files: Vec<TableFile>) -> Result<Vec<Split>> {
                 Some(bytes) => splits.push(Split::Inline(bytes)),
                 None => splits.extend(manifest.chunks.into_iter().map(|chunk| Split::Chunk(chunk.id))),
             },
-            TableSource::Local { path, .. } => {
+            TableSource::Local { path, .. } | TableSource::Remote(shoal_types::RemoteFile { url: path, .. }) => {
                 return Err(Error::invalid(format!("'{path}' is a file on a disk"), "put it into the mesh first"));
             }
         }

@@ -70,7 +70,7 @@ pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile
     }
     let options_of = |file: &TableFile| match &file.source {
         TableSource::Object(_, manifest) => manifest.reading.clone(),
-        TableSource::Local { .. } => None,
+        TableSource::Local { .. } | TableSource::Remote(_) => None,
     };
     let Some((first, others)) = files.split_first() else { return Ok(()) };
     let reading = options_of(first);

@@ -121,6 +121,7 @@ fn bytes_of(file: &TableFile) -> u64 {
     match &file.source {
         TableSource::Object(_, manifest) => manifest.bytes,
         TableSource::Local { bytes, .. } => *bytes,
+        TableSource::Remote(file) => file.bytes,
     }
 }
 

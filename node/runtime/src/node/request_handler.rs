@@ -137,6 +137,7 @@ impl Services {
             | FlowHeader::TaskAwait { .. }
             | FlowHeader::JobAdopt { .. }
             | FlowHeader::JobFollow { .. } => Err(self.not_ready("it takes no jobs over")),
+            FlowHeader::RemoteGet { .. } => Err(self.not_ready("it reads no remote files")),
             FlowHeader::RegisterSlot { key } => self.consensus.serve_slot(from, key, flow).await,
         }
     }

@@ -217,7 +217,7 @@ fn pieces(snapshot: &FileSnapshot, range: Range<u64>) -> Vec<Range<u64>> {
             .filter(|piece| piece.start < piece.end)
             .collect(),
         SnapshotSource::Object(_) | SnapshotSource::Member(_) => whole(range),
-        SnapshotSource::Local { .. } => (range.start..range.end)
+        SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => (range.start..range.end)
             .step_by(LOCAL_PIECE_BYTES as usize)
             .map(|at| at..range.end.min(at + LOCAL_PIECE_BYTES))
             .collect(),

@@ -1,4 +1,4 @@
-//! Reads a snapshot's bytes from chunks or from a local file.
+//! Reads a snapshot's bytes from chunks, a local file or another store.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -75,6 +75,14 @@ impl ByteSource {
                     .await
                     .map_err(|error| Error::bug(format!("reading a file was interrupted: {error}")))??;
                 counters.count(bytes.len(), true);
+                Ok(bytes)
+            }
+            SnapshotSource::Remote(file) => {
+                let (bytes, local) = match self {
+                    Self::Planning(planning) => (planning.read_remote(file, range).await?, true),
+                    Self::Task(io) => io.read_remote(file, range).await?,
+                };
+                counters.count(bytes.len(), local);
                 Ok(bytes)
             }
             SnapshotSource::Member(_) => Err(Error::bug("a member of a zip is read without being unpacked")),

@@ -106,7 +106,7 @@ pub(super) async fn footer(
 ) -> Result<Arc<ParquetMetaData>> {
     let meta = SnapshotStore::meta(snapshot);
     let hint = match &snapshot.source {
-        SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
+        SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => Some(FOOTER_BYTES_GUESS),
         // The footer is a chunk of its own; a guess could reach into the rows before it.
         SnapshotSource::Object(_) | SnapshotSource::Member(_) => None,
     };

@@ -339,7 +339,7 @@ impl TableOpener<'_> {
                 }
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            SnapshotSource::Member(_) => return Ok(whole()),
+            SnapshotSource::Member(_) | SnapshotSource::Remote(_) => return Ok(whole()),
             SnapshotSource::Local { path, .. } => {
                 let csv = (self.reader == Reader::Csv).then(|| like.to_owned());
                 let (path, bytes, split_bytes) = (path.clone(), snapshot.bytes, self.split_bytes);

@@ -71,7 +71,7 @@ impl Splitter<'_> {
                 matches!(manifest.format, Format::Csv | Format::Json | Format::Text) && manifest.chunks.len() > 1
             }
             SnapshotSource::Local { .. } => snapshot.bytes > target,
-            SnapshotSource::Member(_) => false,
+            SnapshotSource::Member(_) | SnapshotSource::Remote(_) => false,
         };
         if !may_be_cut
             || Compression::of_name(&snapshot.name).0 != Compression::None
@@ -83,7 +83,7 @@ impl Splitter<'_> {
             SnapshotSource::Object(manifest) => {
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            SnapshotSource::Member(_) => vec![(0, snapshot.bytes)],
+            SnapshotSource::Member(_) | SnapshotSource::Remote(_) => vec![(0, snapshot.bytes)],
             SnapshotSource::Local { path, .. } => {
                 let (path, bytes) = (path.clone(), snapshot.bytes);
                 let csv = (self.respects_quotes && is_csv(snapshot)).then(|| snapshot.name.clone());
