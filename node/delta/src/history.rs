@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use chrono::DateTime;
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use crate::log::{Entry, Listing};
+use crate::log::{CONCURRENT_CALLS, Entry, Listing};
 use crate::{DeltaLog, Snapshot, SnapshotCache};
 
 const HISTORY_HINT: &str = "DESCRIBE HISTORY lists the versions of a table";
+
+/// How many of the latest versions are searched for a transaction.
+const SEARCHED_VERSIONS_MAX: usize = 1_000;
 
 /// Chooses a version of a table.
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +77,20 @@ impl DeltaLog {
         let mut history: Vec<_> = self.read_entries(&listing).map_ok(describe).try_collect().await?;
         history.reverse();
         Ok(history)
+    }
+
+    /// The version that the transaction `id` has committed, if it is among the latest thousand.
+    pub async fn find_transaction(&self, id: &str) -> Result<Option<HistoryEntry>> {
+        let listing = self.list().await?;
+        let latest = listing.entries().rev().take(SEARCHED_VERSIONS_MAX);
+        let reads: Vec<_> = latest.map(|(at, file)| self.read_entry_unless_deleted(at, file.clone())).collect();
+        let mut entries = stream::iter(reads).buffered(CONCURRENT_CALLS);
+        while let Some(entry) = entries.try_next().await? {
+            if let Some(entry) = entry.filter(|entry| entry.actions.info.transaction_id() == Some(id)) {
+                return Ok(Some(describe(entry)));
+            }
+        }
+        Ok(None)
     }
 
     /// Bisects the entries, whose times rise with their versions.

@@ -13,7 +13,7 @@ use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{Compute, Cutter, FrameStream, Planning, RemoteStores, TaskIo};
-use shoal_sql::{STACK_BYTES, tables_of};
+use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
@@ -260,6 +260,10 @@ impl Compute for Engine {
 
     fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
         self.worker.planner.remote.clone()
+    }
+
+    fn is_write(&self, source: &QuerySource) -> bool {
+        SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) && may_write(source)
     }
 
     fn runs_programs(&self) -> bool {

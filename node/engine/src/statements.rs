@@ -11,6 +11,7 @@ mod explain;
 mod history;
 mod insert;
 mod optimize;
+mod repeated;
 mod show_create;
 mod show_tables;
 mod summarize;

@@ -13,6 +13,7 @@ mod memory;
 mod mesh;
 mod parquet;
 mod records;
+mod repeated;
 mod several;
 mod shapes;
 mod slt;

@@ -56,7 +56,7 @@ pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
     Columns, CopyTo, CreateTable, CreateView, DropKind, IfExists, Insert, InsertColumns, QueryPart, RowAction,
-    RowChange, TARGET_TABLE, TableAction, TableStatement, parse_table_statement,
+    RowChange, TARGET_TABLE, TableAction, TableStatement, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

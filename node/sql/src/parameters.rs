@@ -12,6 +12,7 @@
 
 mod literal;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::sql::sqlparser::keywords::Keyword;
@@ -70,6 +71,14 @@ impl Parameters {
             check_names(&placeholders(&tokens), &values)?;
         }
         Ok((sql, Self(Values::Given(values))))
+    }
+
+    /// Returns the text alone, without looking at the values; `None` if the source is malformed.
+    pub(crate) fn text_of(source: &QuerySource) -> Option<Cow<'_, str>> {
+        match source.front_end == Self::FRONT_END {
+            true => request(source).ok().map(|request| Cow::Owned(request.sql)),
+            false => str::from_utf8(&source.bytes).ok().map(Cow::Borrowed),
+        }
     }
 
     /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`.

@@ -2,7 +2,7 @@
 
 mod copy;
 mod named_queries;
-mod read_only;
+pub(crate) mod read_only;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};

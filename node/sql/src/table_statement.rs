@@ -5,6 +5,7 @@
 
 mod columns;
 mod definitions;
+mod may_write;
 mod new_values;
 mod parser;
 mod row_change;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
 pub use self::columns::Columns;
+pub use self::may_write::may_write;
 pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
 pub use self::row_change::RowChange;

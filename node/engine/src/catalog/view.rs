@@ -17,6 +17,9 @@ pub(crate) struct ViewDefinition {
     pub comment: Option<String>,
     #[serde(default)]
     pub column_comments: BTreeMap<String, String>,
+    /// The transaction id of the CREATE statement.
+    #[serde(default)]
+    pub created_by: Option<String>,
 }
 
 impl ViewDefinition {

@@ -6,7 +6,7 @@ use shoal_sql::Columns;
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use super::create_table::declared_fields;
-use super::table_statement::{Request, begin, find_column};
+use super::table_statement::{Request, find_column};
 use crate::catalog::{Entry, Table, ViewDefinition};
 use crate::front_end::Derivation;
 
@@ -79,7 +79,7 @@ fn fields_of(schema: &Schema) -> Vec<Field> {
 
 async fn commit(request: &Request<'_>, table: &Table, operation: &str, metadata: TableMetadata) -> Result<JobPlan> {
     table.snapshot.check_writable(false)?;
-    let mut transaction = begin(operation, Some(&table.snapshot), Isolation::BlindAppend);
+    let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::BlindAppend);
     transaction.metadata = Some(metadata);
     request.summary(Some(table.log.commit(&transaction, &[], &[]).await?))
 }

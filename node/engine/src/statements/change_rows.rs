@@ -9,7 +9,7 @@ use shoal_delta::{DataFile, Isolation};
 use shoal_sql::{QueryPart, RowChange};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request, begin};
+use super::table_statement::{ColumnMapping, Request};
 use crate::catalog::Table;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 
@@ -34,7 +34,7 @@ pub(super) async fn plan(request: &Request<'_>, change: &RowChange) -> Result<Jo
     let checked = changed_rows(&[]).await?;
     request.schema_of(&checked).await.map_err(without_own_columns)?;
 
-    let mut transaction = begin(change.operation, Some(snapshot), Isolation::ReadsTable);
+    let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
     let (mut read, mut deleted) = (Vec::new(), 0);
     if change.removes_rows() {
         let touched = touched_files(request, &table, checked.now_us).await?;

@@ -8,7 +8,7 @@ use shoal_delta::{Isolation, TableMetadata, storable_type};
 use shoal_sql::{Columns, CreateTable, IfExists, QueryPart};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request, begin, names, new_id, rows_in};
+use super::table_statement::{ColumnMapping, Request, names, rows_in};
 use crate::catalog::Entry;
 use crate::planner::Sink;
 use crate::writer::{RowCounts, change_summary};
@@ -45,7 +45,7 @@ pub(super) async fn plan(request: &Request<'_>, create: &CreateTable) -> Result<
     let metadata = metadata(request, create, &schema)?;
     let operation = if replaced.is_some() { "REPLACE TABLE" } else { "CREATE TABLE" };
     let operation = if query.is_some() { format!("{operation} AS SELECT") } else { operation.to_owned() };
-    let mut transaction = begin(&operation, replaced.as_deref(), Isolation::Replaces);
+    let mut transaction = request.begin(&operation, replaced.as_deref(), Isolation::Replaces);
     if let Some(replaced) = &replaced {
         replaced.check_writable(true)?;
         transaction.removed.clone_from(&replaced.files);
@@ -53,7 +53,8 @@ pub(super) async fn plan(request: &Request<'_>, create: &CreateTable) -> Result<
     transaction.metadata = Some(metadata.clone());
     let deleted = rows_in(&transaction.removed);
     let Some(query) = query else {
-        let version = request.catalog.log(&request.name.folder)?.commit(&transaction, &[], &[]).await?;
+        let metrics = replaced.is_some().then_some(("numDeletedRows", deleted.unsigned_abs()));
+        let version = request.catalog.log(&request.name.folder)?.commit(&transaction, &[], metrics.as_slice()).await?;
         let counts = RowCounts { deleted, ..RowCounts::default() };
         return request.answer(&change_summary(&request.name.shown, Some(version), counts)?);
     };
@@ -70,7 +71,7 @@ fn metadata(request: &Request<'_>, create: &CreateTable, schema: &Schema) -> Res
     }
     let as_declared = |name: &String| Ok(schema.field(request.column(schema, name)?).name().clone());
     let partition_columns = create.partition_columns.iter().map(as_declared).collect::<Result<_>>()?;
-    let mut metadata = TableMetadata::new(&new_id(), schema, partition_columns)?;
+    let mut metadata = TableMetadata::new(&request.id, schema, partition_columns)?;
     metadata.comment.clone_from(&create.comment);
     metadata.properties.clone_from(&create.properties);
     Ok(metadata)

@@ -7,6 +7,7 @@ use shoal_sql::{CreateView, IfExists, QueryPart, table_folder};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use super::create_table::{claim_folder, name_is_taken};
+use super::repeated::is_written;
 use super::table_statement::Request;
 use crate::catalog::{Entry, SCHEMA_FILE, ViewDefinition};
 
@@ -16,6 +17,9 @@ pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<J
         return Err(Error::invalid("a view cannot have parameters", "write the values into its query"));
     }
     match (request.catalog.entry(&name.folder).await?, create.if_exists) {
+        (Some(Entry::View(view, _)), _) if view.created_by.as_ref() == Some(&request.id) => {
+            return request.summary(None);
+        }
         (Some(Entry::View(..)), IfExists::Keep) => return request.summary(None),
         (Some(Entry::View(..)), IfExists::Replace) => {}
         (Some(entry), _) => return Err(name_is_taken(request, &entry)),
@@ -35,11 +39,15 @@ pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<J
     // A view that cannot be planned is refused now, and not when somebody reads it.
     request.schema_of(&query).await?;
     let (statement, comment) = (request.text.trim().to_owned(), create.comment.clone());
-    let view = ViewDefinition { statement, is_external: create.is_external, comment, column_comments: BTreeMap::new() };
+    let (is_external, created_by) = (create.is_external, Some(request.id.clone()));
+    let view = ViewDefinition { statement, is_external, comment, column_comments: BTreeMap::new(), created_by };
     let (file, content) = (ViewDefinition::file_name(&name.folder), view.to_bytes()?);
     if create.if_exists == IfExists::Replace {
         store.replace(&file, content).await?;
-    } else if !store.create(&file, content).await? && create.if_exists == IfExists::Fail {
+    } else if !store.create(&file, content.clone()).await?
+        && create.if_exists == IfExists::Fail
+        && !is_written(request, &file, &content).await?
+    {
         return Err(Error::Conflict {
             name: name.shown.clone(),
             found: "another statement has just created it".into(),
@@ -52,8 +60,9 @@ pub(super) async fn schema(request: &Request<'_>, if_not_exists: bool) -> Result
     let name = request.name;
     let has_tables = !request.catalog.entries_in(&name.folder).await?.is_empty();
     let file = format!("{}/{SCHEMA_FILE}", name.folder);
-    let is_new = !has_tables && request.catalog.store()?.create(&file, Bytes::from_static(b"{}\n")).await?;
-    if !is_new && !if_not_exists {
+    let content = Bytes::from(format!("{}\n", serde_json::json!({ "created_by": request.id })));
+    let is_new = !has_tables && request.catalog.store()?.create(&file, content.clone()).await?;
+    if !is_new && !if_not_exists && !is_written(request, &file, &content).await? {
         return Err(Error::invalid(format!("the schema {name} exists already"), "say CREATE SCHEMA IF NOT EXISTS"));
     }
     request.summary(None)

@@ -1,9 +1,11 @@
 //! `DROP TABLE`, `DROP VIEW` and `DROP SCHEMA`. Only files that Shoal has written for the name are removed.
 
+use arrow::array::{RecordBatch, new_null_array};
+use arrow::datatypes::DataType;
 use shoal_sql::DropKind;
 use shoal_types::{Error, JobPlan, Result};
 
-use super::table_statement::{Request, new_id, rows_in};
+use super::table_statement::{Request, rows_in};
 use crate::catalog::{Entry, SCHEMA_FILE};
 use crate::writer::{RowCounts, change_summary};
 
@@ -12,7 +14,15 @@ pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool)
     if kind == DropKind::Schema {
         return schema(request, if_exists).await;
     }
+    if request.is_repeated() {
+        // The files of a table that is half dropped would look like plain ones.
+        catalog.log(&name.folder)?.finish_drop().await?;
+    }
     let entry = match catalog.require(name).await {
+        // A drop leaves nothing by which to tell it from a name that never existed.
+        Err(Error::NotFound { .. }) if request.is_repeated() => {
+            return if kind == DropKind::Table { without_count(request) } else { request.summary(None) };
+        }
         Err(Error::NotFound { .. }) if if_exists => {
             catalog.log(&name.folder)?.finish_drop().await?;
             return request.summary(None);
@@ -21,7 +31,7 @@ pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool)
     };
     match (&entry, kind) {
         (Entry::Table(table), DropKind::Table) => {
-            table.log.drop_table(&table.snapshot, &new_id()).await?;
+            table.log.drop_table(&table.snapshot, &request.id).await?;
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };
             request.answer(&change_summary(&name.shown, None, counts)?)
         }
@@ -36,6 +46,14 @@ pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool)
     }
 }
 
+/// Answers that the table is gone, and with NULL for the rows that it had.
+fn without_count(request: &Request<'_>) -> Result<JobPlan> {
+    let (schema, mut columns, _) = change_summary(&request.name.shown, None, RowCounts::default())?.into_parts();
+    let failed = |error| Error::bug(format!("summing up a drop: {error}"));
+    columns[schema.index_of("deleted").map_err(failed)?] = new_null_array(&DataType::Int64, 1);
+    request.answer(&RecordBatch::try_new(schema, columns).map_err(failed)?)
+}
+
 async fn schema(request: &Request<'_>, if_exists: bool) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.store()?);
     if let Some((first, entry)) = request.catalog.entries_in(&name.folder).await?.first() {
@@ -46,7 +64,7 @@ async fn schema(request: &Request<'_>, if_exists: bool) -> Result<JobPlan> {
     }
     match store.find(&format!("{}/{SCHEMA_FILE}", name.folder)).await? {
         Some(file) => store.remove(&file).await?,
-        None if if_exists => {}
+        None if if_exists || request.is_repeated() => {}
         None => {
             let hint = "one that CREATE SCHEMA has not made ends with its last table";
             return Err(Error::not_found(format!("there is no schema {name}"), hint));

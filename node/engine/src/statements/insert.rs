@@ -5,7 +5,7 @@ use shoal_delta::Isolation;
 use shoal_sql::{Insert, InsertColumns, QueryPart};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request, begin, names, rows_in};
+use super::table_statement::{ColumnMapping, Request, names, rows_in};
 use crate::planner::Sink;
 
 pub(super) async fn plan(request: &Request<'_>, insert: &Insert) -> Result<JobPlan> {
@@ -17,7 +17,7 @@ pub(super) async fn plan(request: &Request<'_>, insert: &Insert) -> Result<JobPl
     let mut folders = query.parsed.tables().iter().filter_map(|table| request.catalog.folder_of(table));
     let reads_itself = folders.any(|folder| folder == request.name.folder);
     let isolation = if insert.overwrites || reads_itself { Isolation::ReadsTable } else { Isolation::BlindAppend };
-    let mut transaction = begin("WRITE", Some(&snapshot), isolation);
+    let mut transaction = request.begin("WRITE", Some(&snapshot), isolation);
     transaction.parameters.insert("mode".into(), if insert.overwrites { "Overwrite" } else { "Append" }.into());
     if insert.overwrites {
         transaction.removed.clone_from(&snapshot.files);

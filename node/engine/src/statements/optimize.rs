@@ -6,7 +6,7 @@ use shoal_delta::{DataFile, Isolation};
 use shoal_sql::QueryPart;
 use shoal_types::{JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request, begin};
+use super::table_statement::{ColumnMapping, Request};
 use crate::planner::{FileSelection, Sink};
 use crate::writer::Write;
 
@@ -30,7 +30,7 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<JobPlan> {
     let target = (&table, FileSelection { only: Some(&files), with_row_ids: false });
     let query = request.prepare(QueryPart::Rows, Some(target)).await?;
     let is_gathered = files.iter().map(|file| file.bytes).sum::<u64>() <= GATHERED_BYTES_MAX;
-    let mut transaction = begin("OPTIMIZE", Some(snapshot), Isolation::Rearranges);
+    let mut transaction = request.begin("OPTIMIZE", Some(snapshot), Isolation::Rearranges);
     transaction.removed = files;
     let columns = snapshot.metadata.schema()?.fields().len();
     let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };

@@ -7,10 +7,9 @@ use shoal_arrow::schema_codec::encode_schema;
 use shoal_delta::{DataFile, Isolation, Snapshot, TableMetadata, Transaction};
 use shoal_sql::{QueryPart, TableAction, TableName, TableStatement};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
-use uuid::Uuid;
 
 use super::{
-    alter, change_rows, copy, create_table, create_view, drop, history, insert, optimize, show_create, vacuum,
+    alter, change_rows, copy, create_table, create_view, drop, history, insert, optimize, repeated, show_create, vacuum,
 };
 use crate::catalog::Catalog;
 use crate::front_end::Derivation;
@@ -24,6 +23,8 @@ pub(super) struct Request<'a> {
     pub text: &'a str,
     pub name: &'a TableName,
     pub task_memory_bytes: u64,
+    /// The id of its transaction.
+    pub id: String,
 }
 
 /// Plans a statement. One that writes no rows takes effect here, and its job only answers.
@@ -34,7 +35,11 @@ pub(super) async fn plan(
     statement: &TableStatement,
     task_memory_bytes: u64,
 ) -> Result<JobPlan> {
-    let request = &Request { catalog, source, text, name: &statement.name, task_memory_bytes };
+    let id = repeated::transaction_id(catalog.planning);
+    let request = &Request { catalog, source, text, name: &statement.name, task_memory_bytes, id };
+    if let Some(answer) = Box::pin(repeated::earlier_commit(request, &statement.action)).await? {
+        return Ok(answer);
+    }
     match &statement.action {
         TableAction::CreateTable(create) => Box::pin(create_table::plan(request, create)).await,
         TableAction::CreateView(create) => Box::pin(create_view::view(request, create)).await,
@@ -69,6 +74,16 @@ impl ColumnMapping {
 }
 
 impl Request<'_> {
+    /// Whether an earlier coordinator may have planned the statement.
+    pub(super) fn is_repeated(&self) -> bool {
+        self.catalog.planning.is_repeated()
+    }
+
+    /// Begins the transaction, on the version that the statement has read.
+    pub(super) fn begin(&self, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Transaction {
+        Transaction::new(self.id.clone(), operation, read, isolation)
+    }
+
     /// Prepares one of the statement's queries.
     pub(super) async fn prepare(&self, part: QueryPart, target: Option<Target<'_>>) -> Result<PreparedQuery> {
         Ok(Box::pin(self.catalog.prepare_sql(self.source, Derivation::of(part), target)).await?.0)
@@ -133,15 +148,6 @@ pub(super) fn find_column(schema: &Schema, name: &str) -> Option<usize> {
 
 pub(super) fn names(schema: &Schema) -> String {
     schema.fields().iter().map(|field| field.name().as_str()).collect::<Vec<_>>().join(", ")
-}
-
-pub(super) fn new_id() -> String {
-    Uuid::new_v4().to_string()
-}
-
-/// Begins a transaction on the version that a statement has read.
-pub(super) fn begin(operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Transaction {
-    Transaction::new(new_id(), operation, read, isolation)
 }
 
 /// Counts the rows of files, as far as the log tells them.

@@ -11,7 +11,7 @@ const READING: [&str; 11] =
 const WRITING: [&str; 4] = ["INSERT", "UPDATE", "DELETE", "MERGE"];
 
 /// Whether `sql` is known to only read, by its first keyword after comments and a `WITH` clause.
-pub(super) fn only_reads(sql: &str) -> bool {
+pub(crate) fn only_reads(sql: &str) -> bool {
     let Ok(mut tokens) = Tokenizer::new(&ShoalDialect, sql).tokenize() else { return false };
     tokens.retain(|token| !matches!(token, Token::Whitespace(_)));
     let mut rest = &tokens[..];

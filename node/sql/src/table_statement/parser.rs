@@ -23,7 +23,7 @@ use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
 use crate::table_name::{TableName, is_bare};
 
-const VERBS: [&str; 18] = [
+pub(super) const VERBS: [&str; 18] = [
     "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
     "COPY", "BEGIN", "START", "COMMIT", "ROLLBACK", "USE", "RESTORE",
 ];
