@@ -39,6 +39,7 @@ mod reading;
 mod released;
 mod resume;
 mod simulation;
+mod spot;
 mod storage;
 mod streaming;
 mod tables;

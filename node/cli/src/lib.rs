@@ -30,6 +30,7 @@ pub mod program_report;
 mod random;
 mod rebalance_status;
 mod selection;
+pub mod spot_notice;
 pub mod stdout;
 pub mod target;
 pub mod telemetry;

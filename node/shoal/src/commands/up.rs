@@ -14,6 +14,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::invite::{self, Invite};
+use shoal_cli::spot_notice::SpotOptions;
 use shoal_cli::traces::Collector;
 use shoal_cli::units::parse_bytes;
 use shoal_engine::EngineConfig;
@@ -62,6 +63,7 @@ const GATEWAY_PORT: u16 = 7480;
   shoal up --zone rack-2 --weight 200               twice the usual share of the data
   shoal up --allow-exec                             also runs programs: see 'shoal run'
   shoal up --drain                                  hands its data over before it stops
+  shoal up --spot-notice aws                        hands it over when the machine is reclaimed
   shoal up --dir /data/shoal --gateway 127.0.0.1:0
 
 The mesh's secret comes from SHOAL_SECRET, --secret-file, an invite or the data directory, and is drawn at \
@@ -145,6 +147,9 @@ pub(crate) struct UpArgs {
     #[arg(long)]
     drain: bool,
 
+    #[command(flatten)]
+    spot: SpotOptions,
+
     /// Write large chunks past the page cache (O_DIRECT), for fast disks that hold far more than
     /// memory. It takes less CPU time, but the first read of a chunk comes from the disk.
     #[arg(long)]
@@ -187,6 +192,7 @@ impl UpArgs {
         let invite = self.invite.as_deref().map(read_invite).transpose()?;
         let join: Vec<String> =
             self.join.iter().chain(invite.iter().flat_map(|invite| &invite.addresses)).cloned().collect();
+        let spot_watch = self.spot.watch()?;
         // Listen early, so that a signal during the start ends the peer cleanly.
         let mut interrupts = Interrupts::listen()?;
         outlive_terminal()?;
@@ -262,6 +268,9 @@ impl UpArgs {
         say(greeting(&announced, &home, self.parent.is_some() || self.detached, invite).trim_end());
 
         tokio::spawn(keep_secrets(running.peer.clone(), home.clone()));
+        if let Some(watch) = spot_watch {
+            tokio::spawn(watch.leave_on_notice(running.peer.clone()));
+        }
         let stopped = running.peer.clone();
         let reason = tokio::select! {
             reason = stopped.stopped() => reason,
