@@ -130,7 +130,7 @@ const ROOM_CRATES: [&str; 3] = ["cluster", "objects", "runtime"];
 
 /// Each room of a peer, and which others it may use. A room uses only rooms
 /// above it, so that it can be read, tested and changed with those alone.
-const ROOMS: [(&str, &[&str]); 13] = [
+const ROOMS: [(&str, &[&str]); 14] = [
     ("common", &[]),
     ("consensus", &["common"]),
     ("membership", &["common"]),
@@ -141,9 +141,22 @@ const ROOMS: [(&str, &[&str]); 13] = [
     ("repair", &["common", "layout", "metadata", "chunks"]),
     ("objects", &["common", "consensus", "metadata", "chunks", "gc"]),
     ("jobs", &["common", "metadata", "chunks", "gc", "objects"]),
+    ("transfers", &["common", "metadata", "objects"]),
     (
         "services",
-        &["common", "consensus", "membership", "layout", "metadata", "chunks", "gc", "repair", "objects", "jobs"],
+        &[
+            "common",
+            "consensus",
+            "membership",
+            "layout",
+            "metadata",
+            "chunks",
+            "gc",
+            "repair",
+            "objects",
+            "jobs",
+            "transfers",
+        ],
     ),
     ("admin", &["common", "layout", "metadata", "repair", "services"]),
     (

@@ -6,6 +6,7 @@ mod http;
 mod objects;
 mod rows;
 mod run;
+mod transfers;
 mod watched;
 
 use std::time::Duration;

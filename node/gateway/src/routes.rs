@@ -16,6 +16,7 @@ mod scrub;
 mod sql;
 mod status;
 mod stored_files;
+mod transfers;
 mod versions;
 
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use shoal_runtime::Peer;
 pub(crate) use copy::CopyRequest;
 pub(crate) use scrub::ScrubRequest;
 pub(crate) use sql::SqlRequest;
+pub(crate) use transfers::{RemoteListRequest, TransferRequest};
 
 use crate::requests::{Requests, measure};
 use crate::{guard, reply};
@@ -76,6 +78,8 @@ pub(crate) fn router(peer: Peer) -> Router {
             get(buckets::show).patch(buckets::change).layer(DefaultBodyLimit::max(BUCKET_BYTES_MAX)),
         )
         .route("/v1/copy", post(copy::copy).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
+        .route("/v1/transfers", post(transfers::transfer).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
+        .route("/v1/transfers/list", post(transfers::list).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/jobs", get(jobs::list))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/logs", get(jobs::logs))

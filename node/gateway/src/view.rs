@@ -13,6 +13,7 @@ mod run_options;
 mod run_report;
 mod scrub;
 mod status;
+mod transfer;
 
 pub use error::{ErrorView, kind};
 pub use examination::ExaminationView;
@@ -27,3 +28,4 @@ pub use run_options::RunOptions;
 pub use run_report::RunReport;
 pub use scrub::{MemberScrubView, ScrubView};
 pub use status::{LayoutMemberView, LayoutView, MemberView, StatusView};
+pub use transfer::{TransferProgressView, TransferView};

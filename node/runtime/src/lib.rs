@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! jobs        runs queries
+//! transfers   copies files from and to URLs
 //! admin       what operators see
 //! node        starts the services and hands requests to them
 //! ```
@@ -26,6 +27,7 @@ mod admin;
 mod jobs;
 mod node;
 mod services;
+mod transfers;
 
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,7 @@ use shoal_objects::repair::Repair;
 use shoal_ports::Ports;
 
 use crate::jobs::Jobs;
+use crate::transfers::Transfers;
 
 /// Each service knows only those that it uses. This is for `admin` and `node`,
 /// which use them all.
@@ -31,6 +32,7 @@ pub(crate) struct Services {
     pub(crate) repair: Arc<Repair>,
     pub(crate) objects: Arc<Objects>,
     pub(crate) jobs: Arc<Jobs>,
+    pub(crate) transfers: Arc<Transfers>,
 }
 
 impl Services {
@@ -45,7 +47,9 @@ impl Services {
         let repair = Arc::new(Repair::new(&layouts, &metadata, &chunks));
         let objects = Arc::new(Objects::new(&consensus, &metadata, &chunks, &gc));
         let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects));
-        let services = Self { node, consensus, membership, layouts, metadata, chunks, gc, repair, objects, jobs };
+        let transfers = Arc::new(Transfers::new(&node, &metadata, &objects));
+        let services =
+            Self { node, consensus, membership, layouts, metadata, chunks, gc, repair, objects, jobs, transfers };
         let services = Arc::new(services);
         let handler = Arc::downgrade(&services);
         services.node.set_handler(handler);

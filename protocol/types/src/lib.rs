@@ -31,6 +31,7 @@ mod role;
 mod rpc;
 mod secret;
 mod slice;
+mod transfer;
 pub mod wire;
 
 pub use applied_requests::AppliedRequests;
@@ -65,3 +66,4 @@ pub use role::RoleChange;
 pub use rpc::{Examined, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
 pub use secret::{SecretText, Secrets};
 pub use slice::SliceProof;
+pub use transfer::{Location, Transfer, TransferUpdate, Transferred};

@@ -7,7 +7,7 @@ use crate::{
     Ballot, ChunkId, FragmentId, JobDetails, JobId, JobStanding, JobSummary, Layout, LayoutId, MeshId, OutputId,
     PeerCondition, PeerId, PeerInfo, ProgramLog, ProgramReport, RecoveryStats, RegisterEntry, RegisterKey,
     RegisterKind, RegisterOp, RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RoleChange, Secrets,
-    StandbyNote, TaskSpec, TaskTerms,
+    StandbyNote, TaskSpec, TaskTerms, Transfer,
 };
 
 /// A small hint. It is not answered and may be lost; neither data nor jobs depend on it.
@@ -281,6 +281,9 @@ pub enum FlowHeader {
     /// The receiver's frames: a `Result<(u32, RemoteStats), Error>` with the length and the requests
     /// that it took, then the bytes of the range (start, end), which lies within one block.
     RemoteGet { file: crate::RemoteFile, range: (u64, u64) },
+    /// Copies one file. The receiver's frames: a `Result<TransferUpdate, Error>` each second, until
+    /// it is done or has failed. Closing the flow stops it.
+    Transfer(Transfer),
 }
 
 /// Whether a peer has its slot for writing a contended register.

@@ -78,7 +78,7 @@ impl Client {
         Ok(self.watched(response))
     }
 
-    fn watched<P, R>(&self, response: Response) -> Watched<P, R> {
+    pub(super) fn watched<P, R>(&self, response: Response) -> Watched<P, R> {
         let (client, decoder) = (self.clone(), LineDecoder::default());
         Watched { client, response, decoder, kind: PhantomData }
     }

@@ -24,8 +24,8 @@ use shoal_ports::{Inbound, Ports};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Error, Etag, Format, JobId, JobSummary,
     Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, ProgramOptions,
-    ProgramReport, Query, QuerySource, RecoveryStats, RegisterPlace, Request, RequestId, Response, Result, RoleChange,
-    Secrets, Status,
+    ProgramReport, Query, QuerySource, RecoveryStats, RegisterPlace, RemoteFile, Request, RequestId, Response, Result,
+    RoleChange, Secrets, Status, Transfer, TransferUpdate,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -162,6 +162,19 @@ impl Peer {
     ) -> Result<Manifest> {
         let _request = ClientRequest::begin(&self.services.node);
         self.services.objects.copy(&from, &to, &version, &terms.into()).await
+    }
+
+    /// Has some live peer copy one file from or to a URL. Dropping the stream ends that.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if this peer's owner does not allow a URL of it.
+    pub fn transfer(&self, transfer: Transfer) -> Result<BoxStream<'static, Result<TransferUpdate>>> {
+        self.services.transfers.start(transfer)
+    }
+
+    /// The file at `url` if there is one, or with `recursive` all files below it.
+    pub async fn remote_files(&self, url: &str, recursive: bool) -> Result<Vec<RemoteFile>> {
+        self.services.transfers.list(url, recursive).await
     }
 
     pub async fn stat(&self, name: ObjectName) -> Result<Manifest> {

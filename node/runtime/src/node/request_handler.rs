@@ -138,6 +138,7 @@ impl Services {
             | FlowHeader::JobAdopt { .. }
             | FlowHeader::JobFollow { .. } => Err(self.not_ready("it takes no jobs over")),
             FlowHeader::RemoteGet { .. } => Err(self.not_ready("it reads no remote files")),
+            FlowHeader::Transfer(transfer) => self.transfers.serve(transfer, read_end(flow).await?).await,
             FlowHeader::RegisterSlot { key } => self.consensus.serve_slot(from, key, flow).await,
         }
     }

@@ -1,0 +1,53 @@
+//! Makes one transfer on this peer.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use futures::{StreamExt, TryStreamExt};
+use shoal_cluster::common::client_load::ClientRequest;
+use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::objects::request::{ContentMd5, Said};
+use shoal_ports::ByteStream;
+use shoal_types::{Error, Location, Result, Transfer, Transferred, shown_url};
+
+use crate::transfers::Transfers;
+
+impl Transfers {
+    /// Copies the current version of a file, and counts its bytes in `read`.
+    pub(super) async fn copy(&self, transfer: &Transfer, read: &Arc<AtomicU64>) -> Result<Transferred> {
+        let _slot = self.slots.acquire().await.map_err(|_| Error::Cancelled)?;
+        let _request = ClientRequest::begin(&self.node);
+        let (from_version, content) = self.open(&transfer.from).await?;
+        read.store(0, Relaxed);
+        let read = read.clone();
+        let content = content.inspect_ok(move |piece| _ = read.fetch_add(piece.len() as u64, Relaxed)).boxed();
+        let (bytes, to_version) = match &transfer.to {
+            Location::Object(name) => {
+                let said = Said { format: None, md5: ContentMd5::Left };
+                let stored = self.objects.put(name.clone(), said, None, PutCondition::Always.into(), content).await?;
+                (stored.manifest.bytes, stored.manifest.etag.0)
+            }
+            Location::Url(url) => {
+                let upload = self.remote()?.upload(url, content);
+                upload.await.map(|file| (file.bytes, file.version))?
+            }
+        };
+        Ok(Transferred { peer: self.me, bytes, from_version, to_version })
+    }
+
+    /// The current version of a file, and the bytes of exactly that version.
+    async fn open(&self, location: &Location) -> Result<(String, ByteStream)> {
+        match location {
+            Location::Object(name) => {
+                let manifest = self.metadata.require(name).await?;
+                Ok((manifest.etag.0.clone(), self.objects.read(&manifest, None)))
+            }
+            Location::Url(url) => {
+                let remote = self.remote()?;
+                let missing = || Error::not_found(format!("there is no file '{}'", shown_url(url)), "");
+                let file = remote.head(url).await?.ok_or_else(missing)?;
+                Ok((file.version.clone(), remote.stream(&file)))
+            }
+        }
+    }
+}
