@@ -125,7 +125,8 @@ id!(
     FragmentId, 32, "fragment id", "hex", to_hex, from_hex
 );
 id!(
-    /// A job, drawn by the peer that took it.
+    /// A job, drawn by the peer that took it. The first seven bytes follow from the id of its
+    /// request, if it has one, and name its record.
     JobId, 10, "job id", "base32", to_base32, from_base32
 );
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::details::{JobDetails, JobWait};
 pub use self::submission::{JobOptions, JobWork};
-pub use self::takeover::{JobStanding, Salvage, StandbyNote, TaskTerms};
+pub use self::takeover::{JobStanding, Salvage, StandbyNote, Suspect, TaskTerms};
 use crate::{ChunkId, Error, FragmentId, JobId, PeerId, StageId, TaskId};
 
 /// A query of a user.

@@ -43,8 +43,8 @@ pub use hashed::HashedChunk;
 pub use ids::{ChunkId, FragmentId, JobId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId};
 pub use job::{
     Fingerprint, InputPin, JobDetails, JobEvent, JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobWait,
-    JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, TaskReport,
-    TaskSpec, TaskTerms,
+    JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, Suspect,
+    TaskReport, TaskSpec, TaskTerms,
 };
 pub use layout::{Layout, LayoutId, Member};
 pub use merkle_tree::MerkleTree;

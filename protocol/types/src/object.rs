@@ -84,8 +84,26 @@ pub struct ObjectName(String);
 impl ObjectName {
     pub const KEY_BYTES_MAX: usize = 1024;
 
+    /// A name that clients may use.
     pub fn new(text: impl Into<String>) -> Result<Self, Error> {
-        let text = text.into();
+        Self::try_from(text.into())?.for_clients()
+    }
+
+    /// A name in [the mesh's own bucket](BucketName::SYSTEM).
+    pub fn system(key: &str) -> Result<Self, Error> {
+        Self::try_from(format!("{}/{key}", BucketName::SYSTEM))
+    }
+
+    /// Refuses a name in the mesh's own bucket.
+    pub fn for_clients(self) -> Result<Self, Error> {
+        if self.bucket() != BucketName::SYSTEM {
+            return Ok(self);
+        }
+        let what = format!("the bucket '{}' holds the mesh's own records", BucketName::SYSTEM);
+        Err(Error::invalid(what, "name another bucket"))
+    }
+
+    fn check(text: String) -> Result<Self, Error> {
         let complain = |why: &str| {
             Err(Error::Invalid {
                 what: format!("'{}' is not an object name: {why}", text.chars().take(120).collect::<String>()),
@@ -138,7 +156,7 @@ impl TryFrom<String> for ObjectName {
     type Error = Error;
 
     fn try_from(text: String) -> Result<Self, Error> {
-        Self::new(text)
+        Self::check(text)
     }
 }
 

@@ -16,7 +16,7 @@ pub use report::{ProgramFailure, ProgramReport};
 /// ```text
 ///   input ─▶ map ─▶ (combine) ─▶ shuffle and sort by key ─▶ reduce ─▶ output
 /// ```
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgramJob {
     /// What listings call it; by default its commands.
     pub title: Option<String>,
@@ -69,7 +69,7 @@ impl ProgramJob {
 }
 
 /// What a program is given, and how.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProgramInput {
     /// Objects by names, folders and patterns. A process gets the lines of one
     /// object, or of a part of it; what is compressed is decompressed.

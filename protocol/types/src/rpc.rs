@@ -272,12 +272,12 @@ pub enum FlowHeader {
     TaskStart { spec: TaskSpec, terms: TaskTerms },
     /// Like `TaskStart`, for a task that an earlier coordinator has started.
     TaskAwait { output: OutputId, epoch: u32 },
-    /// The sender coordinates the job from now on. The receiver's frames: a `Result<(), Error>`,
-    /// then each [`Salvage`](crate::Salvage) that it has of this plan.
+    /// The sender coordinates the job from now on. The receiver's frames: a `Result<u32, Error>`
+    /// with the length, then the list of [`Salvage`](crate::Salvage) that it has of this plan.
     JobAdopt { job: JobId, epoch: u32, plan: u32 },
-    /// Follows a job that the receiver coordinates, for a client of the sender. With
-    /// `takes_answer` that client has submitted the job, and ending the flow cancels it.
-    JobFollow { job: JobId, takes_answer: bool },
+    /// Follows a job that the receiver coordinates, for a client of the sender. Only the
+    /// client that has submitted the job gets an answer that is not stored.
+    JobFollow { job: JobId, is_submitter: bool },
     /// The receiver's frames: a `Result<(u32, RemoteStats), Error>` with the length and the requests
     /// that it took, then the bytes of the range (start, end), which lies within one block.
     RemoteGet { file: crate::RemoteFile, range: (u64, u64) },

@@ -8,8 +8,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_placement::Owners;
 use shoal_types::{
-    Ballot, Error, Layout, LayoutId, ObjectEntry, PeerId, RegisterEntry, RegisterKey, RegisterKind, RegisterPlace,
-    RegisterSpan, Request, Response, Result,
+    Ballot, BucketName, Error, Layout, LayoutId, ObjectEntry, PeerId, RegisterEntry, RegisterKey, RegisterKind,
+    RegisterPlace, RegisterSpan, Request, Response, Result,
 };
 
 use crate::metadata::Metadata;
@@ -109,8 +109,26 @@ impl Metadata {
 
     /// Objects whose name begins with `prefix`, in byte order, after `after`: at most
     /// `limit`, and whether there may be more. See [`Metadata::scan`] for its
-    /// guarantees.
+    /// guarantees. The mesh's own bucket is left out.
     pub async fn list(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
+        let is_system = |entry: &ObjectEntry| entry.name.bucket() == BucketName::SYSTEM;
+        let (mut entries, mut more) = self.list_any(prefix, after, limit).await?;
+        let ends_in_system = more && entries.last().is_some_and(is_system);
+        entries.retain(|entry| !is_system(entry));
+        if ends_in_system && entries.is_empty() {
+            let behind = format!("{}/{}", BucketName::SYSTEM, char::MAX);
+            (entries, more) = self.list_any(prefix, Some(&behind), limit).await?;
+        }
+        Ok((entries, more))
+    }
+
+    /// Like [`Metadata::list`], for the keys in the mesh's own bucket that begin with `prefix`.
+    /// `after` is a whole name.
+    pub async fn list_system(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
+        self.list_any(&format!("{}/{prefix}", BucketName::SYSTEM), after, limit).await
+    }
+
+    async fn list_any(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
         let span = RegisterSpan::under(RegisterKind::Object, prefix);
         let mut after = after.map(RegisterPlace::of_name);
         loop {

@@ -31,9 +31,14 @@ impl Objects {
 
     /// Gives stored bytes a name, whatever had it before.
     pub async fn name(&self, name: &ObjectName, content: &Manifest) -> Result<()> {
+        self.name_if(name, content, PutCondition::Always).await
+    }
+
+    /// Gives stored bytes a name, if the condition holds.
+    pub async fn name_if(&self, name: &ObjectName, content: &Manifest, condition: PutCondition) -> Result<()> {
         let durability = self.metadata.durability(name).await?;
         let chunks: Vec<_> = content.chunks.iter().map(|chunk| chunk.id).collect();
         let lease = self.gc.claim(&chunks, durability).await?;
-        self.write_manifest(name, content, &PutCondition::Always.into(), lease).await.map(drop)
+        self.write_manifest(name, content, &condition.into(), lease).await.map(drop)
     }
 }

@@ -161,7 +161,7 @@ impl Peer {
         terms: impl Into<Terms>,
     ) -> Result<Manifest> {
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.copy(&from, &to, &version, &terms.into()).await
+        self.services.objects.copy(&from.for_clients()?, &to.for_clients()?, &version, &terms.into()).await
     }
 
     /// Has some live peer copy one file from or to a URL. Dropping the stream ends that.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{JobId, OutputId, ProgramReport, TaskId, TaskReport};
+use crate::{JobId, OutputId, PeerId, ProgramReport, TaskId, TaskReport};
 
 /// What a worker must know of a task's job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -34,9 +34,31 @@ pub struct StandbyNote {
     pub sequence: u64,
     /// The coordinator's incarnation.
     pub incarnation: u64,
-    /// Unfinished tasks, each with the number of peers that died while they ran it, if the
-    /// coordinator dies now.
-    pub suspects: Vec<(TaskId, u32)>,
+    /// Unfinished tasks whose peers have died.
+    pub suspects: Vec<Suspect>,
+    /// The tasks that the coordinator runs itself: suspects if it dies now.
+    pub running_here: Vec<Suspect>,
+}
+
+impl StandbyNote {
+    /// The note as it would have been sent so much later.
+    #[must_use]
+    pub fn aged(mut self, ms: u64) -> Self {
+        self.suspects.iter_mut().for_each(|suspect| suspect.ago_ms = suspect.ago_ms.saturating_add(ms));
+        self.running_here.iter_mut().for_each(|suspect| suspect.ran_ms = suspect.ran_ms.saturating_add(ms));
+        self
+    }
+}
+
+/// A task that was running on a peer when that peer died.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspect {
+    pub task: TaskId,
+    pub peer: PeerId,
+    /// How long it had run by then.
+    pub ran_ms: u64,
+    /// How long ago the peer died.
+    pub ago_ms: u64,
 }
 
 /// Something that a peer has of a job, as it tells a new coordinator.

@@ -1,8 +1,10 @@
+use serde::{Deserialize, Serialize};
+
 use super::{ProgramFile, ProgramInput, ProgramJob};
 use crate::{Error, Result};
 
 /// Further options of a [`ProgramJob`] over text or files. Start from [`Default`], and set fields.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ProgramOptions {
     /// Whether each part of a split file begins with the file's header.
