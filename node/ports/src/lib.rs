@@ -26,7 +26,7 @@ pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
 pub use store::{RegisterPut, Store, StoreUsage};
-pub use table_store::{StoredFile, TableStore};
+pub use table_store::{STAGING_FOLDER, StoredFile, TableStore};
 pub use transport::{Flow, FlowReader, FlowWriter, Inbound, Reply, Transport, TransportStats};
 
 /// Everything that a peer's actors may touch.

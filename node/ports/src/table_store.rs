@@ -4,7 +4,10 @@ use shoal_types::{JobId, Manifest, Result};
 
 use crate::TableFile;
 
-/// Where tables and their logs are kept: the mesh's objects, or local files.
+/// The hidden subfolder in which the files of a write to a URL wait until they are published.
+pub const STAGING_FOLDER: &str = "_shoal-staging";
+
+/// Where tables and their logs are kept: the mesh's objects or local files, and other stores by URL.
 ///
 /// Names are literal and never globs. Hidden files count like any other.
 pub trait TableStore: Send + Sync {
