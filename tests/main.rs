@@ -17,6 +17,7 @@ mod changing;
 mod demo;
 mod detection;
 mod dev;
+mod disaster;
 mod disks;
 mod docs;
 mod durability;

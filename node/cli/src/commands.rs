@@ -17,6 +17,7 @@ mod leave;
 mod ls;
 mod mv;
 mod put;
+mod recover;
 mod rm;
 mod scrub;
 mod secret;
@@ -45,6 +46,7 @@ pub enum MeshCommand {
     Leave(leave::LeaveArgs),
     Weight(weight::WeightArgs),
     Zone(zone::ZoneArgs),
+    Recover(recover::RecoverArgs),
 }
 
 impl MeshCommand {
@@ -58,6 +60,7 @@ impl MeshCommand {
             Self::Leave(args) => Box::pin(args.run()),
             Self::Weight(args) => Box::pin(args.run()),
             Self::Zone(args) => Box::pin(args.run()),
+            Self::Recover(args) => Box::pin(args.run()),
         }
     }
 }

@@ -10,6 +10,7 @@ pub mod config;
 pub mod durability;
 pub mod fault_injection;
 pub mod gauge;
+pub mod given_up;
 pub mod member_table;
 pub mod merkle;
 pub mod meters;

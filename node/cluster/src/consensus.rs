@@ -7,6 +7,7 @@ pub(crate) mod fence;
 pub mod proposer;
 pub mod register_scan;
 pub(crate) mod rejoin;
+pub(crate) mod restore;
 
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};

@@ -8,6 +8,8 @@ pub mod merge;
 pub mod persistence;
 pub(crate) mod planner;
 pub(crate) mod rebalance_status;
+pub mod recovery_plan;
+pub(crate) mod recovery_record;
 pub(crate) mod retry;
 pub mod stability;
 pub mod unavailable;

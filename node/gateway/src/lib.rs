@@ -23,6 +23,7 @@
 //!   GET    /v1/jobs/ID/report           their counters, failed items and dropped files
 //!   DELETE /v1/jobs/ID                  cancels
 //!   GET    /v1/health?quick=            whether everything is at full replication -> lines
+//!   POST   /v1/recover                  {lost?, confirm?} -> lines
 //!   POST   /v1/scrub                    {who, bytes_per_second?} -> lines
 //!   POST   /v1/sql                      {sql, task_memory?, tables?} -> a stream of records, or of Arrow (Accept)
 //!   POST   /v1/sql/tables               {sql} -> the tables that it reads

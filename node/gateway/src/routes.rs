@@ -10,6 +10,7 @@ mod metrics;
 mod objects;
 mod page;
 mod read;
+mod recover;
 mod rows;
 mod run;
 mod scrub;
@@ -28,6 +29,7 @@ use axum::{Extension, Router};
 use shoal_runtime::Peer;
 
 pub(crate) use copy::CopyRequest;
+pub(crate) use recover::RecoverRequest;
 pub(crate) use scrub::ScrubRequest;
 pub(crate) use sql::SqlRequest;
 pub(crate) use transfers::{RemoteListRequest, TransferRequest};
@@ -48,6 +50,9 @@ const BUCKET_BYTES_MAX: usize = 4 << 10;
 /// The longest `/v1/scrub` request, in bytes.
 const SCRUB_BYTES_MAX: usize = 4 << 10;
 
+/// The longest `/v1/recover` request, in bytes: the ids of some thousand members.
+const RECOVER_BYTES_MAX: usize = 256 << 10;
+
 /// The longest `/v1/copy` request, in bytes: two names, whatever is escaped in them.
 const COPY_BYTES_MAX: usize = 32 << 10;
 
@@ -61,6 +66,7 @@ pub(crate) fn router(peer: Peer) -> Router {
         .route("/v1/status", get(status::status))
         .route("/v1/health", get(health::health))
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
+        .route("/v1/recover", post(recover::recover).layer(DefaultBodyLimit::max(RECOVER_BYTES_MAX)))
         .route("/v1/examinations", get(status::examinations))
         .route("/v1/secret/rotate", post(status::rotate_secret))
         .route("/v1/members/{who}/role", post(members::change_role).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)))

@@ -7,6 +7,7 @@ mod health;
 mod job;
 mod moving;
 mod object;
+mod recovery;
 mod rows;
 mod run;
 mod run_options;
@@ -22,6 +23,7 @@ pub use job::{EventView, JobStateView, JobView, TimedEvent};
 pub use moving::{MeshMovingView, MovingView};
 
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};
+pub use recovery::{RecoveryMemberView, RecoveryProgressView, RecoveryView};
 pub use rows::{ColumnView, RowsView};
 pub use run::{LogView, RunFeed, RunFile, RunRequest};
 pub use run_options::RunOptions;

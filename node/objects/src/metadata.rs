@@ -9,6 +9,7 @@ pub(crate) mod listing;
 pub(crate) mod name_write;
 pub(crate) mod names;
 pub(crate) mod read_repair;
+pub mod salvage;
 pub(crate) mod scan_here;
 pub mod terms;
 pub(crate) mod tombstone_gc;

@@ -1,5 +1,6 @@
 //! What operators see: status, the check of all replicas, metrics, diagnostics.
 
+pub(crate) mod disaster;
 pub(crate) mod doctor;
 pub(crate) mod fsck;
 pub(crate) mod health;

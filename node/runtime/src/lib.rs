@@ -32,6 +32,7 @@ mod transfers;
 #[cfg(test)]
 mod tests;
 
+pub use admin::disaster::{Recover, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};

@@ -11,6 +11,7 @@
 mod applied_requests;
 mod bucket;
 mod condition;
+mod disaster;
 mod error;
 mod format_detection;
 mod former_names;
@@ -37,6 +38,7 @@ pub mod wire;
 pub use applied_requests::AppliedRequests;
 pub use bucket::{BucketChange, BucketName, BucketSettings};
 pub use condition::{DiskState, LastScrub, PeerCondition, ScrubProgress};
+pub use disaster::{RecoveryRecord, Survivor};
 pub use error::{Error, ErrorClass, Result};
 pub use former_names::*;
 pub use hashed::HashedChunk;

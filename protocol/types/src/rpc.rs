@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Ballot, ChunkId, FragmentId, JobDetails, JobId, JobStanding, JobSummary, Layout, LayoutId, MeshId, OutputId,
-    PeerCondition, PeerId, PeerInfo, ProgramLog, ProgramReport, RecoveryStats, RegisterEntry, RegisterKey,
-    RegisterKind, RegisterOp, RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RoleChange, Secrets,
-    StandbyNote, TaskSpec, TaskTerms, Transfer,
+    PeerCondition, PeerId, PeerInfo, ProgramLog, ProgramReport, RecoveryRecord, RecoveryStats, RegisterEntry,
+    RegisterKey, RegisterKind, RegisterOp, RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RoleChange,
+    Secrets, StandbyNote, Survivor, TaskSpec, TaskTerms, Transfer,
 };
 
 /// A small hint. It is not answered and may be lost; neither data nor jobs depend on it.
@@ -167,6 +167,17 @@ pub enum Request {
     WaitingTasks {
         job: JobId,
     },
+    /// What the receiver knows that a recovery depends on. Answered by [`Response::Survivor`].
+    RecoverySurvey,
+    /// The receiver stores this record, unless it has a later one. Answered like
+    /// [`Request::RecoverySurvey`], once the record is in force.
+    RecoveryLearn(Box<RecoveryRecord>),
+    /// The receiver, which waits for this layout of a recovery, keeps those of the values that are
+    /// newer than its own.
+    RecoveryRestore {
+        layout: LayoutId,
+        entries: Vec<RegisterEntry>,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -221,6 +232,7 @@ pub enum Response {
     JobDetails(Option<Box<JobDetails>>),
     JobStanding(JobStanding),
     WaitingTasks(Vec<OutputId>),
+    Survivor(Box<Survivor>),
 }
 
 /// The answer to [`Request::Examine`].

@@ -2,6 +2,7 @@ mod asking;
 mod collecting;
 mod copies;
 mod crowd;
+mod disaster;
 mod history;
 mod leaving;
 mod links;

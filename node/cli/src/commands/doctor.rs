@@ -117,7 +117,12 @@ fn quorum_finding(status: &StatusView, layout: u64) -> Finding {
     let what = format!("{alive} of {all} members are alive, layout {layout}");
     match alive * 2 > all {
         true => Finding::fine("mesh", what),
-        false => Finding::new("mesh", Grade::Wrong, what, "start the others again, or see why they are not reached"),
+        false => Finding::new(
+            "mesh",
+            Grade::Wrong,
+            what,
+            "start the others again, or see why they are not reached; if they are lost for good: shoal recover",
+        ),
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{Either, FutureExt, select};
 use shoal_ports::{Ports, TaskHandle};
-use shoal_types::{Error, Layout, PeerId, PeerInfo, Request, Response, Result, wire};
+use shoal_types::{Error, Layout, PeerId, PeerInfo, RecoveryRecord, Request, Response, Result, wire};
 
 use crate::common::client_load::ClientLoad;
 use crate::common::cluster_map::ClusterMap;
@@ -37,6 +37,8 @@ pub struct Node {
     pub members: Watch<MemberTable>,
     /// The layout in force here, if any. Written by `layout`.
     pub layout: Watch<Option<Arc<ClusterMap>>>,
+    /// The latest recovery from a disaster, if any. Written by `layout`.
+    pub(crate) recovery_record: Watch<Option<Arc<RecoveryRecord>>>,
     /// Whether clients wait. Background work gives way to them.
     pub client_load: ClientLoad,
     /// What the peer has done, for its metrics.
@@ -56,6 +58,7 @@ impl Node {
             ports,
             members: Watch::new(MemberTable::default()),
             layout: Watch::new(None),
+            recovery_record: Watch::new(None),
             client_load: ClientLoad::default(),
             meters: Meters::default(),
             shutdown: Subscriber::default(),
@@ -160,6 +163,7 @@ impl Node {
 
     /// Calls another peer with an encoded request, which may go to many.
     pub async fn call_frame(&self, to: PeerId, frame: Bytes) -> Result<Response> {
+        self.require_not_given_up(to)?;
         let answer = self.ports.transport.call(to, frame, self.config.timing.call).await?;
         wire::decode::<Result<Response>>(&answer)?
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort, call};
 use shoal_register::Decision;
-use shoal_types::{Error, Layout, MeshId, PeerId, RegisterKey, Result, wire};
+use shoal_types::{Error, Layout, LayoutId, MeshId, PeerId, RecoveryRecord, RegisterEntry, RegisterKey, Result, wire};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
@@ -70,6 +70,10 @@ pub enum LayoutMsg {
     },
     /// The result of a proposal.
     Proposed(Result<Layout>),
+    /// The record of a recovery. Once answered, it or a later one is in force.
+    Recovery(Box<RecoveryRecord>, RpcReplyPort<Result<()>>),
+    /// Values for the registers here, from the recovery that leads to this layout.
+    Restore(LayoutId, Vec<RegisterEntry>, RpcReplyPort<Result<()>>),
     Tick,
 }
 
@@ -127,6 +131,7 @@ impl Actor for LayoutManager {
                     None if state.layouts.config.form => state.form().await,
                     None => Ok(()),
                 };
+                state.layouts.stop_if_given_up();
                 myself.cast(LayoutMsg::Tick)?;
                 let _ = reply.send(started);
             }
@@ -166,6 +171,12 @@ impl Actor for LayoutManager {
                     }
                 }
             }
+            LayoutMsg::Recovery(record, reply) => {
+                let _ = reply.send(state.take_record(*record).await);
+            }
+            LayoutMsg::Restore(layout, entries, reply) => {
+                let _ = reply.send(state.restore(layout, entries).await);
+            }
             LayoutMsg::Tick => {
                 let (layouts, next) = (state.layouts.clone(), myself.clone());
                 state.layouts.spawn("layout tick", async move {
@@ -184,7 +195,11 @@ impl State {
     /// Restores the layout from disk.
     pub async fn load(layouts: &Arc<Layouts>) -> Result<Self> {
         let store = layouts.ports.store.clone();
-        let layout = layouts.blocking(move || persistence::read(&*store)).await?;
+        let read = move || Ok((persistence::read(&*store)?, persistence::read_recovery(&*store)?));
+        let (layout, record) = layouts.blocking(read).await?;
+        if let Some(record) = record {
+            layouts.publish_record(Arc::new(record));
+        }
         Ok(Self {
             layouts: layouts.clone(),
             layout: layout.map(Arc::new),
@@ -229,7 +244,7 @@ impl State {
             self.fence(Fence::closed(layout.id())).await?;
             self.layouts.consensus.discard_stale_state(&layout).await?;
         }
-        self.fence(Fence::of(layout.id())).await?;
+        self.open_fence(layout.id()).await?;
         tracing::info!(version = layout.version, members = layout.members.len(), joint = layout.is_joint(), "layout");
         self.layouts.publish_layout(Some(layout.clone()));
         self.involved = layout.involves(self.layouts.me);
@@ -253,7 +268,15 @@ impl State {
         call!(registers, AcceptorMsg::Layout, fence).map_err(stopped)
     }
 
+    /// Has the acceptors here work under this layout, unless a recovery is replacing it.
+    pub(super) async fn open_fence(&self, layout: LayoutId) -> Result<()> {
+        self.fence(if self.layouts.is_frozen(layout) { Fence::closed(layout) } else { Fence::of(layout) }).await
+    }
+
     async fn learn(&mut self, layout: Arc<Layout>) -> Result<()> {
+        if self.layouts.is_of_given_up(&layout) {
+            return Ok(());
+        }
         match &self.layout {
             None => {
                 // It does not concern this peer until it is a member.
@@ -337,6 +360,9 @@ impl State {
         };
         if self.ticks.is_multiple_of(HINT_TICKS) {
             self.hint_somebody();
+        }
+        if layouts.is_frozen(layout.id()) {
+            return Ok(());
         }
         self.merge_with_foreign_cluster(myself).await?;
         if self.proposing || !self.involved || self.layout.is_none() {

@@ -191,7 +191,7 @@ impl State {
         // From here on nothing is written any more.
         self.fence(Fence::closed(ours.id())).await?;
         if !self.layouts.holds_nothing().await? {
-            return self.fence(Fence::of(ours.id())).await;
+            return self.open_fence(ours.id()).await;
         }
         let store = self.layouts.ports.store.clone();
         self.layouts.blocking(move || persistence::forget(&*store)).await?;

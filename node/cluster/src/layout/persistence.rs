@@ -1,12 +1,16 @@
 //! Stores the layout on disk.
 
 use shoal_ports::Store;
-use shoal_types::{Error, Layout, PeerId, Result, wire};
+use shoal_types::{Error, Layout, PeerId, RecoveryRecord, Result, wire};
 
+use crate::common::given_up;
 use crate::layout::merge::keeps_nothing;
 
 /// The note with the layout; empty if the mesh was given up.
 const NOTE: &str = "layout";
+
+/// The note with the latest recovery.
+const RECOVERY_NOTE: &str = "recovery";
 
 pub(super) fn read(store: &dyn Store) -> Result<Option<Layout>> {
     let note = store.note_get(NOTE)?.filter(|note| !note.is_empty());
@@ -21,14 +25,26 @@ pub(super) fn forget(store: &dyn Store) -> Result<()> {
     store.note_put(NOTE, &[])
 }
 
+pub(super) fn read_recovery(store: &dyn Store) -> Result<Option<RecoveryRecord>> {
+    store.note_get(RECOVERY_NOTE)?.map(|note| wire::decode(&note)).transpose()
+}
+
+pub(super) fn write_recovery(store: &dyn Store, record: &RecoveryRecord) -> Result<()> {
+    store.note_put(RECOVERY_NOTE, &wire::encode(record)?)
+}
+
 /// Prepares the remembered layout for a start with `wanted` copies of each chunk, if a
 /// number is given. Layouts of builds that did not store the number get `former`. A
 /// mesh of this peer alone without data may change its number: it is forgotten, and a
 /// new one formed. Waits for the disk.
 ///
 /// # Errors
-/// Those of the store, and [`Error::OtherReplicas`] if the mesh has another number.
+/// Those of the store, [`Error::OtherReplicas`] if the mesh has another number, and
+/// [`Error::Invalid`] if a recovery has given this peer up.
 pub fn ready_layout(store: &dyn Store, me: PeerId, former: u32, wanted: Option<u32>) -> Result<()> {
+    if read_recovery(store)?.is_some_and(|record| record.given_up.contains(&me)) {
+        return Err(given_up::refusal(me));
+    }
     let Some(note) = store.note_get(NOTE)?.filter(|note| !note.is_empty()) else {
         return Ok(());
     };

@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 
 use super::{Client, ClientError, Result};
 use crate::lines::{Line, LineDecoder};
-use crate::routes::ScrubRequest;
-use crate::view::{HealthProgressView, HealthView, MemberScrubView, ScrubView};
+use crate::routes::{RecoverRequest, ScrubRequest};
+use crate::view::{HealthProgressView, HealthView, MemberScrubView, RecoveryProgressView, RecoveryView, ScrubView};
 
 /// Progress, then a report. Dropping it ends the work.
 #[derive(Debug)]
@@ -75,6 +75,14 @@ impl Client {
     pub async fn scrub(&self, who: &str, bytes_per_second: u64) -> Result<Watched<MemberScrubView, ScrubView>> {
         let body = ScrubRequest { who: who.to_owned(), bytes_per_second: Some(bytes_per_second) };
         let response = self.send(self.request(Method::POST, self.url(&["scrub"])).json(&body)).await?;
+        Ok(self.watched(response))
+    }
+
+    /// Tells what it costs to go on without the `lost` members, by default all that do not answer. With `confirm` it
+    /// gives them up; then all must be named, and dropping the work does not end it.
+    pub async fn recover(&self, lost: &[String], confirm: bool) -> Result<Watched<RecoveryProgressView, RecoveryView>> {
+        let body = RecoverRequest { lost: lost.to_vec(), confirm };
+        let response = self.send(self.request(Method::POST, self.url(&["recover"])).json(&body)).await?;
         Ok(self.watched(response))
     }
 

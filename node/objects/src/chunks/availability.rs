@@ -18,6 +18,11 @@ impl Chunks {
     /// [`shoal_types::Error::NotReady`] without a layout. A member that does not answer
     /// counts as having nothing.
     pub async fn all_available(&self, chunks: BTreeSet<ChunkId>) -> Result<bool> {
+        Ok(self.unavailable(chunks).await?.is_empty())
+    }
+
+    /// Those of the chunks that no live member has; see [`Chunks::all_available`].
+    pub async fn unavailable(&self, chunks: BTreeSet<ChunkId>) -> Result<BTreeSet<ChunkId>> {
         let layout = self.require_layout()?;
         let live: BTreeSet<PeerId> =
             self.members.look(|table| table.live().map(|(peer, _)| peer).chain([self.me]).collect());
@@ -30,7 +35,7 @@ impl Chunks {
         // A temporary replica, or one from an older layout.
         let any = missing.iter().flat_map(|chunk| live.iter().map(|peer| (*peer, *chunk))).collect();
         self.ask_holders(any, &mut missing).await;
-        Ok(missing.is_empty())
+        Ok(missing)
     }
 
     /// Asks each peer for its chunks, and removes what it has from `missing`.

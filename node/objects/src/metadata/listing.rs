@@ -80,21 +80,7 @@ impl Metadata {
         }
         let whole = require_coverage(layout, |peer| pages.contains_key(&peer), &span.prefix);
         whole.map_err(|error| behind.unwrap_or(error))?;
-        // Beyond the end of the shortest page, not all members have answered.
-        let end: Option<RegisterKey> = pages
-            .values()
-            .filter(|(_, more)| *more)
-            .filter_map(|(entries, _)| entries.last())
-            .map(|entry| entry.key.clone())
-            .min();
-        let mut newest: BTreeMap<RegisterKey, Newest> = BTreeMap::new();
-        for (peer, (entries, _)) in pages {
-            for entry in entries {
-                if span.contains(&entry.key) && end.as_ref().is_none_or(|end| entry.key <= *end) {
-                    newest.entry(entry.key).or_default().take(peer, entry.accepted, entry.value);
-                }
-            }
-        }
+        let (newest, end) = merge_pages(span, pages);
         let agreed = newest.into_iter().map(|(key, newest)| {
             let owners = key.placed_by().map(|name| layout.acceptors(name));
             let is_agreed = owners.is_some_and(|owners| newest.is_agreed(&owners));
@@ -154,13 +140,37 @@ impl Metadata {
     }
 }
 
+/// The newest value of each register in the members' pages, and the last key that all
+/// of them cover; `None` if there are no more.
+pub(super) fn merge_pages(
+    span: &RegisterSpan,
+    pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)>,
+) -> (BTreeMap<RegisterKey, Newest>, Option<RegisterKey>) {
+    // Beyond the end of the shortest page, not all members have answered.
+    let end: Option<RegisterKey> = pages
+        .values()
+        .filter(|(_, more)| *more)
+        .filter_map(|(entries, _)| entries.last())
+        .map(|entry| entry.key.clone())
+        .min();
+    let mut newest: BTreeMap<RegisterKey, Newest> = BTreeMap::new();
+    for (peer, (entries, _)) in pages {
+        for entry in entries {
+            if span.contains(&entry.key) && end.as_ref().is_none_or(|end| entry.key <= *end) {
+                newest.entry(entry.key).or_default().take(peer, entry.accepted, entry.value);
+            }
+        }
+    }
+    (newest, end)
+}
+
 /// The newest value of a register among the answers.
 #[derive(Default)]
-struct Newest {
-    accepted: Option<Ballot>,
-    value: Option<Bytes>,
+pub(super) struct Newest {
+    pub(super) accepted: Option<Ballot>,
+    pub(super) value: Option<Bytes>,
     /// The members that have accepted it.
-    holders: Vec<PeerId>,
+    pub(super) holders: Vec<PeerId>,
 }
 
 impl Newest {

@@ -29,6 +29,7 @@ use shoal_types::{
 };
 use tokio::sync::{mpsc, watch};
 
+use crate::admin::disaster::{Recover, RecoveryUpdate};
 use crate::admin::doctor::Examination;
 use crate::admin::health::CheckupUpdate;
 use crate::jobs::Work;
@@ -423,6 +424,12 @@ impl Peer {
     /// the members' own counts. Dropping the stream ends it.
     pub fn checkup(&self, is_quick: bool) -> BoxStream<'static, Result<CheckupUpdate>> {
         self.services.checkup(is_quick)
+    }
+
+    /// Lets the survivors of a disaster go on without the lost members, or tells what
+    /// that would cost. Dropping the stream ends a preview, but not a recovery.
+    pub fn recover(&self, asked: Recover) -> BoxStream<'static, Result<RecoveryUpdate>> {
+        self.services.recover(asked)
     }
 
     /// Has members read all of their copies, at so many bytes a second at most, and

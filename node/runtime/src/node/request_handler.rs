@@ -89,6 +89,14 @@ impl Services {
             | Request::JobStanding { .. }
             | Request::JobStandBy(_)
             | Request::WaitingTasks { .. } => Err(self.not_ready("it takes no jobs over")),
+            Request::RecoverySurvey => Ok(Response::Survivor(Box::new(self.layouts.survey()))),
+            Request::RecoveryLearn(record) => {
+                self.layouts.learn_record(record).await?;
+                Ok(Response::Survivor(Box::new(self.layouts.survey())))
+            }
+            Request::RecoveryRestore { layout, entries } => {
+                self.layouts.restore_registers(layout, entries).await.map(|()| Response::Done)
+            }
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
+use shoal_cluster::common::given_up;
 use shoal_cluster::layout::manager::LayoutMsg;
 use shoal_cluster::layout::merge::ClusterInfo;
 use shoal_cluster::membership::members::MembersMsg;
@@ -52,7 +53,16 @@ impl Services {
     fn route(self: &Arc<Self>, event: Inbound) {
         let members = &self.membership.actor;
         match event {
+            // A peer that was given up is told so. It never counts as linked, and changes nothing here.
+            Inbound::Up { peer, .. } if self.is_given_up(peer) => self.layouts.send_record(peer),
+            Inbound::Gossip { from, .. } | Inbound::Open { from, .. } if self.is_given_up(from) => {}
+            Inbound::Call { from, reply, .. } if self.is_given_up(from) => {
+                if let Ok(frame) = wire::encode(&Err::<Response, Error>(given_up::refusal(from))) {
+                    reply.send(frame);
+                }
+            }
             Inbound::Up { peer, info } => {
+                self.layouts.send_record(peer);
                 self.membership.push_to_new_peer(peer);
                 members.cast(MembersMsg::Up { peer, info });
             }

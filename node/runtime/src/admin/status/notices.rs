@@ -39,6 +39,10 @@ impl Services {
                 false => format!("this peer is looking for its mesh at {}", join.join(", ")),
             });
         };
+        if self.is_frozen(layout.id()) {
+            let frozen = "a recovery has begun, and no name is read or changed until it ends";
+            return Some(format!("{frozen}; if it was interrupted, run it again: shoal recover"));
+        }
         if !layout.is_joint() {
             return None;
         }
@@ -119,7 +123,7 @@ fn of_members(members: &[MemberStatus], unreached: &Unreached<'_>, replicas: usi
     if !decides && all > 0 {
         notices.push(format!(
             "{alive} of {all} members are alive, too few to decide: names are not changed, nor the members, until \
-             more than half are there again"
+             more than half are there again; if the others are lost for good: shoal recover"
         ));
     }
     let copies = match keeping >= replicas {
@@ -173,7 +177,9 @@ fn waits(why: &Error, members: &[MemberStatus]) -> Option<String> {
             let name = name(peer);
             Some(format!("; the disk of {name} failed: replace it, or remove the peer (shoal leave {name})"))
         }
-        Error::NoQuorum { .. } => Some("; the old members stay until more members are reachable".into()),
+        Error::NoQuorum { .. } => Some(
+            "; the old members stay until more members are reachable; if those are lost for good: shoal recover".into(),
+        ),
         _ => None,
     }
 }
