@@ -9,7 +9,7 @@ use datafusion::common::DataFusionError;
 use parquet::errors::ParquetError;
 use shoal_types::Error;
 
-pub use diagnostics::{parser_stop, refuse_remote_tables, source_position, syntax_error};
+pub use diagnostics::{parser_stop, refuse_unknown_schemes, source_position, syntax_error};
 
 /// Wraps a Shoal error so that it can pass through DataFusion.
 pub fn external(error: Error) -> DataFusionError {

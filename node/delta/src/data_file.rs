@@ -152,7 +152,8 @@ impl DeltaLog {
             let path = absolute.trim_start_matches('/').strip_prefix(folder.trim_start_matches('/'))?;
             path.strip_prefix('/').map(str::to_owned)
         };
-        within(self.folder()).or_else(|| within(on_disk.to_str()?)).ok_or_else(|| {
+        let without_scheme = self.folder().split_once("://").map_or(self.folder(), |(_, rest)| rest);
+        within(without_scheme).or_else(|| within(on_disk.to_str()?)).ok_or_else(|| {
             Error::invalid(
                 format!("the Delta table '{}' has a file at an absolute path outside its folder: {uri}", self.folder()),
                 "Shoal does not read shallow clones; make a deep copy of the table",

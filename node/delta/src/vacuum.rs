@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::pin::pin;
 
 use futures::TryStreamExt;
-use shoal_ports::{StoredFile, TableFile};
+use shoal_ports::{STAGING_FOLDER, StoredFile, TableFile};
 use shoal_types::Result;
 
 use crate::actions::{Actions, DeletionVector};
@@ -14,7 +14,7 @@ use crate::{DeltaLog, Snapshot};
 impl DeltaLog {
     /// The data and deletion vector files that neither `snapshot` nor a later version uses, and
     /// that were removed at least `retain_ms` ago. A file that was never committed counts from
-    /// when it was written. Hidden files and those of nested tables are never among them.
+    /// when it was written. Hidden files, except staged ones, and those of nested tables are never among them.
     pub async fn unreferenced_files(
         &self,
         snapshot: &Snapshot,
@@ -44,7 +44,7 @@ impl DeltaLog {
                 None if is_named_like_data(path, "") => file.modified_ms,
                 None => return false,
             };
-            let is_hidden = path.split('/').any(TableFile::is_hidden);
+            let is_hidden = path.split('/').any(TableFile::is_hidden) && !is_staged(path);
             !is_hidden && !used.contains(path) && now_ms.saturating_sub(since_ms) >= retain_ms
         };
         Ok(self.outside_nested_tables(&stored).into_iter().filter(is_expired).cloned().collect())
@@ -91,10 +91,17 @@ impl DeltaLog {
 }
 
 /// Whether a file may be left from a failed write: it lies in the table's folder or in a
-/// partition's, and is a deletion vector or a Parquet file whose name begins with `prefix`.
+/// partition's, and is a deletion vector or a Parquet file whose name begins with `prefix`; or it is staged.
 pub(crate) fn is_named_like_data(path: &str, prefix: &str) -> bool {
+    if is_staged(path) {
+        return true;
+    }
     let mut parts = path.rsplit('/');
     let name = parts.next().unwrap_or_default();
     let is_vector = name.starts_with("deletion_vector_") && name.ends_with(".bin");
     (is_vector || name.starts_with(prefix) && name.ends_with(".parquet")) && parts.all(|folder| folder.contains('='))
+}
+
+fn is_staged(path: &str) -> bool {
+    path.split_once('/').is_some_and(|(folder, _)| folder == STAGING_FOLDER)
 }

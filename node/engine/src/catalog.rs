@@ -16,7 +16,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_delta::{DeltaLog, Snapshot};
 use shoal_ports::{Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, TableName, ViewBody};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, Result, is_remote_url};
 
 pub(crate) use self::view::ViewDefinition;
 use crate::planner::Planner;
@@ -82,6 +82,8 @@ impl<'a> Catalog<'a> {
         let log = self.log(folder)?;
         let entry = match log.latest(&self.planner.delta_snapshots).await? {
             Some(snapshot) => Some(Entry::Table(Table { log, snapshot })),
+            // Another store holds no views: whoever writes there must not decide what a query here reads.
+            None if is_remote_url(folder) => None,
             None => {
                 ViewDefinition::read(store, folder).await?.map(|(view, file)| Entry::View(view.into(), file.into()))
             }

@@ -160,7 +160,7 @@ impl TaskRunner {
         let seed = volatile::seed(self.task.output.task);
         let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), seed);
         let root = decode_plan(&stage.plan, &context, &codec).map_err(unplannable)?;
-        let root = with_cached_columns(root, &worker.columns).map_err(unplannable)?;
+        let root = with_cached_columns(root, &worker.columns, &store).map_err(unplannable)?;
         let (plan, partitioner) = if stage.is_partitioned { split_off_partitioner(&root)? } else { (root, None) };
         if stage.buckets != self.task.buckets {
             let (asked, planned) = (self.task.buckets, stage.buckets);
@@ -189,7 +189,8 @@ impl TaskRunner {
         let planner = &self.worker.planner;
         let (memory, account) = self.memory();
         let (state, store, plan) = planner.plan_in_task(whole, source, &memory, seed).await?;
-        let plan = with_cached_columns(plan, &self.worker.columns).map_err(|error| execution_error(error, "a plan"))?;
+        let plan = with_cached_columns(plan, &self.worker.columns, &store)
+            .map_err(|error| execution_error(error, "a plan"))?;
         let plan = whole.sink.over(plan, Some(&self.runner())).map_err(|error| execution_error(error, "a plan"))?;
         let snapshots: Vec<_> = whole.tables.iter().flat_map(|table| table.snapshots.iter().cloned()).collect();
         Ok(Bound {

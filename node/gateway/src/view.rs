@@ -29,5 +29,5 @@ pub use run::{LogView, RunFeed, RunFile, RunRequest};
 pub use run_options::RunOptions;
 pub use run_report::RunReport;
 pub use scrub::{MemberScrubView, ScrubView};
-pub use status::{LayoutMemberView, LayoutView, MemberView, StatusView};
+pub use status::{LayoutMemberView, LayoutView, MemberView, RemoteCacheView, StatusView};
 pub use transfer::{TransferProgressView, TransferView};

@@ -24,6 +24,8 @@ pub(crate) struct Shares {
     pub own_chunks: u64,
     /// Verified chunks of other peers.
     pub remote_chunks: u64,
+    /// Its share of the files in other stores.
+    pub remote_files: u64,
     /// Outputs of tasks.
     pub exchange: u64,
     /// Operators of all tasks, and decoded columns.
@@ -38,6 +40,7 @@ impl Shares {
         Self {
             own_chunks: (bytes / 16).clamp(32 * MIB, 2048 * MIB),
             remote_chunks: (bytes / 32).clamp(32 * MIB, 256 * MIB),
+            remote_files: (bytes / 16).max(32 * MIB),
             exchange,
             working: (bytes / 4 * 3).saturating_sub(BASE_BYTES + exchange).max(128 * MIB),
             columns: (bytes / 8).clamp(32 * MIB, 8192 * MIB),
@@ -60,8 +63,8 @@ mod tests {
     #[test]
     fn the_shares_fit_into_any_memory_from_512_mib_on() {
         for bytes in (4..8192).map(|steps| steps * 128 * MIB) {
-            let Shares { own_chunks, remote_chunks, exchange, working, columns } = Shares::of(bytes);
-            assert!(own_chunks + remote_chunks + exchange + working + BASE_BYTES <= bytes, "{bytes}");
+            let Shares { own_chunks, remote_chunks, remote_files, exchange, working, columns } = Shares::of(bytes);
+            assert!(own_chunks + remote_chunks + remote_files + exchange + working + BASE_BYTES <= bytes, "{bytes}");
             assert!(columns <= working, "{bytes}");
         }
     }

@@ -165,7 +165,10 @@ async fn start(parts: Parts, spawner: TokioSpawner) -> Result<Running> {
     config.secrets = secrets;
     (config.join, config.form) = (parts.join, parts.form);
     match Peer::start(config, ports, inbound).await {
-        Ok(peer) => Ok(Running { peer, addresses, transport, spawner }),
+        Ok(peer) => {
+            peer.limit_remote_cache(Shares::of(parts.memory_bytes).remote_files);
+            Ok(Running { peer, addresses, transport, spawner })
+        }
         Err(error) => {
             transport.close().await;
             Err(error)

@@ -11,6 +11,7 @@ pub(crate) mod plan_cache;
 pub(crate) mod program_peers;
 mod program_reports;
 pub(crate) mod publication;
+pub(crate) mod remote;
 pub(crate) mod serve;
 mod table_store;
 pub(crate) mod tables;
@@ -114,6 +115,7 @@ pub(crate) struct Jobs {
     waiting_tasks: Level,
     /// What tasks here have stored for the output of their jobs.
     stored: StoredOutputs,
+    pub(crate) remote_cache: remote::RangeCache,
     program_peers: ProgramPeers,
     /// Hears of each job that has ended here.
     pub(crate) ended: Subscriber<JobId>,
@@ -133,6 +135,7 @@ impl Jobs {
             running_tasks: Level::default(),
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),
+            remote_cache: Default::default(),
             program_peers: ProgramPeers::default(),
             ended: Subscriber::default(),
         }

@@ -36,6 +36,7 @@ pub use admin::disaster::{Recover, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
+pub use jobs::remote::RemoteCacheUsage;
 pub use node::peer::Peer;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
 pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};

@@ -4,11 +4,12 @@
 //! |---|---|
 //! | `shop.orders`, `shoal.shop.orders` | `shop/orders` |
 //! | `'lake/2026/orders/'` | `lake/2026/orders` |
+//! | `'s3://lake/orders/'` | `s3://lake/orders` |
 
 use std::fmt;
 
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, Result, is_remote_url, is_web_url, shown_url};
 
 /// The name of the only catalog, which a three-part name begins with.
 pub const CATALOG: &str = "shoal";
@@ -35,6 +36,10 @@ impl TableName {
                 format!("{bare} has no schema, and a stored table needs one"),
                 format!("write SCHEMA.{bare}, where the schema is a bucket or a folder here; or a path in quotes"),
             ));
+        }
+        if let Some(url) = path.iter().find(|part| is_web_url(part)) {
+            let what = format!("'{}' is on the web, which is only read", shown_url(url));
+            return Err(Error::invalid(what, "name a folder in a store, as in 's3://bucket/orders/'"));
         }
         let refuse = |why: &str| Err(Error::invalid(format!("{name} cannot be written: {why}"), NAMES));
         let Some(folder) = table_folder(&path) else { return refuse("it is not the name of one folder") };
@@ -95,12 +100,13 @@ impl fmt::Display for TableName {
 
 const NAMES: &str = "a table is SCHEMA.TABLE, as in shop.orders, or a folder in quotes, as in 'lake/orders/'";
 
-/// Returns the folder in which a table of this name would be; `None` for a glob or a URL.
+/// Returns the folder in which a table of this name would be; `None` for a glob or a web address.
 pub fn table_folder(path: &[String]) -> Option<String> {
     match path {
         [folder] => {
             let folder = folder.trim_start_matches("shoal://").trim_end_matches('/');
-            let is_one = !folder.is_empty() && !folder.contains(['*', '?', '\0']) && !folder.contains("://");
+            let has_folders = !folder.contains("://") || is_remote_url(folder) && !is_web_url(folder);
+            let is_one = !folder.is_empty() && !folder.contains(['*', '?', '\0']) && has_folders;
             is_one.then(|| folder.to_owned())
         }
         [schema, table] => (is_plain(schema) && is_plain(table)).then(|| format!("{schema}/{table}")),

@@ -24,11 +24,16 @@ use datafusion::physical_plan::ExecutionPlan;
 pub use cache::ColumnCache;
 pub use key_range::{KeyRange, has_range, narrowed};
 
-use scan::ColumnScanExec;
+use self::scan::ColumnScanExec;
+use crate::snapshot::SnapshotStore;
 
 /// Rewrites a plan's Parquet scans to look for columns in the cache first.
-pub fn with_cached_columns(plan: Arc<dyn ExecutionPlan>, cache: &Arc<ColumnCache>) -> DfResult<Arc<dyn ExecutionPlan>> {
-    plan.transform_up(|node| match ColumnScanExec::of(&node, cache)? {
+pub fn with_cached_columns(
+    plan: Arc<dyn ExecutionPlan>,
+    cache: &Arc<ColumnCache>,
+    store: &Arc<SnapshotStore>,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| match ColumnScanExec::of(&node, cache, store)? {
         Some(scan) => Ok(Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>)),
         None => Ok(Transformed::no(node)),
     })

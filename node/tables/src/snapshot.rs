@@ -1,6 +1,7 @@
 //! Snapshots: the exact file versions that a job reads, and access to their bytes.
 
 mod member;
+mod read_ahead;
 mod source;
 mod store;
 
@@ -71,6 +72,11 @@ impl FileSnapshot {
     /// Whether it lies in another store, where each request takes long.
     pub fn is_remote(&self) -> bool {
         matches!(self.source, SnapshotSource::Remote(_))
+    }
+
+    /// The bytes at the end of a remote file that the first request for its footer takes. Most footers fit.
+    pub(crate) fn tail_bytes(&self) -> u64 {
+        (self.bytes / 1024).clamp(32 << 10, 256 << 10).min(self.bytes)
     }
 
     /// Returns the chunks, or the blocks of a remote file, that hold the bytes from `start` to `end`.

@@ -5,6 +5,7 @@
 //! ```
 
 mod align;
+mod align_remote;
 mod archive;
 mod blocks;
 mod csv;
@@ -42,6 +43,7 @@ use crate::spelling::SpelledColumn;
 use crate::workbook;
 
 pub use align::align_to_records;
+pub use align_remote::align_remote_to_records;
 pub use archive::{expand_archives, split_archive_path};
 pub(crate) use blocks::column_names;
 pub(crate) use csv::unique_names;
@@ -71,6 +73,13 @@ pub struct TableSnapshot {
     pub corrections: Vec<SchemaCorrection>,
     /// What the log says, if the files are those of a Delta table.
     pub delta: Option<DeltaTable>,
+}
+
+impl TableSnapshot {
+    /// Returns how many files are opened at the same time: `usual`, or more if each takes a request to another store.
+    fn files_at_once(&self, usual: usize) -> usize {
+        if self.snapshots.iter().any(FileSnapshot::is_remote) { 4 * usual } else { usual }
+    }
 }
 
 /// A table whose columns are known.

@@ -118,18 +118,18 @@ fn find_unquoted_path(sql: &str, line: u64, column: u64) -> Option<&str> {
     names_table.then(|| &line[start..end])
 }
 
-/// Refuses table names with a URL scheme, such as `s3://…`.
-pub fn refuse_remote_tables<'n>(names: impl Iterator<Item = &'n str>) -> shoal_types::Result<()> {
+/// Refuses URLs of stores that are not read, such as `ftp://…`.
+pub fn refuse_unknown_schemes<'n>(names: impl Iterator<Item = &'n str>) -> shoal_types::Result<()> {
     for name in names {
         let Some((scheme, path)) = name.split_once("://") else { continue };
-        if scheme.is_empty() || !scheme.chars().all(char::is_alphanumeric) {
+        if scheme.is_empty() || !scheme.chars().all(char::is_alphanumeric) || shoal_types::is_remote_url(name) {
             continue;
         }
         return Err(match scheme.eq_ignore_ascii_case("file") {
             true => Error::invalid(format!("'{name}' is not read"), format!("leave out file://: '{path}'")),
             false => Error::invalid(
-                format!("{scheme}:// is not read yet: '{name}'"),
-                "copy the files to this machine first, then query them, or put them into the mesh: shoal put",
+                format!("{scheme}:// is not read: '{}'", shoal_types::shown_url(name)),
+                "a URL begins with s3://, az://, abfss://, gs://, hdfs://, https:// or http://",
             ),
         });
     }
@@ -358,10 +358,10 @@ mod tests {
     }
 
     #[test]
-    fn tables_elsewhere_are_refused_by_what_is_before_their_names() {
-        assert!(refuse_remote_tables(["a/b.csv", "trips/*.parquet"].into_iter()).is_ok());
-        for name in ["s3://b/x.parquet", "https://example.org/x.csv", "file:///x.csv"] {
-            assert!(matches!(refuse_remote_tables([name].into_iter()), Err(Error::Invalid { .. })), "{name}");
+    fn a_url_of_an_unknown_kind_is_refused() {
+        assert!(refuse_unknown_schemes(["a/b.csv", "trips/*.parquet", "s3://b/x.parquet"].into_iter()).is_ok());
+        for name in ["ftp://example.org/x.csv", "file:///x.csv"] {
+            assert!(matches!(refuse_unknown_schemes([name].into_iter()), Err(Error::Invalid { .. })), "{name}");
         }
     }
 

@@ -71,6 +71,10 @@ fn print(status: &StatusView) -> Result<(), Failure> {
         units::bytes(status.chunk_bytes),
         units::bytes(status.disk_free_bytes)
     ))?;
+    if let Some(cache) = status.remote_cache {
+        let (used, most) = (units::bytes(cache.bytes), units::bytes(cache.bytes_max));
+        stdout::line(format_args!("cache   {used} of remote files here, of at most {most}"))?;
+    }
     if let Some(programs) = peers_running_programs(&status.members) {
         stdout::line(format_args!("runs    programs on {programs}"))?;
     }

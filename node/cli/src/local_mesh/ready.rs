@@ -123,6 +123,7 @@ mod tests {
             moving_here: None,
             secret_generation: 0,
             secret_changing: false,
+            remote_cache: None,
         }
     }
 

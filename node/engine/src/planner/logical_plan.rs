@@ -18,6 +18,7 @@ use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_tables::table::{MeshTable, TableSnapshot, open_table};
 use shoal_types::{Error, Result};
 
+use super::prepared_query::several_at_once;
 use super::session_pool::Session;
 use super::text_columns::{Findings, TextColumns};
 use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
@@ -78,11 +79,9 @@ impl Planner {
         let whole = memory.is_some();
         let snapshots = tables.iter().flat_map(|table| table.snapshots.iter().cloned());
         let store = Arc::new(SnapshotStore::new(snapshots, source));
-        let mut opened = Vec::with_capacity(tables.len());
-        for table in tables {
-            let open = open_table(table, &store, &self.footers, self.config.scan_bytes_target).await?;
-            opened.push((table.reference.table_reference(), open));
-        }
+        let open = |table| open_table(table, &store, &self.footers, self.config.scan_bytes_target);
+        let opened = several_at_once(tables.iter().map(open).collect()).await?;
+        let opened: Vec<_> = tables.iter().map(|table| table.reference.table_reference()).zip(opened).collect();
         let bytes = opened.iter().flat_map(|(_, table)| &table.splits).map(|split| split.bytes()).sum();
         let partitions = if whole { 1 } else { shuffle_partitions(bytes, self.config.shuffle_bytes_target) };
         let resources = SessionResources {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use chrono::Utc;
-use shoal_arrow::error::{planning_error, refuse_remote_tables};
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_arrow::error::{planning_error, refuse_unknown_schemes};
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
 use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
@@ -16,6 +17,9 @@ use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder
 use super::stored_options::apply_stored_options;
 use crate::catalog::{Catalog, Entry, Table};
 use crate::front_end::{Derivation, ParsedQuery, SqlQuery, TableRequest};
+
+/// The tables of a query that are looked up or opened at the same time.
+const TABLES_AT_ONCE: usize = 8;
 
 /// A query with everything fixed that its answer depends on.
 pub(crate) struct PreparedQuery {
@@ -50,13 +54,13 @@ impl Catalog<'_> {
         loop {
             let (parsed, kind) = SqlQuery::derive(source, &derivation)?;
             let known = derivation.views.len();
-            for request in parsed.tables().iter().filter(|request| request.may_be_view()) {
-                if let Some(folder) = self.folder_of(request)
-                    && let Some(body) = self.view_body(&folder).await?
-                {
-                    derivation.views.insert(request.reference.path.clone(), body);
-                }
-            }
+            let requests = parsed.tables().iter().filter(|request| request.may_be_view());
+            let named: Vec<_> = requests
+                .filter_map(|request| Some((request.reference.path.clone(), self.folder_of(request)?)))
+                .collect();
+            let lookups = named.iter().map(|(_, folder)| self.view_body(folder)).collect();
+            let bodies = several_at_once(lookups).await?;
+            derivation.views.extend(named.into_iter().zip(bodies).filter_map(|((path, _), body)| Some((path, body?))));
             if derivation.views.len() == known {
                 return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
             }
@@ -70,24 +74,34 @@ impl Catalog<'_> {
         parsed: Box<dyn ParsedQuery>,
         mut target: Option<Target<'_>>,
     ) -> Result<PreparedQuery> {
-        refuse_remote_tables(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
+        refuse_unknown_schemes(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
         let corrections = self.planner.corrections.of(source);
-        let mut tables = Vec::with_capacity(parsed.tables().len());
+        let mut lookups = Vec::with_capacity(parsed.tables().len());
         for request in parsed.tables() {
-            let reference = request.reference.clone();
-            let stored = match target.take_if(|_| reference.path == [TARGET_TABLE]) {
-                Some((table, files)) => Some((table.clone(), files)),
-                None => self.stored_table(request).await?.map(|table| (table, FileSelection::default())),
-            };
-            tables.push(match stored {
-                Some((Table { log, snapshot }, files)) => {
-                    delta_table_snapshot(&log, &snapshot, reference, files, self.planning).await?
-                }
-                None => snapshot_files(request, self.planning, &corrections).await?,
-            });
+            let target = target.take_if(|_| request.reference.path == [TARGET_TABLE]);
+            lookups.push(self.table_snapshot(request, target, &corrections));
         }
+        let tables = several_at_once(lookups).await?;
         let (source, derivation) = (source.clone(), Derivation::default());
         Ok(PreparedQuery { source, derivation, parsed, tables, now_us: Utc::now().timestamp_micros() })
+    }
+
+    async fn table_snapshot(
+        &self,
+        request: &TableRequest,
+        target: Option<Target<'_>>,
+        corrections: &[SchemaCorrection],
+    ) -> Result<TableSnapshot> {
+        let stored = match target {
+            Some((table, files)) => Some((table.clone(), files)),
+            None => self.stored_table(request).await?.map(|table| (table, FileSelection::default())),
+        };
+        match stored {
+            Some((Table { log, snapshot }, files)) => {
+                delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await
+            }
+            None => snapshot_files(request, self.planning, corrections).await,
+        }
     }
 
     /// Returns the columns of a query without running it.
@@ -141,6 +155,12 @@ impl Catalog<'_> {
         }
         Ok(table)
     }
+}
+
+/// Awaits a step for each table, several at a time, since each may wait for another store. The first error in their
+/// order wins.
+pub(super) async fn several_at_once<T>(steps: Vec<impl Future<Output = Result<T>>>) -> Result<Vec<T>> {
+    stream::iter(steps).buffered(TABLES_AT_ONCE).try_collect().await
 }
 
 async fn snapshot_files(

@@ -1,9 +1,10 @@
-//! `COPY … TO`: writes plain Parquet, CSV or JSON files where the peer keeps its tables.
+//! `COPY … TO`: writes plain Parquet, CSV or JSON files where the peer keeps its tables, or at a URL.
 
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
 use shoal_delta::storable_type;
+use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
 
@@ -18,7 +19,8 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
     let (target, mut options) = (request.name.folder.as_str(), Options(copy.options.clone()));
     let (parent, last) = target.rsplit_once('/').unwrap_or((".", target));
     let partition_by = options.0.remove("partition_by").unwrap_or_default();
-    let is_one_file = !copy.is_folder && last.contains('.') && partition_by.is_empty();
+    let is_bucket = parent.ends_with(":/");
+    let is_one_file = !copy.is_folder && !is_bucket && last.contains('.') && partition_by.is_empty();
     let format = options.format(is_one_file.then_some(last))?;
     let overwrites = options.flag("overwrite")?.unwrap_or(false);
     if let Some(option) = options.0.keys().next() {
@@ -30,7 +32,9 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
         let what = format!("'{folder}' is the folder of a {}, which plain files do not change", entry.kind());
         return Err(Error::invalid(what, "use INSERT, or name another folder"));
     }
-    if !is_one_file && !overwrites && !request.catalog.store()?.list(folder, None).await?.is_empty() {
+    let staging = format!("{folder}/{STAGING_FOLDER}/");
+    let is_output = |stored: &StoredFile| !stored.file.name.starts_with(&staging);
+    if !is_one_file && !overwrites && request.catalog.store()?.list(folder, None).await?.iter().any(is_output) {
         let hint = "name another folder, or replace what is there: COPY … (OVERWRITE)";
         return Err(Error::invalid(format!("there is something in '{folder}' already"), hint));
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use shoal_sql::{CreateView, IfExists, QueryPart, table_folder};
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{Error, JobPlan, QuerySource, Result, is_remote_url};
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
@@ -13,6 +13,10 @@ use crate::catalog::{Entry, SCHEMA_FILE, ViewDefinition};
 
 pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.store()?);
+    if is_remote_url(&name.folder) {
+        let hint = "call it SCHEMA.NAME; its query or LOCATION may name URLs";
+        return Err(Error::invalid("a view or an external table cannot be kept at a URL", hint));
+    }
     if request.source.front_end != QuerySource::SQL {
         return Err(Error::invalid("a view cannot have parameters", "write the values into its query"));
     }

@@ -10,15 +10,15 @@ use bytes::Bytes;
 use datafusion::common::Result as DfResult;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::execution::SendableRecordBatchStream;
-use futures::channel::mpsc;
-use futures::{SinkExt, StreamExt, TryStreamExt};
+use futures::channel::{mpsc, oneshot};
+use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
 use shoal_delta::{NewFile, file_statistics, partition_folder, partition_value};
 use shoal_exec::programs::Runner;
 use shoal_sql::RowAction;
-use shoal_types::{Error, Manifest, Result};
+use shoal_types::{Error, Manifest, Result, is_remote_url};
 
 use super::assign::assign;
 use super::commit::RowCounts;
@@ -135,6 +135,8 @@ struct OpenFile {
     rows: u64,
     bytes: u64,
     body: mpsc::Sender<Result<Bytes>>,
+    /// Sends the last bytes. Dropped, it fails the body, so that a part of a file is never stored as the whole.
+    end: oneshot::Sender<Bytes>,
     stored: SpawnedTask<Result<Manifest>>,
 }
 
@@ -200,8 +202,15 @@ impl<'a> FileWriter<'a> {
             FileNames::Parts => format!("{part}.{ending}"),
             FileNames::One(name) => name.clone(),
         };
-        let (body, pieces) = mpsc::channel(0);
-        let stored = self.runner.io.store(output.task.job, self.layout.folder.clone(), path.clone(), pieces.boxed());
+        let ((body, pieces), (end, last)) = (mpsc::channel(0), oneshot::channel::<Bytes>());
+        let last =
+            stream::once(last).map_err(|_| Error::Cancelled).try_filter(|last| std::future::ready(!last.is_empty()));
+        let (pieces, target) = (pieces.chain(last).boxed(), &self.layout.folder);
+        let stored = match self.layout.names {
+            // A store shows one file whole or not at all, so it need not be staged.
+            FileNames::One(_) if is_remote_url(target) => self.runner.io.upload(format!("{target}/{path}"), pieces),
+            _ => self.runner.io.store(output.task.job, target.clone(), path.clone(), pieces),
+        };
         let encoder = Encoder::new(&self.layout.format, Arc::clone(&schema))?;
         Ok(OpenFile {
             path,
@@ -211,20 +220,19 @@ impl<'a> FileWriter<'a> {
             rows: 0,
             bytes: 0,
             body,
+            end,
             stored: SpawnedTask::spawn(stored),
         })
     }
 
     async fn close(&mut self) -> DfResult<()> {
-        let Some(OpenFile { path, partition_values, schema, encoder, rows, mut body, stored, .. }) = self.open.take()
+        let Some(OpenFile { path, partition_values, schema, encoder, rows, body, end, stored, .. }) = self.open.take()
         else {
             return Ok(());
         };
         let (last, footer) = encoder.finish()?;
-        if !last.is_empty() {
-            // If the store has failed, its error follows.
-            let _ = body.send(Ok(last)).await;
-        }
+        // If the store has failed, its error follows.
+        let _ = end.send(last);
         drop(body);
         let content = stored.join_unwind().await.unwrap_or(Err(Error::Cancelled)).map_err(external)?;
         let footer = footer.filter(|_| matches!(self.layout.names, FileNames::Unique(_)));

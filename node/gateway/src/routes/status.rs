@@ -23,5 +23,8 @@ pub(crate) async fn examinations(_: Asked<Nothing>, State(peer): State<Peer>) ->
 pub(crate) async fn status(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<StatusView>, Failure> {
     let status = peer.status().await?;
     let (moving, program_peers) = futures::future::join(peer.moving(status.moving), peer.program_peers()).await;
-    Ok(Json(StatusView::of(&status, moving?.as_ref()).with_program_peers(&program_peers)))
+    let view = StatusView::of(&status, moving?.as_ref()).with_program_peers(&program_peers);
+    let cache = peer.remote_cache();
+    let remote_cache = Some(crate::view::RemoteCacheView { bytes: cache.bytes, bytes_max: cache.bytes_max });
+    Ok(Json(StatusView { remote_cache, ..view }))
 }

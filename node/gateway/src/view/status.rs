@@ -23,6 +23,16 @@ pub struct StatusView {
     /// How often the mesh's secret was changed, and whether that is under way.
     pub secret_generation: u64,
     pub secret_changing: bool,
+    /// The answering peer's cache of remote files; `null` from a peer that has none.
+    #[serde(default)]
+    pub remote_cache: Option<RemoteCacheView>,
+}
+
+/// The memory that a peer's share of remote files takes, and may take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoteCacheView {
+    pub bytes: u64,
+    pub bytes_max: u64,
 }
 
 /// A peer, as the answering peer sees it.
@@ -110,6 +120,7 @@ impl StatusView {
             moving_here: status.moving.as_ref().map(MovingView::from),
             secret_generation: status.secret_generation,
             secret_changing: status.secret_changing,
+            remote_cache: None,
         }
     }
 }

@@ -7,9 +7,12 @@ use futures::TryStreamExt;
 use shoal_cluster::common::lock;
 use shoal_objects::objects::unnamed::Unnamed;
 use shoal_ports::{ByteStream, LocalFiles};
-use shoal_types::{Error, Etag, Format, JobId, Manifest, ObjectName, ProgramOutput, Result};
+use shoal_types::{
+    Error, Etag, Format, JobId, Manifest, ObjectName, ProgramOutput, Result, is_remote_url, is_web_url, shown_url,
+};
 
 use crate::jobs::Jobs;
+use crate::jobs::remote::StagedFile;
 
 /// Jobs that are remembered to be over, so that nothing is kept for them any more.
 const OVER_MAX: usize = 1_024;
@@ -28,6 +31,7 @@ struct Inner {
 enum Kept {
     Chunks { _unnamed: Unnamed },
     Files { _partial: PartialFiles },
+    Remote { _staged: StagedFile },
 }
 
 /// Local files that are not in their places yet.
@@ -49,6 +53,10 @@ impl StoredOutputs {
         if !inner.over.contains(&job) {
             inner.kept.entry(job).or_default().push(kept);
         }
+    }
+
+    pub(super) fn keep_staged(&self, job: JobId, staged: StagedFile) {
+        self.keep(job, Kept::Remote { _staged: staged });
     }
 
     /// The job is over.
@@ -73,6 +81,11 @@ impl Jobs {
     /// Refuses a folder in which no object can be.
     pub(crate) fn check_output(&self, output: Option<&ProgramOutput>) -> Result<()> {
         match output {
+            Some(output) if is_web_url(&output.folder) => Err(Error::invalid(
+                format!("'{}' is on the web, which is only read", shown_url(&output.folder)),
+                "name a folder in a store, as in s3://bucket/counts/",
+            )),
+            Some(output) if is_remote_url(&output.folder) => self.remote_stores(&output.folder).map(drop),
             Some(output) if self.ports.files.is_none() => match in_folder(&output.folder, "part") {
                 Ok(_) => Ok(()),
                 Err(_) => Err(Error::invalid(

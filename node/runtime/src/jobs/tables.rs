@@ -1,6 +1,7 @@
 //! Resolves table names of a query to objects.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -9,8 +10,11 @@ use globset::{GlobBuilder, GlobMatcher};
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, Planning, TableFile, TableSource, TableStore};
-use shoal_types::{ChunkId, Error, JobPlan, ObjectName, Query, ReplicationFactor, Result};
+use shoal_types::{
+    ChunkId, Error, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result, is_remote_url,
+};
 
+use crate::jobs::remote::RemoteFiles;
 use crate::jobs::{self, Jobs};
 
 /// Objects listed in one page.
@@ -26,6 +30,7 @@ pub(crate) struct Tables {
     jobs: Arc<Jobs>,
     query: Query,
     known: Arc<Mutex<Known>>,
+    remote: RemoteFiles,
 }
 
 /// What was found out about the tables so far.
@@ -33,6 +38,8 @@ pub(crate) struct Tables {
 struct Known {
     kept: KeptCopies,
     holds: Vec<Hold>,
+    /// What the jobs of subqueries have reported.
+    subqueries: ProgramReport,
 }
 
 /// The number of copies of table chunks whose buckets do not have the default.
@@ -40,11 +47,15 @@ pub(crate) type KeptCopies = BTreeMap<ChunkId, ReplicationFactor>;
 
 impl Tables {
     pub(crate) fn of(jobs: &Arc<Jobs>, query: Query) -> Self {
-        Self { jobs: jobs.clone(), query, known: Arc::default() }
+        Self { jobs: jobs.clone(), query, known: Arc::default(), remote: RemoteFiles::new(jobs) }
     }
 
-    /// The files that a name stands for in the mesh, or on this machine.
+    /// The files that a name stands for in the mesh, on this machine, or in another store.
     fn look_up(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
+        if is_remote_url(&table) {
+            let remote = self.remote.clone();
+            return async move { remote.resolve(&table).await }.boxed();
+        }
         let (jobs, known) = (self.jobs.clone(), self.known.clone());
         async move {
             if let Some(files) = jobs.ports.files.clone() {
@@ -55,6 +66,13 @@ impl Tables {
             Ok(found)
         }
         .boxed()
+    }
+
+    /// The requests to other stores that planning and its subqueries have sent.
+    pub(crate) fn remote_report(&self) -> ProgramReport {
+        let mut report = self.remote.report();
+        report.merge(&lock(&self.known).subqueries);
+        report
     }
 
     /// The chunks of all tables so far that have another number of copies than most.
@@ -77,11 +95,16 @@ impl Planning for Tables {
         async move { jobs.chunks.read(chunk, range).await.map(|(bytes, _)| bytes) }.boxed()
     }
 
+    fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<Bytes>> {
+        let (remote, file) = (self.remote.clone(), file.clone());
+        async move { remote.read(&file, range).await.map(|(bytes, _)| bytes) }.boxed()
+    }
+
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>> {
-        let (jobs, query) = (self.jobs.clone(), self.query.clone());
+        let (jobs, query, known) = (self.jobs.clone(), self.query.clone(), self.known.clone());
         async move {
             let bound = jobs.config.bounds.subquery_bytes;
-            let mut updates = jobs.start(jobs::Work::Plan(plan, query))?.updates;
+            let jobs::answer::Answer { job, mut updates } = jobs.start(jobs::Work::Plan(plan, query))?;
             let (mut frames, mut bytes) = (Vec::new(), 0);
             while let Some(update) = updates.next().await {
                 if let crate::jobs::answer::Update::Frame(frame) = update? {
@@ -95,13 +118,15 @@ impl Planning for Tables {
                     frames.push(frame);
                 }
             }
+            let report = jobs.program_report(job).unwrap_or_default();
+            lock(&known).subqueries.merge(&report);
             Ok(frames)
         }
         .boxed()
     }
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        self.jobs.table_store()
+        self.remote.table_store()
     }
 
     fn alias_target(&self, table: &str) -> Option<String> {
@@ -200,7 +225,7 @@ impl Jobs {
     }
 }
 
-fn has_hidden_part(path: &str) -> bool {
+pub(super) fn has_hidden_part(path: &str) -> bool {
     path.split('/').any(TableFile::is_hidden)
 }
 
@@ -214,7 +239,7 @@ fn some(files: Vec<TableFile>, table: &str) -> Result<Vec<TableFile>> {
     Ok(files)
 }
 
-fn glob(pattern: &str) -> Result<GlobMatcher> {
+pub(super) fn glob(pattern: &str) -> Result<GlobMatcher> {
     GlobBuilder::new(pattern).literal_separator(true).build().map(|glob| glob.compile_matcher()).map_err(|error| {
         Error::invalid(format!("'{pattern}' is not a glob: {error}"), "for example trips/*.parquet or logs/**/*.txt")
     })

@@ -66,6 +66,16 @@ impl Peer {
         self.services.status().await
     }
 
+    /// The memory that this peer's share of remote files takes, and may take.
+    pub fn remote_cache(&self) -> crate::RemoteCacheUsage {
+        self.services.jobs.remote_cache.usage()
+    }
+
+    /// Sets how much memory this peer's share of remote files may take.
+    pub fn limit_remote_cache(&self, bytes_max: u64) {
+        self.services.jobs.remote_cache.limit(bytes_max);
+    }
+
     /// The progress of repair on all peers together; `here` is that of this peer's
     /// status, so that both agree. `None` if no peer sends anything. Takes a second at
     /// most.

@@ -145,7 +145,7 @@ impl Services {
             | FlowHeader::TaskAwait { .. }
             | FlowHeader::JobAdopt { .. }
             | FlowHeader::JobFollow { .. } => Err(self.not_ready("it takes no jobs over")),
-            FlowHeader::RemoteGet { .. } => Err(self.not_ready("it reads no remote files")),
+            FlowHeader::RemoteGet { file, range } => self.jobs.serve_remote(file, range, read_end(flow).await?).await,
             FlowHeader::Transfer(transfer) => self.transfers.serve(transfer, read_end(flow).await?).await,
             FlowHeader::RegisterSlot { key } => self.consensus.serve_slot(from, key, flow).await,
         }

@@ -79,6 +79,10 @@ pub(crate) struct SqlArgs {
 impl SqlArgs {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.output.take_if(|output| output.as_os_str() == "-");
+        if self.output.as_deref().and_then(|path| path.to_str()).is_some_and(shoal_types::is_remote_url) {
+            let hint = "write to a URL with: COPY (SELECT …) TO 's3://bucket/answer.parquet'";
+            return Err(Failure::usage("--output names a file on this machine", hint));
+        }
         let shape = OutputFormat::choose(self.format, self.output.as_deref())?;
         if shape.format.is_binary() && self.output.is_none() && std::io::stdout().is_terminal() {
             return Err(Failure::usage("this format would garble the terminal", "write to a file: -o FILE"));

@@ -143,6 +143,11 @@ pub(crate) struct UpArgs {
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     memory: Option<u64>,
 
+    /// Memory for this peer's share of the files that queries read from URLs. 0 keeps none
+    /// [default: a sixteenth of --memory].
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    remote_cache: Option<u64>,
+
     /// When asked to stop, leave the mesh first: hand the data over to others. A second signal stops at once.
     #[arg(long)]
     drain: bool,
@@ -251,6 +256,9 @@ impl UpArgs {
             })?,
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
+        if let Some(bytes) = self.remote_cache {
+            running.peer.limit_remote_cache(bytes);
+        }
         if let Some(collector) = Collector::from_env() {
             collector.export_jobs(&running.peer);
         }

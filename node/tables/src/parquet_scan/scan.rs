@@ -28,9 +28,13 @@ use shoal_arrow::bloom::RuntimeFilter;
 use super::access::select_row_groups;
 use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory};
 use super::key_range::KeyRange;
+use crate::snapshot::SnapshotStore;
 
 /// If the selected pages hold at most this share of a row group's rows, only they are read.
 const PAGES_SHARE: usize = 4;
+
+/// The remote files of a partition that are opened before their rows are wanted.
+const REMOTE_FILES_AHEAD: usize = 16;
 
 /// Replaces DataFusion's Parquet scan, and reads column by column through the cache.
 #[derive(Debug, Clone)]
@@ -46,6 +50,7 @@ struct ScanState {
     source: ParquetSource,
     readers: Arc<dyn ParquetFileReaderFactory>,
     cache: Arc<ColumnCache>,
+    store: Arc<SnapshotStore>,
     /// The indexes of the table columns that are read.
     columns: Vec<usize>,
     /// The schema of those columns. `exprs` computes the scan's output from them.
@@ -70,7 +75,11 @@ impl ColumnScanExec {
     }
 
     /// Returns the replacement for `node`, if that is a Parquet scan whose columns can be cached separately.
-    pub(super) fn of(node: &Arc<dyn ExecutionPlan>, cache: &Arc<ColumnCache>) -> DfResult<Option<Self>> {
+    pub(super) fn of(
+        node: &Arc<dyn ExecutionPlan>,
+        cache: &Arc<ColumnCache>,
+        store: &Arc<SnapshotStore>,
+    ) -> DfResult<Option<Self>> {
         let config =
             node.downcast_ref::<DataSourceExec>().and_then(|scan| scan.data_source().downcast_ref::<FileScanConfig>());
         // With a limit, most of a row group would be decoded for nothing.
@@ -96,6 +105,7 @@ impl ColumnScanExec {
             source: source.clone(),
             readers: Arc::clone(readers),
             cache: Arc::clone(cache),
+            store: Arc::clone(store),
             columns,
             read,
             exprs,
@@ -151,8 +161,12 @@ impl ExecutionPlan for ColumnScanExec {
             return internal_err!("a scan has no partition {partition}");
         };
         let reading = Arc::clone(&self.reading);
+        let is_remote =
+            |file: &PartitionedFile| reading.store.snapshot(file.path().as_ref()).is_ok_and(|its| its.is_remote());
+        let ahead = if files.iter().any(is_remote) { REMOTE_FILES_AHEAD } else { 1 };
         let batches = stream::iter(files.files().to_vec())
-            .then(move |file| Arc::clone(&reading).file(file, Arc::clone(&context)))
+            .map(move |file| Arc::clone(&reading).file(file, Arc::clone(&context)))
+            .buffered(ahead)
             .try_flatten();
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
@@ -170,10 +184,24 @@ impl ScanState {
         let accesses = select_row_groups(&self.source, &file, &metadata, &ranges)?.into_inner().into_iter().enumerate();
         let groups: Vec<RowGroup> =
             accesses.filter_map(|(at, access)| self.row_group(&name, at, access, &metadata)).collect();
+        self.read_ahead(stored, &groups, &metadata);
         let runs = groups.chunk_by(|one, next| one.missing == next.missing && one.is_whole() == next.is_whole());
         let count = metadata.num_row_groups();
         let streams: Vec<_> = runs.map(|run| Arc::clone(&self).run(&file, count, run.to_vec(), &context)).collect();
         Ok(self.apply_runtime_filters(stream::iter(streams).try_flatten().boxed()))
+    }
+
+    /// Announces the columns that the scan of a remote file will decode.
+    fn read_ahead(&self, key: &str, groups: &[RowGroup], metadata: &ParquetMetaData) {
+        let Some(snapshot) = self.store.snapshot(key).ok().filter(|snapshot| snapshot.is_remote()) else { return };
+        let table = self.source.table_schema().table_schema();
+        for group in groups.iter().filter(|group| group.is_whole()) {
+            let is_missing = |name: &str| group.missing.iter().any(|at| table.field(*at).name() == name);
+            let columns = metadata.row_group(group.at).columns().iter();
+            let columns = columns.filter(|column| matches!(column.column_path().parts(), [name] if is_missing(name)));
+            let ranges = columns.map(|column| column.byte_range()).map(|(at, bytes)| at..at.saturating_add(bytes));
+            self.store.read_ahead(snapshot, &ranges.collect::<Vec<_>>());
+        }
     }
 
     /// Drops most of the rows that have no join partner.

@@ -15,11 +15,17 @@ use tokio_util::io::{ReaderStream, StreamReader};
 use super::Encoding;
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
-/// A local file is read in pieces of this size; an object chunk by chunk.
-const LOCAL_PIECE_BYTES: u64 = 4 << 20;
+/// A local or remote file is read in pieces of this size; an object chunk by chunk.
+const PIECE_BYTES: u64 = 4 << 20;
 
 /// Pieces read at the same time: the next comes while one is decoded.
 const PIECES_AHEAD: usize = 2;
+
+/// The same for a remote file, whose pieces take long to come.
+const REMOTE_PIECES_AHEAD: usize = 4;
+
+/// The start of a remote file is read in pieces of this size, one by one: few of them are needed.
+const REMOTE_PREFIX_PIECE_BYTES: u64 = 512 << 10;
 
 /// What is decompressed comes in pieces of up to this size.
 const UNPACKED_PIECE_BYTES: usize = 64 << 10;
@@ -150,18 +156,30 @@ pub(super) fn stream_bytes(
     range: Range<u64>,
     compression: Compression,
 ) -> BoxStream<'static, DfResult<Bytes>> {
+    let ahead = if snapshot.is_remote() { REMOTE_PIECES_AHEAD } else { PIECES_AHEAD };
+    stream_pieces(store, snapshot, range, compression, PIECE_BYTES, ahead)
+}
+
+fn stream_pieces(
+    store: Arc<SnapshotStore>,
+    snapshot: Arc<FileSnapshot>,
+    range: Range<u64>,
+    compression: Compression,
+    piece_bytes: u64,
+    ahead: usize,
+) -> BoxStream<'static, DfResult<Bytes>> {
     let name = snapshot.name.clone();
     if let Some(pieces) = store.stream_member(&snapshot, range.clone()) {
         return compression.unpacked(pieces.map_err(external).boxed(), &name);
     }
-    let pieces = stream::iter(pieces(&snapshot, range))
+    let pieces = stream::iter(pieces(&snapshot, range, piece_bytes))
         .map(move |piece| {
             let (store, snapshot) = (Arc::clone(&store), Arc::clone(&snapshot));
             // On a task of its own, so that it goes on while the piece before is decoded.
             let read = tokio::spawn(async move { store.read_once(&snapshot, piece).await });
             async move { read.await.map_err(|error| Error::bug(format!("a read was interrupted: {error}")))? }
         })
-        .buffered(PIECES_AHEAD)
+        .buffered(ahead)
         .map_err(external)
         .boxed();
     compression.unpacked(pieces, &name)
@@ -196,7 +214,11 @@ pub async fn read_prefix(
         _ => range,
     };
     let failed = |error| shoal_arrow::error::execution_error(error, &snapshot.name);
-    let mut stream = stream_bytes(Arc::clone(store), Arc::clone(snapshot), range, compression);
+    let (piece_bytes, ahead) = match snapshot.is_remote() && bytes as u64 <= PIECE_BYTES {
+        true => (REMOTE_PREFIX_PIECE_BYTES, 1),
+        false => (PIECE_BYTES, PIECES_AHEAD),
+    };
+    let mut stream = stream_pieces(Arc::clone(store), Arc::clone(snapshot), range, compression, piece_bytes, ahead);
     let mut prefix = Vec::new();
     while prefix.len() < bytes {
         match stream.try_next().await.map_err(failed)? {
@@ -208,7 +230,7 @@ pub async fn read_prefix(
     Ok(prefix)
 }
 
-fn pieces(snapshot: &FileSnapshot, range: Range<u64>) -> Vec<Range<u64>> {
+fn pieces(snapshot: &FileSnapshot, range: Range<u64>, piece_bytes: u64) -> Vec<Range<u64>> {
     let whole = |range: Range<u64>| if range.start < range.end { vec![range] } else { Vec::new() };
     match &snapshot.source {
         SnapshotSource::Object(manifest) if manifest.inline.is_none() => manifest
@@ -218,8 +240,8 @@ fn pieces(snapshot: &FileSnapshot, range: Range<u64>) -> Vec<Range<u64>> {
             .collect(),
         SnapshotSource::Object(_) | SnapshotSource::Member(_) => whole(range),
         SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => (range.start..range.end)
-            .step_by(LOCAL_PIECE_BYTES as usize)
-            .map(|at| at..range.end.min(at + LOCAL_PIECE_BYTES))
+            .step_by(piece_bytes as usize)
+            .map(|at| at..range.end.min(at + piece_bytes))
             .collect(),
     }
 }

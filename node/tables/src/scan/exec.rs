@@ -254,6 +254,13 @@ fn decoder(
 
 /// A record that goes on in the next chunk would be read as two wrong ones.
 fn unaligned(snapshot: &FileSnapshot, slice: Slice) -> shoal_types::Error {
+    if snapshot.is_remote() {
+        return shoal_types::Error::BadData {
+            object: snapshot.name.clone(),
+            what: format!("the quoted field around byte {} is too long to split the file where it lies", slice.end),
+            hint: "a quote before it may never close; if not, copy the file into the mesh first: shoal cp".into(),
+        };
+    }
     shoal_types::Error::BadData {
         object: snapshot.name.clone(),
         what: format!("the record around byte {} is longer than a chunk", slice.end),

@@ -15,6 +15,7 @@ use object_store::{
 };
 use shoal_types::{ChunkId, Error, Result};
 
+use super::read_ahead::{ReadAhead, coalesce};
 use super::{ByteSource, FileSnapshot, ScanCounters, SnapshotSource};
 
 /// The URL under which plans find snapshots. The path is the snapshot's key.
@@ -25,6 +26,12 @@ const WHOLE_CHUNK_BYTES_MAX: u32 = 1 << 20;
 
 /// Ranges closer than this are merged into one read.
 const COALESCE_BYTES: u64 = 256 << 10;
+
+/// The ranges of a remote file that one reader requests at the same time.
+const REQUESTS_AT_ONCE: usize = 16;
+
+/// A read of at most so many last bytes asks for the length of a footer.
+const TRAILER_BYTES_MAX: u64 = 16;
 
 /// Whole chunks are cached up to this many bytes, for a reader that returns for other columns of the same row group.
 const CHUNK_CACHE_BYTES: usize = 32 << 20;
@@ -38,6 +45,7 @@ pub struct SnapshotStore {
     source: ByteSource,
     counters: Arc<ScanCounters>,
     chunks: Mutex<Vec<(ChunkId, Bytes)>>,
+    ahead: ReadAhead,
     /// The member of a zip that was last unpacked, by its key.
     unpacked: tokio::sync::Mutex<Option<(String, Bytes)>>,
 }
@@ -45,7 +53,9 @@ pub struct SnapshotStore {
 impl SnapshotStore {
     pub fn new(snapshots: impl IntoIterator<Item = FileSnapshot>, source: ByteSource) -> Self {
         let snapshots = snapshots.into_iter().map(|snapshot| (snapshot.key.clone(), Arc::new(snapshot))).collect();
-        Self { snapshots, source, counters: Arc::default(), chunks: Mutex::default(), unpacked: Default::default() }
+        let counters = Arc::<ScanCounters>::default();
+        let ahead = ReadAhead::new(source.clone(), Arc::clone(&counters));
+        Self { snapshots, source, counters, ahead, chunks: Mutex::default(), unpacked: Default::default() }
     }
 
     pub fn counters(&self) -> &Arc<ScanCounters> {
@@ -78,6 +88,32 @@ impl SnapshotStore {
         self.range(snapshot, range, false).await
     }
 
+    /// Starts to read ranges of a remote file that a Parquet reader will ask for together.
+    pub(crate) fn read_ahead(&self, snapshot: &Arc<FileSnapshot>, ranges: &[Range<u64>]) {
+        self.ahead.expect(snapshot, ranges);
+    }
+
+    /// Reads ranges of a remote file by few requests, which may be under way already.
+    async fn remote_ranges(&self, snapshot: &FileSnapshot, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        let merged = coalesce(ranges);
+        let read = |range: Range<u64>| async move {
+            match self.ahead.take(&snapshot.key, &range) {
+                Some(read) => read.join_unwind().await.unwrap_or(Err(Error::Cancelled)),
+                None => self.read(snapshot, range).await,
+            }
+        };
+        let reads: Vec<_> = merged.iter().cloned().map(read).collect();
+        let contents: Vec<Bytes> = stream::iter(reads).buffered(REQUESTS_AT_ONCE).try_collect().await?;
+        let slice = |range: &Range<u64>| {
+            if range.is_empty() {
+                return Bytes::new();
+            }
+            let at = merged.partition_point(|merged| merged.end < range.end);
+            contents[at].slice((range.start - merged[at].start) as usize..(range.end - merged[at].start) as usize)
+        };
+        Ok(ranges.iter().map(slice).collect())
+    }
+
     /// Streams a range of a file in a zip. Returns `None` for any other file.
     pub(crate) fn stream_member(
         &self,
@@ -108,7 +144,14 @@ impl SnapshotStore {
             let inside = bytes.get(range.start as usize..range.end as usize);
             return inside.map(|inside| bytes.slice_ref(inside)).ok_or_else(|| Error::bug("a read past a file's end"));
         }
-        if let Some((chunk, at)) = self.worth_reading_whole(snapshot, &range, range.end - range.start.min(range.end)) {
+        let wanted = range.end.saturating_sub(range.start);
+        if snapshot.is_remote() && range.end == snapshot.bytes && wanted <= TRAILER_BYTES_MAX {
+            // The footer is asked for next, and is then in the peer's cache.
+            let tail =
+                self.source.range(snapshot, range.end - snapshot.tail_bytes()..range.end, &self.counters).await?;
+            return Ok(tail.slice(tail.len() - wanted as usize..));
+        }
+        if let Some((chunk, at)) = self.worth_reading_whole(snapshot, &range, wanted) {
             let bytes = self.whole_chunk(chunk, is_remembered).await?;
             let inside = (range.start - at) as usize..(range.end - at) as usize;
             if inside.end > bytes.len() {
@@ -207,6 +250,9 @@ impl ObjectStore for SnapshotStore {
 
     async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> object_store::Result<Vec<Bytes>> {
         let snapshot = self.find(location)?;
+        if snapshot.is_remote() {
+            return self.remote_ranges(&snapshot, ranges).await.map_err(as_store_error);
+        }
         self.warm(&snapshot, ranges).await.map_err(as_store_error)?;
         let snapshot = &snapshot;
         coalesce_ranges(

@@ -53,8 +53,11 @@ pub(super) async fn open(
         let schema = Arc::new(columns(&snapshot, &metadata)?);
         Ok::<_, Error>(ParquetFile { metadata, schema })
     };
-    let files: Vec<ParquetFile> =
-        stream::iter(table.snapshots.clone()).map(open).buffered(FOOTERS_AT_ONCE).try_collect().await?;
+    let files: Vec<ParquetFile> = stream::iter(table.snapshots.clone())
+        .map(open)
+        .buffered(table.files_at_once(FOOTERS_AT_ONCE))
+        .try_collect()
+        .await?;
     let names = || table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
     let schema = match &files[..] {
         // A single file keeps its own NOT NULL constraints.
@@ -106,7 +109,8 @@ pub(super) async fn footer(
 ) -> Result<Arc<ParquetMetaData>> {
     let meta = SnapshotStore::meta(snapshot);
     let hint = match &snapshot.source {
-        SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => Some(FOOTER_BYTES_GUESS),
+        SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
+        SnapshotSource::Remote(_) => Some(snapshot.tail_bytes() as usize),
         // The footer is a chunk of its own; a guess could reach into the rows before it.
         SnapshotSource::Object(_) | SnapshotSource::Member(_) => None,
     };

@@ -12,6 +12,7 @@ use shoal_types::{Error, Format, Result};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::align::align_to_records;
+use super::align_remote::align_remote_to_records;
 use super::types::{merge, table_schema};
 use super::{
     ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, Split, TableSnapshot,
@@ -98,7 +99,7 @@ pub(super) async fn open(
     };
     let mut opened: Vec<SampledFile> = stream::iter(table.snapshots.clone().into_iter().enumerate())
         .map(open)
-        .buffered(FILES_AT_ONCE)
+        .buffered(table.files_at_once(FILES_AT_ONCE))
         .try_collect()
         .await?;
     if reader == Reader::Csv {
@@ -339,7 +340,11 @@ impl TableOpener<'_> {
                 }
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            SnapshotSource::Member(_) | SnapshotSource::Remote(_) => return Ok(whole()),
+            SnapshotSource::Member(_) => return Ok(whole()),
+            SnapshotSource::Remote(_) => {
+                let delimiter = (self.reader == Reader::Csv).then_some(separator);
+                align_remote_to_records(self.store, snapshot, self.split_bytes, delimiter).await?
+            }
             SnapshotSource::Local { path, .. } => {
                 let csv = (self.reader == Reader::Csv).then(|| like.to_owned());
                 let (path, bytes, split_bytes) = (path.clone(), snapshot.bytes, self.split_bytes);

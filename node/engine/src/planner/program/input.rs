@@ -8,7 +8,7 @@ use arrow::ipc::reader::StreamReader;
 use datafusion::common::Statistics;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::error::{planning_error, refuse_remote_tables};
+use shoal_arrow::error::{planning_error, refuse_unknown_schemes};
 use shoal_arrow::object_pieces::pieces_schema;
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, Feed, OutputNames, Template};
 use shoal_ports::Planning;
@@ -220,7 +220,7 @@ fn batches(table: &[u8]) -> Result<Arc<dyn ExecutionPlan>> {
 
 /// The objects that names, folders and patterns stand for, each once.
 async fn pin_files(patterns: &[String], planning: &Arc<dyn Planning>) -> Result<Vec<FileSnapshot>> {
-    refuse_remote_tables(patterns.iter().map(String::as_str))?;
+    refuse_unknown_schemes(patterns.iter().map(String::as_str))?;
     let (mut snapshots, mut names) = (Vec::new(), BTreeSet::new());
     for pattern in patterns {
         for file in planning.resolve(pattern.clone()).await? {

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use shoal_tables::csv::{HEAD_BYTES, separator};
 use shoal_tables::scan::{Compression, MAGIC_BYTES};
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
-use shoal_tables::table::{Split, align_to_records};
+use shoal_tables::table::{Split, align_remote_to_records, align_to_records};
 use shoal_types::{Error, Format, Result};
 
 use super::headers::{is_csv, prefix};
@@ -31,7 +32,7 @@ pub(super) struct Splitter<'a> {
     pub(super) store: &'a Arc<SnapshotStore>,
     /// The bytes that a task reads at most, while there are few tasks.
     pub(super) task_bytes_max: u64,
-    /// Whether a newline within the quotes of a local CSV file ends no line. This reads the whole file.
+    /// Whether a newline within the quotes of a CSV file ends no line. This reads a local file whole.
     pub(super) respects_quotes: bool,
 }
 
@@ -70,8 +71,8 @@ impl Splitter<'_> {
             SnapshotSource::Object(manifest) => {
                 matches!(manifest.format, Format::Csv | Format::Json | Format::Text) && manifest.chunks.len() > 1
             }
-            SnapshotSource::Local { .. } => snapshot.bytes > target,
-            SnapshotSource::Member(_) | SnapshotSource::Remote(_) => false,
+            SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => snapshot.bytes > target,
+            SnapshotSource::Member(_) => false,
         };
         if !may_be_cut
             || Compression::of_name(&snapshot.name).0 != Compression::None
@@ -83,7 +84,15 @@ impl Splitter<'_> {
             SnapshotSource::Object(manifest) => {
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            SnapshotSource::Member(_) | SnapshotSource::Remote(_) => vec![(0, snapshot.bytes)],
+            SnapshotSource::Member(_) => vec![(0, snapshot.bytes)],
+            SnapshotSource::Remote(_) => {
+                let mut delimiter = None;
+                if self.respects_quotes && is_csv(snapshot) {
+                    delimiter =
+                        Some(separator(&snapshot.name, &prefix(snapshot, self.store, HEAD_BYTES).await?, false));
+                }
+                align_remote_to_records(self.store, snapshot, target, delimiter).await?
+            }
             SnapshotSource::Local { path, .. } => {
                 let (path, bytes) = (path.clone(), snapshot.bytes);
                 let csv = (self.respects_quotes && is_csv(snapshot)).then(|| snapshot.name.clone());

@@ -41,7 +41,8 @@ impl TaskPlacement<'_> {
 fn holders(layout: &ClusterMap, chunks: &[ChunkId], kept: &KeptCopies) -> Vec<PeerId> {
     let mut counts: Vec<(PeerId, usize)> = Vec::new();
     for chunk in chunks {
-        let copies = kept.get(chunk).copied().unwrap_or_default();
+        // One peer caches a remote block.
+        let copies = if chunk.is_remote_block() { 1.into() } else { kept.get(chunk).copied().unwrap_or_default() };
         for owner in layout.owners_of(*chunk, copies).current {
             match counts.iter_mut().find(|(peer, _)| *peer == owner) {
                 Some((_, count)) => *count += 1,

@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -6,25 +7,30 @@ use futures::FutureExt;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::lock;
 use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
-use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, Result};
+use shoal_types::{
+    ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, RemoteFile, Result,
+    is_remote_url,
+};
 
 use crate::jobs::Jobs;
+use crate::jobs::remote::RemoteFiles;
 
 /// Reads chunks and outputs of other tasks for a running task.
 pub(crate) struct Io {
     jobs: Arc<Jobs>,
+    remote: RemoteFiles,
     /// What the task's programs have reported, by their role.
     reports: Mutex<BTreeMap<&'static str, ProgramReport>>,
 }
 
 impl Io {
     pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
-        Self { jobs, reports: Mutex::default() }
+        Self { remote: RemoteFiles::new(&jobs), jobs, reports: Mutex::default() }
     }
 
-    /// What the task's programs have reported, unless that is nothing.
+    /// What the task's programs have reported, and its requests to other stores, unless that is nothing.
     pub(crate) fn program_report(&self) -> Option<Box<ProgramReport>> {
-        let mut total = ProgramReport::default();
+        let mut total = self.remote.report();
         lock(&self.reports).values().for_each(|report| total.merge(report));
         (!total.is_empty()).then(|| Box::new(total))
     }
@@ -38,6 +44,16 @@ impl TaskIo for Io {
             jobs.chunks.scan(chunk, range).await
         }
         .boxed()
+    }
+
+    fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
+        let (remote, file) = (self.remote.clone(), file.clone());
+        async move { remote.read(&file, range).await }.boxed()
+    }
+
+    fn upload(&self, url: String, body: ByteStream) -> BoxFuture<'static, Result<Manifest>> {
+        let remote = self.remote.clone();
+        async move { remote.upload(url, body).await }.boxed()
     }
 
     fn fetch(&self, pin: InputPin, bucket: u32) -> BoxFuture<'static, Result<FrameStream>> {
@@ -66,6 +82,10 @@ impl TaskIo for Io {
         name: String,
         body: ByteStream,
     ) -> BoxFuture<'static, Result<Manifest>> {
+        if is_remote_url(&folder) {
+            let remote = self.remote.clone();
+            return async move { remote.stage(job, &folder, body).await }.boxed();
+        }
         let jobs = self.jobs.clone();
         async move { jobs.store(job, folder, name, body).await }.boxed()
     }
@@ -76,6 +96,10 @@ impl TaskIo for Io {
         output: ProgramOutput,
         objects: Vec<(String, Manifest)>,
     ) -> BoxFuture<'static, Result<()>> {
+        if is_remote_url(&output.folder) {
+            let remote = self.remote.clone();
+            return async move { remote.publish(job, output, objects).await }.boxed();
+        }
         let jobs = self.jobs.clone();
         async move { jobs.publish(job, output, objects).await }.boxed()
     }
@@ -87,12 +111,16 @@ impl TaskIo for Io {
         name: String,
         manifest: Manifest,
     ) -> BoxFuture<'static, Result<()>> {
+        if is_remote_url(&folder) {
+            let remote = self.remote.clone();
+            return async move { remote.publish_one(&folder, &name, manifest).await }.boxed();
+        }
         let jobs = self.jobs.clone();
         async move { jobs.publish_one(job, folder, name, manifest).await }.boxed()
     }
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        self.jobs.table_store()
+        self.remote.table_store()
     }
 
     fn report_programs(&self, role: &'static str, report: ProgramReport) {

@@ -1,6 +1,6 @@
 //! `EXPLAIN ANALYZE`: runs the query, discards its rows, and answers with each stage's statistics.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
@@ -13,7 +13,7 @@ use super::session::{JobRun, Session};
 
 pub(super) async fn run(session: &Session, query: &ScriptStatement, sink: &mut Sink) -> Result<JobView, Failure> {
     let JobRun { job, events } = session.answer(query, None).await?;
-    let rows = table(&job, &events)?;
+    let rows = table(&job, &events, &session.remote_traffic(query, &job.id).await)?;
     sink.begin(&rows.schema())?;
     sink.write(&rows)?;
     Ok(job)
@@ -39,8 +39,8 @@ impl StageTotals {
     }
 }
 
-/// Builds one row for each stage and one for the job. Bytes are known only for the job.
-fn table(job: &JobView, events: &[EventView]) -> Result<RecordBatch, Failure> {
+/// Builds one row for each stage and one for the job. Bytes and requests are known only for the job.
+fn table(job: &JobView, events: &[EventView], remote: &BTreeMap<String, i64>) -> Result<RecordBatch, Failure> {
     let mut stages = vec![StageTotals::default(); job.stages.len()];
     for event in events {
         let EventView::Finished { attempt, peer, rows, elapsed_ms } = event else { continue };
@@ -72,6 +72,8 @@ fn table(job: &JobView, events: &[EventView]) -> Result<RecordBatch, Failure> {
         ("elapsed_ms", of_job(whole(job.elapsed_ms))),
         ("read_bytes", of_job(whole(job.scanned_local_bytes + job.scanned_remote_bytes))),
         ("exchanged_bytes", of_job(whole(job.fetched_bytes))),
+        ("remote_requests", of_job(Some(remote.get("requests").copied().unwrap_or(0)))),
+        ("remote_bytes", of_job(Some(remote.get("read_bytes").copied().unwrap_or(0)))),
     ];
     RecordBatch::try_from_iter(columns).map_err(|error| Failure::request(format!("cannot make a table: {error}"), ""))
 }
@@ -99,7 +101,7 @@ mod tests {
             elapsed_ms,
         };
         let events = [finished("0.0#0", "a", 10, 3), finished("0.1#1", "b", 20, 4), finished("1.0#0", "a", 1, 1)];
-        let table = table(&job, &events).unwrap();
+        let table = table(&job, &events, &BTreeMap::from([("requests".to_owned(), 3)])).unwrap();
         let column = |name: &str| -> Vec<Option<i64>> {
             table.column_by_name(name).unwrap().as_primitive::<Int64Type>().iter().collect()
         };
@@ -108,5 +110,6 @@ mod tests {
         assert_eq!(column("longest_ms"), [Some(4), Some(1), None]);
         assert_eq!(column("tasks_ms"), [Some(7), Some(1), Some(8)]);
         assert_eq!(column("read_bytes"), [None, None, Some(11)]);
+        assert_eq!(column("remote_requests"), [None, None, Some(3)]);
     }
 }

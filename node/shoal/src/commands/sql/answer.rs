@@ -7,6 +7,7 @@ use shoal_cli::answer::{OutputFormat, Sink, WriteOptions};
 use shoal_cli::failure::Failure;
 use shoal_engine::{Named, NamedQueries, ScriptStatement};
 use shoal_gateway::view::JobView;
+use shoal_types::is_remote_url;
 
 use super::analyze;
 use super::origin::Origin;
@@ -55,7 +56,8 @@ pub(super) async fn write(
     file: Option<PathBuf>,
 ) -> Result<AnswerSummary, Failure> {
     let options = WriteOptions::new(session.escapes_formulas());
-    if let Some(export) = statement.export()? {
+    // A peer writes to a URL itself, and answers with the files.
+    if let Some(export) = statement.export()?.filter(|export| !is_remote_url(&export.file)) {
         let path = PathBuf::from(export.file);
         let (shape, options) = options.of_copy(&path, &export.options)?;
         return rows(session, &named.within(&export.query), shape, options, Some(path)).await;

@@ -5,6 +5,7 @@ use shoal_cli::terminal::printable;
 use shoal_gateway::Client;
 use shoal_host::SystemFiles;
 use shoal_ports::LocalFiles;
+use shoal_types::{is_remote_url, shown_url};
 
 use super::pipes::Pipes;
 
@@ -24,9 +25,12 @@ impl Origin {
         if self.tables.is_empty() {
             return None;
         }
-        let tables = self.tables.join(", ");
+        let tables = self.tables.iter().map(|table| shown_url(table)).collect::<Vec<_>>().join(", ");
         let tables = printable(&tables);
+        let are_urls = self.tables.iter().all(|table| is_remote_url(table));
         Some(match &self.peer {
+            Some(_) if are_urls => format!("{tables}: read by the mesh; with --local, by this process"),
+            None if are_urls => format!("{tables}: read by this process"),
             Some(_) if self.tables.iter().any(|table| is_file(table)) => {
                 format!("{tables}: read from the mesh; here are files of that name, which --local reads")
             }
@@ -48,7 +52,7 @@ impl Origin {
             ));
         }
         let Some(client) = client else { return failure };
-        for table in &self.tables {
+        for table in self.tables.iter().filter(|table| !is_remote_url(table)) {
             let prefix = table.split(['*', '?', '[', '{']).next().unwrap_or(table);
             if !prefix.is_empty() && client.list(prefix, None).await.is_ok_and(|page| !page.objects.is_empty()) {
                 return failure

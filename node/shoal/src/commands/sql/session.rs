@@ -1,11 +1,12 @@
 //! Runs statements on a peer or in this process.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use shoal_cli::answer::{Progress, Sink};
 use shoal_cli::failure::Failure;
 use shoal_engine::{AnswerReader, ScriptStatement};
-use shoal_gateway::view::{EventView, JobStateView, JobView};
+use shoal_gateway::view::{EventView, JobStateView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, SqlUpdate};
 use shoal_host::Embedded;
 use shoal_types::{Error, Query};
@@ -124,6 +125,16 @@ impl Session {
                 }
             }
         }
+    }
+
+    /// The counters of a finished job's requests to other stores. Empty if there were none, or its peer does not say.
+    pub(super) async fn remote_traffic(&self, statement: &ScriptStatement, job: &str) -> BTreeMap<String, i64> {
+        let report = match (self.peer_for(statement), self.here.get(), job.parse()) {
+            (Some(client), ..) => client.run_report(job).await.ok(),
+            (None, Some(here), Ok(job)) => here.running.peer.program_report(job).await.ok().map(RunReport::from),
+            (None, ..) => None,
+        };
+        report.and_then(|mut report| report.counters.remove("remote")).unwrap_or_default()
     }
 
     /// Cancels the running job.
