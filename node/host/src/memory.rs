@@ -40,7 +40,7 @@ impl Shares {
         Self {
             own_chunks: (bytes / 16).clamp(32 * MIB, 2048 * MIB),
             remote_chunks: (bytes / 32).clamp(32 * MIB, 256 * MIB),
-            remote_files: (bytes / 16).max(32 * MIB),
+            remote_files: bytes.saturating_sub(512 * MIB) / 16,
             exchange,
             working: (bytes / 4 * 3).saturating_sub(BASE_BYTES + exchange).max(128 * MIB),
             columns: (bytes / 8).clamp(32 * MIB, 8192 * MIB),

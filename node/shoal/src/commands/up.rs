@@ -144,7 +144,7 @@ pub(crate) struct UpArgs {
     memory: Option<u64>,
 
     /// Memory for this peer's share of the files that queries read from URLs. 0 keeps none
-    /// [default: a sixteenth of --memory].
+    /// [default: a sixteenth of the memory beyond 512 MiB].
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     remote_cache: Option<u64>,
 
