@@ -23,6 +23,7 @@ const ALLOWED: [(&str, &[&str]); 29] = [
     ("shoal-optimizer", &["shoal-types", "shoal-arrow"]),
     ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow"]),
+    ("shoal-iceberg", &["shoal-types", "shoal-ports"]),
     ("shoal-exec", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     (
         "shoal-engine",
@@ -34,6 +35,7 @@ const ALLOWED: [(&str, &[&str]); 29] = [
             "shoal-optimizer",
             "shoal-tables",
             "shoal-delta",
+            "shoal-iceberg",
             "shoal-exec",
         ],
     ),
