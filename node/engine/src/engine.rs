@@ -105,6 +105,7 @@ impl Engine {
             corrections: SchemaCorrections::default(),
             plans: PlanCache::default(),
             delta_snapshots: Default::default(),
+            iceberg_scans: Default::default(),
             sessions: Sessions::default(),
             remote,
         };

@@ -9,6 +9,7 @@
 //! The planner knows no query language. A job that runs in one task carries its
 //! [`QuerySource`], so every peer needs the same front ends.
 
+mod iceberg_options;
 mod sql;
 
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use shoal_types::{Error, QuerySource, Result};
 
 use self::sql::SqlFrontEnd;
 
+pub(crate) use self::iceberg_options::IcebergOptions;
 pub(crate) use self::sql::{Derivation, SqlQuery};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
@@ -63,8 +65,10 @@ pub struct TableRequest {
     /// The folder in which the name would be a stored table or view.
     pub(crate) folder: Option<String>,
     pub(crate) version: Option<TableVersion>,
-    /// Whether nothing but a Delta table will do.
+    /// Whether nothing but a table with versions will do.
     pub(crate) is_delta: bool,
+    /// Present if nothing but an Iceberg table will do.
+    pub(crate) iceberg: Option<IcebergOptions>,
 }
 
 impl TableRequest {
@@ -73,12 +77,14 @@ impl TableRequest {
         let (path, options) = (vec![name.into()], ReadOptions::default());
         let folder = if patterns.len() == 1 { table_folder(&patterns) } else { None };
         let reference = Reference { path, patterns, kind: TableKind::ByName, options };
-        Self { reference, fallback: None, folder, version: None, is_delta: false }
+        Self { reference, fallback: None, folder, version: None, is_delta: false, iceberg: None }
     }
 
     /// Whether the name has a schema or is a path, as those of views do.
     pub(crate) fn may_be_view(&self) -> bool {
-        !self.is_delta && (self.reference.path.len() > 1 || self.reference.path.concat().contains('/'))
+        !self.is_delta
+            && self.iceberg.is_none()
+            && (self.reference.path.len() > 1 || self.reference.path.concat().contains('/'))
     }
 }
 

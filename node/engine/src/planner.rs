@@ -19,6 +19,7 @@ pub(crate) mod delta_table;
 mod distributable;
 mod equivalences;
 mod fragment;
+mod iceberg_table;
 mod infer_missing_columns;
 mod logical_plan;
 mod physical_rules;
@@ -101,6 +102,7 @@ pub(crate) struct Planner {
     pub corrections: SchemaCorrections,
     pub plans: PlanCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
+    pub iceberg_scans: shoal_iceberg::ScanCache,
     pub sessions: Sessions,
     /// The stores outside the mesh, if the engine reaches any.
     pub remote: Option<Arc<dyn shoal_ports::RemoteStores>>,

@@ -137,19 +137,32 @@ impl VisitorMut for FoundTables {
     }
 }
 
-/// Recognises `name VERSION AS OF 3` and `delta_scan('folder')`. Returns the table and its default alias.
+/// Recognises `name VERSION AS OF 3`, `delta_scan('folder')` and `iceberg_scan('folder', …)`. Returns the table and its
+/// default alias.
 fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> Result<Option<(TableRef, String)>> {
     let version = version_argument(call)?;
-    let (path, last) = match (version, function, &call.args[..]) {
-        (Some(_), ..) => (normalized_path(name), normalized_path(name).pop().unwrap_or_default()),
-        (None, "delta_scan" | "read_delta", [FunctionArg::Unnamed(FunctionArgExpr::Expr(folder))]) => {
-            (patterns(folder).filter(|all| all.len() == 1).ok_or_else(|| one_name(function))?, function.to_owned())
-        }
-        _ => return Ok(None),
-    };
+    let only = |folder: &Expr| patterns(folder).filter(|all| all.len() == 1).ok_or_else(|| one_name(function));
+    let (path, last, function, options) =
+        match (function, &call.args[..call.args.len() - usize::from(version.is_some())]) {
+            (_, []) if version.is_some() => {
+                (normalized_path(name), normalized_path(name).pop().unwrap_or_default(), "delta_scan", Vec::new())
+            }
+            ("delta_scan" | "read_delta", [FunctionArg::Unnamed(FunctionArgExpr::Expr(folder))]) => {
+                (only(folder)?, function.to_owned(), "delta_scan", Vec::new())
+            }
+            ("iceberg_scan" | "read_iceberg", [FunctionArg::Unnamed(FunctionArgExpr::Expr(table)), options @ ..]) => {
+                (only(table)?, function.to_owned(), "iceberg_scan", options.to_vec())
+            }
+            _ if version.is_some() => {
+                let hint = "only Delta and Iceberg tables have them, and a query asks for one at a time";
+                return Err(Error::invalid(format!("{name}(…) has no versions"), hint));
+            }
+            _ => return Ok(None),
+        };
     let (folder, pattern) = (table_folder(&path), path.join("."));
-    let (path, patterns) = (vec![format!("{name}({})", call.args[0])], vec![pattern]);
-    let (kind, function, options) = (TableKind::ByName, "delta_scan".to_owned(), Vec::new());
+    let arguments: Vec<String> = call.args.iter().map(ToString::to_string).collect();
+    let (path, patterns) = (vec![format!("{name}({})", arguments.join(", "))], vec![pattern]);
+    let (kind, function) = (TableKind::ByName, function.to_owned());
     Ok(Some((TableRef { path, patterns, spelling: None, kind, function, options, folder, version }, last)))
 }
 

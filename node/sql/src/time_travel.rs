@@ -6,6 +6,9 @@
 //! ```text
 //! before:  FROM shop.orders VERSION AS OF 3
 //! after:   FROM shop.orders (__shoal_as_of => 3)
+//!
+//! before:  FROM iceberg_scan('orders') VERSION AS OF 3
+//! after:   FROM iceberg_scan('orders', __shoal_as_of => 3)
 //! ```
 
 use arrow::compute::kernels::cast_utils::string_to_timestamp_nanos;
@@ -36,12 +39,19 @@ pub enum TableVersion {
 
 /// Replaces each time-travel clause by an argument.
 pub(crate) fn clauses_as_arguments(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let (mut rewritten, mut at) = (Vec::with_capacity(tokens.len()), 0);
+    let (mut rewritten, mut at) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), 0);
     while let Some(token) = tokens.get(at) {
         match clause(&tokens[at..]) {
             Some((value, length)) => {
-                let argument =
-                    [Token::LParen, Token::make_word(AS_OF_ARGUMENT, None), Token::RArrow, value, Token::RParen];
+                let before = rewritten.iter().rposition(|before| !matches!(before.token, Token::Whitespace(_)));
+                let opening = match before.filter(|before| rewritten[*before].token == Token::RParen) {
+                    Some(closing) => {
+                        rewritten.truncate(closing);
+                        Token::Comma
+                    }
+                    None => Token::LParen,
+                };
+                let argument = [opening, Token::make_word(AS_OF_ARGUMENT, None), Token::RArrow, value, Token::RParen];
                 rewritten.extend(argument.map(|new| TokenWithSpan::new(new, token.span)));
                 at += length;
             }
@@ -81,9 +91,9 @@ fn is(token: &Token, word: &str) -> bool {
     }
 }
 
-/// Returns the version among the arguments of a table, if that is what they are.
+/// Returns the version that is the last argument of a table, if it has one.
 pub(crate) fn version_argument(call: &TableFunctionArgs) -> Result<Option<TableVersion>> {
-    let [FunctionArg::Named { name, arg: FunctionArgExpr::Expr(Expr::Value(value)), .. }] = &call.args[..] else {
+    let [.., FunctionArg::Named { name, arg: FunctionArgExpr::Expr(Expr::Value(value)), .. }] = &call.args[..] else {
         return Ok(None);
     };
     if name.value != AS_OF_ARGUMENT {

@@ -1,4 +1,4 @@
-//! Scans the files of a Delta table that are more than plain Parquet.
+//! Scans the files of a Delta or Iceberg table that are more than plain Parquet.
 //!
 //! ```text
 //! row groups ─▶ columns by physical name or id ─▶ partition values, positions ─▶ less deleted rows
@@ -25,6 +25,8 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::schema_codec::decode_schema;
 
+pub use self::columns::MAPPED_NAMES_KEY;
+pub(crate) use self::columns::{file_schema, find_field};
 use crate::scan::Slice;
 use crate::snapshot::SnapshotStore;
 
@@ -48,6 +50,8 @@ pub struct DeltaScanFile {
     /// The key of its snapshot.
     pub key: String,
     pub(crate) constants: Vec<Option<String>>,
+    /// By the index of a stored column, its value if the file lacks it.
+    pub(crate) fallbacks: Vec<(usize, String)>,
     pub(crate) deleted_rows: Vec<Range<u64>>,
 }
 

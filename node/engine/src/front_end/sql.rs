@@ -19,7 +19,7 @@ use shoal_sql::{
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
-use super::{FrontEnd, ParsedQuery, TableRequest};
+use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
 use crate::statements::summarize;
 
 /// SQL under one of [`SqlQuery::FRONT_ENDS`].
@@ -122,12 +122,18 @@ impl ParsedQuery for SqlQuery {
 fn table_request(table: TableRef) -> Result<TableRequest> {
     let TableRef { path, patterns, spelling, kind, function, options, folder, version } = table;
     let is_delta = function == "delta_scan";
-    let options = ReadOptions::from_arguments(kind, &function, &options)?;
+    let iceberg =
+        (function == "iceberg_scan").then(|| IcebergOptions::from_arguments(&options, version)).transpose()?;
+    let options = match iceberg {
+        Some(_) => ReadOptions::default(),
+        None => ReadOptions::from_arguments(kind, &function, &options)?,
+    };
     Ok(TableRequest {
         reference: Reference { path, patterns, kind, options },
         fallback: spelling,
         folder,
         version,
         is_delta,
+        iceberg,
     })
 }

@@ -13,7 +13,7 @@ use shoal_tables::table::{DeltaFile, DeltaTable, Reference, TABLE_FILES_MAX, Tab
 use shoal_types::{Error, Result};
 
 /// Deleted rows travel in the plan, in runs of adjacent rows of about eight bytes each.
-const DELETED_RUNS_MAX: usize = 4_000_000;
+pub(super) const DELETED_RUNS_MAX: usize = 4_000_000;
 
 /// How many folders of a pattern are checked for a table's log, the outermost first.
 const CHECKED_FOLDERS_MAX: usize = 32;
@@ -63,9 +63,11 @@ pub(crate) async fn delta_table_snapshot(
         ));
     }
     let describe = |(file, deleted_rows): (&DataFile, _)| {
-        let value = |at: &usize| file.partition_value(physical.field(*at).name()).map(str::to_owned);
+        let value = |at: &usize| {
+            file.partition_value(physical.field(*at).name()).filter(|text| !text.is_empty()).map(str::to_owned)
+        };
         let partition_values = partition_columns.iter().map(value).collect();
-        DeltaFile { partition_values, statistics: file.statistics.clone(), deleted_rows }
+        DeltaFile { partition_values, fallbacks: Vec::new(), statistics: file.statistics.clone(), deleted_rows }
     };
     let files = files.iter().zip(deleted_rows).map(describe).collect();
     let physical_schema = (mapping != ColumnMapping::None).then(|| encode_schema(&physical));
@@ -90,7 +92,7 @@ pub(crate) async fn refuse_lake_folder(pattern: &str, files: &[TableFile], plann
     let Some(store) = planning.table_store().filter(|_| is_folder || pattern.contains("**")) else { return Ok(()) };
     let is_iceberg_metadata = |name: &str| last_part(parent(name)) == "metadata" && name.ends_with(".metadata.json");
     if let Some(file) = files.iter().find(|file| is_iceberg_metadata(&file.name)) {
-        return Err(unread_format("Iceberg", parent(parent(&file.name))));
+        return Err(in_iceberg_table(pattern, parent(parent(&file.name))));
     }
 
     let mut folders = BTreeSet::from([above_partitions(base)]);
@@ -112,12 +114,12 @@ pub(crate) async fn refuse_lake_folder(pattern: &str, files: &[TableFile], plann
             ));
         }
         if !hudi.is_empty() {
-            return Err(unread_format("Hudi", &folder));
+            return Err(in_hudi_table(&folder));
         }
         if let Some(table) = folder.strip_suffix("/data")
             && store.list(&format!("{table}/metadata"), None).await?.iter().any(|at| is_iceberg_metadata(&at.file.name))
         {
-            return Err(unread_format("Iceberg", table));
+            return Err(in_iceberg_table(pattern, table));
         }
         Ok(())
     };
@@ -125,9 +127,16 @@ pub(crate) async fn refuse_lake_folder(pattern: &str, files: &[TableFile], plann
     try_join_all(checks).await.map(drop)
 }
 
-fn unread_format(format: &str, folder: &str) -> Error {
+fn in_iceberg_table(pattern: &str, folder: &str) -> Error {
     Error::invalid(
-        format!("'{folder}' is an Apache {format} table, which Shoal does not read"),
+        format!("'{pattern}' has files of the Iceberg table '{folder}', whose metadata says which of them count"),
+        format!("read the table itself: FROM iceberg_scan('{folder}')"),
+    )
+}
+
+fn in_hudi_table(folder: &str) -> Error {
+    Error::invalid(
+        format!("'{folder}' is an Apache Hudi table, which Shoal does not read"),
         "export it as Delta or Parquet; a glob without ** reads its files as they are, deleted rows included",
     )
 }

@@ -100,7 +100,10 @@ impl Catalog<'_> {
             Some((Table { log, snapshot }, files)) => {
                 delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await
             }
-            None => snapshot_files(request, self.planning, corrections).await,
+            None => match Box::pin(self.iceberg_table(request)).await? {
+                Some(table) => Ok(table),
+                None => snapshot_files(request, self.planning, corrections).await,
+            },
         }
     }
 
@@ -129,7 +132,7 @@ impl Catalog<'_> {
     /// Returns the Delta table that a request names, in the version that it asks for.
     async fn stored_table(&self, request: &TableRequest) -> Result<Option<Table>> {
         let mut table = None;
-        if let Some(folder) = self.folder_of(request) {
+        if let Some(folder) = self.folder_of(request).filter(|_| request.iceberg.is_none()) {
             let log = || self.log(&folder);
             let as_of = request.version.map(|version| match version {
                 TableVersion::Number(number) => AsOf::Version(number),
@@ -146,7 +149,7 @@ impl Catalog<'_> {
                 },
             };
         }
-        if table.is_none() && request.is_delta {
+        if table.is_none() && request.is_delta && request.version.is_none() {
             let what = format!("there is no Delta table {}", request.reference.patterns.join(", "));
             return Err(Error::not_found(
                 what,

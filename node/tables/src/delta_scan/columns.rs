@@ -13,8 +13,11 @@ use parquet::schema::types::SchemaDescriptor;
 
 use crate::table::table_type;
 
+/// The key in the metadata of an Iceberg table's field for its names in files without field ids, as a JSON list.
+pub const MAPPED_NAMES_KEY: &str = "shoal:mapped_names";
+
 /// The Arrow schema in which a file is decoded, with its field ids.
-pub(super) fn file_schema(parquet: &SchemaDescriptor) -> Result<Schema, ParquetError> {
+pub(crate) fn file_schema(parquet: &SchemaDescriptor) -> Result<Schema, ParquetError> {
     let mut is_int96 = parquet.columns().iter().map(|leaf| leaf.physical_type() == Type::INT96);
     let column = |field: &FieldRef| {
         let field = with_far_timestamps(field, &mut is_int96);
@@ -38,7 +41,13 @@ fn with_far_timestamps(field: &FieldRef, is_int96: &mut impl Iterator<Item = boo
 }
 
 /// The index of the field that holds `stored`: by id where both have one, else by name.
-pub(super) fn find_field(in_file: &Fields, stored: &Field) -> Option<usize> {
+pub(crate) fn find_field(in_file: &Fields, stored: &Field) -> Option<usize> {
+    // In Iceberg, the present name of a field may have been another field's.
+    if let Some(names) = stored.metadata().get(MAPPED_NAMES_KEY) {
+        let is_mapped = |name: &String| serde_json::from_str::<Vec<String>>(names).is_ok_and(|all| all.contains(name));
+        let by_id = in_file.iter().position(|field| field_id(field) == field_id(stored));
+        return by_id.or_else(|| in_file.iter().position(|field| field_id(field).is_none() && is_mapped(field.name())));
+    }
     let find = |is_same_name: fn(&str, &str) -> bool| {
         in_file.iter().position(|field| match field_id(field).zip(field_id(stored)) {
             Some((its, wanted)) => its == wanted,
@@ -46,6 +55,18 @@ pub(super) fn find_field(in_file: &Fields, stored: &Field) -> Option<usize> {
         })
     };
     find(|one, other| one == other).or_else(|| find(str::eq_ignore_ascii_case))
+}
+
+/// Fails for an Iceberg table if nothing says which fields a file has. All would read as NULL.
+pub(super) fn check_identified(in_file: &Fields, stored: &Fields) -> Result<(), ArrowError> {
+    let is_unknown = stored.first().is_some_and(|field| field.metadata().contains_key(MAPPED_NAMES_KEY))
+        && in_file.iter().all(|field| field_id(field).is_none())
+        && stored.iter().all(|field| find_field(in_file, field).is_none());
+    if is_unknown {
+        let what = "its columns have no field ids, and the table's property schema.name-mapping.default names none";
+        return Err(ArrowError::SchemaError(what.into()));
+    }
+    Ok(())
 }
 
 fn field_id(field: &Field) -> Option<&String> {
@@ -58,6 +79,7 @@ fn field_id(field: &Field) -> Option<&String> {
 pub(super) fn conform(values: &ArrayRef, stored: &DataType, wanted: &DataType) -> Result<ArrayRef, ArrowError> {
     Ok(match (values.data_type(), stored, wanted) {
         (DataType::Struct(in_file), DataType::Struct(stored), DataType::Struct(wanted)) => {
+            check_identified(in_file, stored)?;
             let values = values.as_struct();
             let child = |(stored, wanted): (&FieldRef, &FieldRef)| match find_field(in_file, stored) {
                 Some(at) => conform(values.column(at), stored.data_type(), wanted.data_type()),

@@ -23,7 +23,7 @@ use parquet::arrow::{ParquetRecordBatchStreamBuilder, ProjectionMask};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::{execution_error, external};
 
-use super::columns::{conform, file_schema, find_field};
+use super::columns::{check_identified, conform, file_schema, find_field};
 use super::{ColumnSource, DeltaScanExec};
 use crate::scan::Slice;
 use crate::snapshot::{STORE_URL, SnapshotStore};
@@ -95,6 +95,8 @@ async fn read_row_groups(
 
 /// Finds the output's columns in a file. Also returns the indexes of the file's columns to decode.
 fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult<(Vec<Values>, Vec<usize>)> {
+    check_identified(in_file.fields(), exec.stored.fields())?;
+    let file = &exec.scan.files[file];
     let root_of = |source: &ColumnSource| match source {
         ColumnSource::Stored(at) => find_field(in_file.fields(), exec.stored.field(*at)),
         ColumnSource::Constant(_) | ColumnSource::RowPosition => None,
@@ -103,15 +105,19 @@ fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult
     roots.sort_unstable();
     roots.dedup();
     let values = |(source, field): (&ColumnSource, &FieldRef)| {
+        let constant = |text: Option<&str>| -> DfResult<Values> {
+            let value = cast(&StringArray::from(vec![text]), field.data_type())?;
+            Ok(Values::Constant(ScalarValue::try_from_array(&value, 0)?))
+        };
         Ok(match *source {
             ColumnSource::Stored(at) => match root_of(source).and_then(|root| roots.binary_search(&root).ok()) {
                 Some(decoded) => Values::Decoded(decoded, Arc::clone(&exec.stored.fields()[at])),
-                None => Values::Missing,
+                None => match file.fallbacks.iter().find(|(column, _)| *column == at) {
+                    Some((_, text)) => constant(Some(text.as_str()))?,
+                    None => Values::Missing,
+                },
             },
-            ColumnSource::Constant(at) => {
-                let text = StringArray::from(vec![exec.scan.files[file].constants[at].as_deref()]);
-                Values::Constant(ScalarValue::try_from_array(&cast(&text, field.data_type())?, 0)?)
-            }
+            ColumnSource::Constant(at) => constant(file.constants[at].as_deref())?,
             ColumnSource::RowPosition => Values::RowPosition,
         })
     };

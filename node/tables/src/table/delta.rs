@@ -1,6 +1,6 @@
 //! Opens Delta tables from what their log says, and plans their scans.
 //!
-//! `docs/design/delta.md` describes the design.
+//! `docs/design/delta.md` describes the design. Iceberg tables are described in the same terms, and scanned alike.
 
 mod statistics;
 
@@ -26,8 +26,9 @@ use self::statistics::LogStatistics;
 use super::group::partitions;
 use super::parquet::{FOOTERS_AT_ONCE, footer, row_groups};
 use super::types::table_type;
-use super::{Guesses, MeshTable, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
-use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile};
+use super::uuids;
+use super::{ComputedColumns, Guesses, MeshTable, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
+use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile, file_schema, find_field};
 use crate::scan::Slice;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
@@ -62,8 +63,10 @@ pub struct DeltaTable {
 /// What the log says about one data file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct DeltaFile {
-    /// One for each partition column, as the log writes it.
+    /// One for each partition column, as text.
     pub partition_values: Vec<Option<String>>,
+    /// By the index of another column, its value if the file lacks it. It is a partition column of this file only.
+    pub fallbacks: Vec<(usize, String)>,
     /// Delta's statistics, as JSON.
     pub statistics: Option<Arc<str>>,
     /// The positions of the rows that a deletion vector hides, in ascending runs.
@@ -80,6 +83,8 @@ pub(crate) struct OpenDelta {
     is_mapped: bool,
     /// The columns that have one value in each file.
     constants: PathColumns,
+    /// For each file, by the index of a stored column.
+    fallbacks: Vec<Vec<(usize, String)>>,
     deleted_rows: Vec<Vec<Range<u64>>>,
     statistics: LogStatistics,
     footers: Arc<FileMetadataCache>,
@@ -101,9 +106,9 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
     for (at, (field, in_files)) in logical.fields().iter().zip(physical.fields()).enumerate() {
         let data_type = table_type(&with_nullable_children(field.data_type()));
         columns.push(match delta.partition_columns.binary_search(&at) {
-            Ok(key) => add_constant(field.name(), data_type, &|file| {
-                delta.files[file].partition_values.get(key)?.clone().filter(|text| !text.is_empty())
-            }),
+            Ok(key) => {
+                add_constant(field.name(), data_type, &|file| delta.files[file].partition_values.get(key)?.clone())
+            }
             Err(_) => {
                 stored.push(Arc::clone(in_files));
                 let field = Arc::new(Field::new(field.name(), data_type, field.is_nullable()));
@@ -126,11 +131,18 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
     let statistics = LogStatistics::new(&schema, &sources, &stored, &constants, &delta.files);
     let splits: Vec<_> = table.snapshots.iter().enumerate().map(whole_file).collect();
     let of_table = statistics.of_files(&(0..splits.len()).collect::<Vec<_>>());
+    let fallback = |(column, text): &(usize, String)| match sources.get(*column) {
+        Some(ColumnSource::Stored(at)) => Some((*at, text.clone())),
+        _ => None,
+    };
+    let fallbacks = delta.files.iter().map(|file| file.fallbacks.iter().filter_map(fallback).collect()).collect();
+    let computed = ComputedColumns::default().with_uuids(uuids::in_arrow(&logical).into_iter());
     let open = OpenDelta {
         sources,
         stored,
         is_mapped: delta.physical_schema.is_some(),
         constants,
+        fallbacks,
         deleted_rows: delta.files.iter().map(|file| file.deleted_rows.clone()).collect(),
         statistics,
         footers: Arc::clone(footers),
@@ -141,7 +153,7 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
         scan_format: ScanFormat::Delta(Box::new(open)),
         snapshots: table.snapshots.clone(),
         splits,
-        guesses: Guesses::default(),
+        guesses: Guesses { computed, ..Guesses::default() },
         paths: PathColumns::default(),
     })
 }
@@ -170,13 +182,14 @@ impl OpenDelta {
         let values = |file: &usize| self.constants.text(*file).to_vec();
         let sources: Vec<_> = projection.iter().map(|at| self.sources[*at]).collect();
 
-        if self.is_mapped
-            || sources.contains(&ColumnSource::RowPosition)
+        if sources.contains(&ColumnSource::RowPosition)
             || kept.iter().any(|file| !self.deleted_rows[*file].is_empty())
+            || self.is_mapped && !self.is_read_by_name(&schema, &sources, &snapshots, store).await.map_err(external)?
         {
             let file = |(file, snapshot): (&usize, &FileSnapshot)| DeltaScanFile {
                 key: snapshot.key.clone(),
                 constants: values(file),
+                fallbacks: self.fallbacks[*file].clone(),
                 deleted_rows: self.deleted_rows[*file].clone(),
             };
             // The number of files is bounded far below u32.
@@ -209,6 +222,39 @@ impl OpenDelta {
             paths: PathColumns::new(self.constants.fields.clone(), kept.iter().map(values).collect()),
         };
         MeshTable::new(plain, Arc::clone(store), target, true).parquet(&partitions, session, Some(&projection), limit)
+    }
+
+    /// Whether each file has all wanted columns under the table's names, so that field ids make no difference.
+    ///
+    /// A plain Parquet scan is worth the footers: it skips row groups and pages, and uses the column cache.
+    async fn is_read_by_name(
+        &self,
+        wanted: &Schema,
+        sources: &[ColumnSource],
+        files: &[FileSnapshot],
+        store: &Arc<SnapshotStore>,
+    ) -> Result<bool> {
+        let mut columns = Vec::new();
+        for (source, field) in sources.iter().zip(wanted.fields()) {
+            let ColumnSource::Stored(at) = source else { continue };
+            let stored = self.stored.field(*at);
+            if stored.name() != field.name() || stored.data_type().is_nested() {
+                return Ok(false);
+            }
+            columns.push(stored);
+        }
+        if columns.is_empty() || files.len() > FOOTERS_MAX {
+            return Ok(false);
+        }
+        let reads: Vec<_> = files.iter().map(|file| footer(file, store, &self.footers)).collect();
+        let footers: Vec<_> = stream::iter(reads).buffered(FOOTERS_AT_ONCE).try_collect().await?;
+        Ok(footers.iter().all(|footer| {
+            let Ok(in_file) = file_schema(footer.file_metadata().schema_descr()) else { return false };
+            let has = |stored: &&Field| {
+                find_field(in_file.fields(), stored).is_some_and(|at| in_file.index_of(stored.name()).ok() == Some(at))
+            };
+            columns.iter().all(has)
+        }))
     }
 
     /// Divides the files that are larger than a partition.

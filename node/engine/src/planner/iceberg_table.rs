@@ -1,0 +1,97 @@
+//! Turns a snapshot of an Iceberg table into a table snapshot, in the terms of a Delta table.
+
+use shoal_arrow::error::planning_error;
+use shoal_arrow::schema_codec::encode_schema;
+use shoal_iceberg::{AsOf, DataFile, IcebergTable, Scan, ScanOptions, is_metadata_file};
+use shoal_sql::TableVersion;
+use shoal_tables::delta_scan::MAPPED_NAMES_KEY;
+use shoal_tables::snapshot::FileSnapshot;
+use shoal_tables::table::{DeltaFile, DeltaTable, TABLE_FILES_MAX, TableSnapshot};
+use shoal_types::{Error, Result, shown_url};
+
+use super::delta_table::DELETED_RUNS_MAX;
+use crate::catalog::Catalog;
+use crate::front_end::{IcebergOptions, TableRequest};
+
+const SCAN_OPTIONS: ScanOptions =
+    ScanOptions { files_max: TABLE_FILES_MAX, deleted_runs_max: DELETED_RUNS_MAX, mapped_names_key: MAPPED_NAMES_KEY };
+
+impl Catalog<'_> {
+    /// Returns the Iceberg table that a request names, in the snapshot that it asks for, and keeps its files.
+    pub(super) async fn iceberg_table(&self, request: &TableRequest) -> Result<Option<TableSnapshot>> {
+        let (table, version) = match (&request.iceberg, self.folder_of(request), self.store()) {
+            (Some(options), ..) => (Some(self.require_iceberg(request, options).await?), options.version),
+            (None, Some(folder), Ok(store)) => (IcebergTable::in_folder(store, &folder).await?, request.version),
+            (None, ..) => (None, request.version),
+        };
+        if table.is_none() && version.is_some() {
+            let name = shown_url(&request.reference.patterns.concat());
+            return Err(Error::not_found(
+                format!("there is no Delta table {name}, and no Iceberg table"),
+                "only a table has versions, not a view or plain files; see SHOW TABLES",
+            ));
+        }
+        let Some(table) = table else { return Ok(None) };
+        let as_of = match version {
+            None => AsOf::Current,
+            // A negative id can be written as the unsigned number of the same bits.
+            Some(TableVersion::Number(id)) => AsOf::SnapshotId(id as i64),
+            Some(TableVersion::Time(ms)) => AsOf::TimestampMs(ms),
+        };
+        let scan = self.planner.iceberg_scans.scan(&table, as_of, SCAN_OPTIONS).await?;
+        let files: Vec<_> = table.locate(&scan).await?.into_iter().map(|stored| stored.file).collect();
+        self.planning.retain(files.clone()).await?;
+        Ok(Some(TableSnapshot {
+            reference: request.reference.clone(),
+            snapshots: files.into_iter().map(FileSnapshot::new).collect::<Result<_>>()?,
+            corrections: Vec::new(),
+            delta: Some(as_delta_table(&scan)?),
+        }))
+    }
+
+    /// Opens the table in a call of `iceberg_scan`.
+    async fn require_iceberg(&self, request: &TableRequest, options: &IcebergOptions) -> Result<IcebergTable> {
+        let (name, store) = (request.reference.patterns.concat(), self.store()?);
+        if let Some(catalog) = &options.catalog {
+            let Some(remote) = &self.planner.remote else {
+                return Err(Error::invalid("this peer cannot reach a catalogue", "name the table's folder instead"));
+            };
+            return catalog.load(remote.as_ref(), store, &name).await;
+        }
+        let name = self.folder_of(request).unwrap_or(name);
+        let table = match is_metadata_file(&name) {
+            true => IcebergTable::in_file(store, &name).await?,
+            false => IcebergTable::in_folder(store, &name).await?,
+        };
+        table.ok_or_else(|| {
+            Error::not_found(
+                format!("there is no Iceberg table '{}'", shown_url(&name)),
+                "name the folder that has metadata/ (on a web server, with version-hint.text) or a ….metadata.json; \
+                 or give catalog => 'https://…'",
+            )
+        })
+    }
+}
+
+/// A partition column is one whose value is fixed in every file. Since a table's partitioning can change, another
+/// column may be fixed in only some.
+fn as_delta_table(scan: &Scan) -> Result<DeltaTable> {
+    let value = |file: &DataFile, column: usize| {
+        file.identity_values.iter().find(|(its, _)| *its == column).map(|(_, value)| value.clone())
+    };
+    let is_fixed =
+        |column: &usize| !scan.files.is_empty() && scan.files.iter().all(|file| value(file, *column).is_some());
+    let partition_columns: Vec<usize> = (0..scan.schema.fields().len()).filter(is_fixed).collect();
+    let describe = |file: &DataFile| {
+        let others = file.identity_values.iter().filter(|(column, _)| !partition_columns.contains(column));
+        DeltaFile {
+            partition_values: partition_columns.iter().map(|column| value(file, *column).flatten()).collect(),
+            fallbacks: others.filter_map(|(column, value)| Some((*column, value.clone()?))).collect(),
+            statistics: Some(file.statistics.clone()),
+            deleted_rows: file.deleted_rows.clone(),
+        }
+    };
+    let files = scan.files.iter().map(describe).collect();
+    let schema = encode_schema(&scan.schema).map_err(planning_error)?;
+    Ok(DeltaTable { physical_schema: Some(schema.clone()), schema, partition_columns, files, with_row_ids: false })
+}
