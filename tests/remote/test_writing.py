@@ -1,0 +1,181 @@
+"""Delta tables and plain files are written to stores. `deltalake` and pyarrow are the other side."""
+
+from __future__ import annotations
+
+import io
+from concurrent.futures import ThreadPoolExecutor
+
+import deltalake
+import pyarrow
+import pyarrow.csv
+import pyarrow.parquet
+import pytest
+from command import Peer, Rows, Shoal, rows_of
+from faulty_proxy import (
+    Fault,
+    FaultyProxy,
+    Forward,
+    Request,
+    Response,
+    fail_afterwards,
+    lose_answer,
+    lose_request,
+    refuse,
+)
+from servers import Minio, Store
+from trips import TOTALS, encode, totals, trips
+
+
+def options(s3: Minio) -> dict[str, str]:
+    return s3.environment() | {"AWS_ALLOW_HTTP": "true"}
+
+
+def read_by_deltalake(s3: Minio, url: str, query: str) -> Rows:
+    table = deltalake.DeltaTable(url, storage_options=options(s3))
+    return rows_of(pyarrow.table(deltalake.QueryBuilder().register("t", table).execute(query).read_all()))
+
+
+def is_commit(request: Request) -> bool:
+    return request.method == "PUT" and "/_delta_log/" in request.path and request.path.endswith(".json")
+
+
+@pytest.fixture(params=["mesh", pytest.param("shoal", marks=pytest.mark.slow)])
+def writer(request: pytest.FixtureRequest) -> Shoal:
+    found: Shoal = request.getfixturevalue(request.param)
+    return found
+
+
+def test_shoal_and_deltalake_take_turns_at_a_table(writer: Shoal, s3: Minio, folder: str) -> None:
+    url, source = f"{s3.url(folder)}/t", f"{s3.url(folder)}/source.parquet"
+    s3.put(f"{folder}/source.parquet", encode(trips(0, 100), "parquet"))
+    writer.sql(f"CREATE TABLE '{url}' PARTITIONED BY (city) AS FROM '{source}'")
+    everything = "SELECT id, city, fare FROM t ORDER BY id"
+    assert read_by_deltalake(s3, url, everything) == rows_of(trips(0, 100))
+
+    deltalake.write_deltalake(url, trips(100, 200), mode="append", storage_options=options(s3))
+    deltalake.DeltaTable(url, storage_options=options(s3)).create_checkpoint()
+    assert writer.rows(TOTALS.format(url)) == totals(trips(0, 200))
+
+    writer.sql(f"DELETE FROM '{url}' WHERE id >= 150; UPDATE '{url}' SET fare = 0 WHERE id < 10")
+    expected = [(it, city, fare if it >= 10 else 0) for it, city, fare in rows_of(trips(0, 150))]
+    assert read_by_deltalake(s3, url, everything) == expected
+    assert writer.rows(f"{TOTALS.format(url)} VERSION AS OF 0") == totals(trips(0, 100))
+
+
+@pytest.mark.slow
+def test_a_table_of_deltalake_with_odd_partitions_is_merged_and_maintained(mesh: Shoal, s3: Minio, folder: str) -> None:
+    url, keys = s3.url(folder), ["a b", "a/b", "a%20b", "a=b:c", "東京", None]
+    table = pyarrow.table({"n": range(len(keys)), "key": keys})
+    for _ in range(2):
+        deltalake.write_deltalake(url, table, mode="append", partition_by=["key"], storage_options=options(s3))
+    assert mesh.rows(f"SELECT DISTINCT n, key FROM '{url}' ORDER BY n") == rows_of(table)
+
+    mesh.sql(f"MERGE INTO '{url}' t USING (SELECT 1 AS n) s ON t.n = s.n WHEN MATCHED THEN DELETE")
+    mesh.sql(f"OPTIMIZE '{url}'; VACUUM '{url}' RETAIN 0 HOURS")
+    expected = [(n, key, 2) for n, key in rows_of(table) if n != 1]
+    assert read_by_deltalake(s3, url, "SELECT n, key, count(*) FROM t GROUP BY n, key ORDER BY n") == expected
+    assert len([key for key in s3.keys(f"{folder}/") if "_delta_log" not in key]) == len(expected)
+
+    s3.put(f"{folder}-neighbour/a.csv", b"n\n1\n")
+    mesh.sql(f"DROP TABLE '{url}'")
+    assert s3.keys(folder) == [f"{folder}-neighbour/a.csv"]
+
+
+@pytest.mark.slow
+def test_concurrent_writers_lose_no_row(shoal: Shoal, three_peers: list[Peer], s3: Minio, folder: str) -> None:
+    url = s3.url(folder)
+    shoal.sql(f"CREATE TABLE '{url}' (writer BIGINT, turn BIGINT)")
+    writers = [shoal, *(it.shoal for it in three_peers), None]
+
+    def write(number: int) -> None:
+        for turn in range(3):
+            if by := writers[number]:
+                by.sql(f"INSERT INTO '{url}' VALUES ({number}, {turn})")
+            else:
+                row = pyarrow.table({"writer": [number], "turn": [turn]})
+                deltalake.write_deltalake(url, row, mode="append", storage_options=options(s3))
+
+    with ThreadPoolExecutor(len(writers)) as pool:
+        list(pool.map(write, range(len(writers))))
+    expected = [(number, turn) for number in range(len(writers)) for turn in range(3)]
+    assert read_by_deltalake(s3, url, "SELECT * FROM t ORDER BY writer, turn") == expected
+    assert shoal.rows(f"FROM '{url}' ORDER BY writer, turn") == expected
+
+
+def test_a_commit_whose_answer_is_lost_is_made_once(mesh: Shoal, s3: Minio, proxy: FaultyProxy, folder: str) -> None:
+    url = s3.url(folder)
+    faults: list[Fault] = [lose_answer, fail_afterwards, lose_request]
+    for number, fault in enumerate(faults):
+        rule = proxy.inject(fault, is_commit, times=1)
+        mesh.sql(f"INSERT INTO '{url}' VALUES ({number})" if number else f"CREATE TABLE '{url}' AS SELECT 0 AS n")
+        assert rule.applied
+    assert read_by_deltalake(s3, url, "SELECT n FROM t ORDER BY n") == [(0,), (1,), (2,)]
+    assert {request.headers.get("if-none-match") for request in proxy.requests if is_commit(request)} == {"*"}
+
+
+@pytest.mark.slow
+def test_a_writer_that_is_overtaken_commits_next_or_names_the_conflict(
+    mesh: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    url = s3.url(folder)
+    deltalake.write_deltalake(url, pyarrow.table({"n": [1, 2]}), storage_options=options(s3))
+
+    def append_first(request: Request, forward: Forward) -> None:
+        deltalake.write_deltalake(url, pyarrow.table({"n": [3]}), mode="append", storage_options=options(s3))
+        lose_answer(request, forward)
+
+    def delete_first(request: Request, forward: Forward) -> Response:
+        deltalake.DeltaTable(url, storage_options=options(s3)).delete("n = 1")
+        return forward(request)
+
+    proxy.inject(append_first, is_commit, times=1)
+    mesh.sql(f"INSERT INTO '{url}' VALUES (4)")
+    proxy.inject(delete_first, is_commit, times=1)
+    assert "conflict" in mesh.error(f"UPDATE '{url}' SET n = n * 10").lower()
+    assert read_by_deltalake(s3, url, "SELECT n FROM t ORDER BY n") == [(2,), (3,), (4,)]
+
+
+@pytest.mark.slow
+def test_a_write_that_is_refused_changes_nothing(mesh: Shoal, s3: Minio, proxy: FaultyProxy, folder: str) -> None:
+    url = s3.url(folder)
+    mesh.sql(f"CREATE TABLE '{url}' AS SELECT 1 AS n")
+    proxy.inject(refuse(403, "AccessDenied"), lambda it: it.method in ("PUT", "POST") and not is_commit(it))
+    assert "AccessDenied" in mesh.error(f"INSERT INTO '{url}' VALUES (2)")
+    assert "AccessDenied" in mesh.error(f"COPY (SELECT 1 AS n) TO '{url}-copy/a.csv'")
+    assert read_by_deltalake(s3, url, "SELECT n FROM t") == [(1,)]
+
+
+def test_copy_writes_files_and_partitions(writer: Shoal, s3: Minio, folder: str) -> None:
+    url, table = s3.url(folder), trips(0, 100)
+    s3.put(f"{folder}/source.parquet", encode(table, "parquet"))
+    source = f"(FROM '{url}/source.parquet' ORDER BY id)"
+    writer.sql(f"COPY {source} TO '{url}/a.csv'; COPY {source} TO '{url}/by/' (FORMAT parquet, PARTITION_BY (city))")
+    assert pyarrow.csv.read_csv(io.BytesIO(s3.get(f"{folder}/a.csv"))) == table
+    parts = [pyarrow.parquet.read_table(io.BytesIO(s3.get(key))) for key in s3.keys(f"{folder}/by/")]
+    assert len(parts) == 5 and sorted(it for part in parts for it in part["id"].to_pylist()) == list(range(100))
+    assert writer.rows(TOTALS.format(f"{url}/by/")) == totals(table)
+
+
+@pytest.mark.slow
+def test_copy_replaces_a_folder_only_when_told(writer: Shoal, s3: Minio, folder: str) -> None:
+    url = f"{s3.url(folder)}/"
+    s3.put(f"{folder}/old.csv", b"n\n1\n")
+    assert "OVERWRITE" in writer.error(f"COPY (SELECT 2 AS n) TO '{url}' (FORMAT csv)")
+    writer.sql(f"COPY (SELECT 2 AS n) TO '{url}' (FORMAT csv, OVERWRITE)")
+    assert writer.rows(f"FROM '{url}'") == [(2,)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["s3", "azure", "hadoop"])
+def test_each_store_takes_tables_and_large_files(
+    shoal: Shoal, request: pytest.FixtureRequest, folder: str, name: str
+) -> None:
+    store: Store = request.getfixturevalue(name)
+    user, url = shoal.given(**store.environment()), store.url(folder)
+    user.sql(f"CREATE TABLE '{url}/t' AS SELECT 1 AS n; INSERT INTO '{url}/t' VALUES (2), (3)")
+    user.sql(f"DELETE FROM '{url}/t' WHERE n = 2")
+    assert user.rows(f"FROM '{url}/t' ORDER BY n") == [(1,), (3,)]
+    assert b'"remove"' in store.get(f"{folder}/t/_delta_log/{2:020}.json")
+
+    user.sql(f"COPY (SELECT value AS n, repeat('x', 1000) AS text FROM range(20000) ORDER BY n) TO '{url}/a.csv'")
+    assert store.get(f"{folder}/a.csv") == b"n,text\n" + b"".join(b"%d,%s\n" % (n, b"x" * 1000) for n in range(20_000))
