@@ -1,0 +1,59 @@
+//! What all requests of one [`Remote`](crate::Remote) share.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use shoal_ports::CredentialSource;
+use shoal_types::{Error, Result};
+
+use crate::RemoteConfig;
+use crate::backoff::Backoff;
+use crate::credentials::{self, CredentialFile, Settings};
+use crate::guard::Guard;
+use crate::http::Http;
+use crate::location::Location;
+
+pub(crate) struct Context {
+    pub(crate) config: RemoteConfig,
+    pub(crate) guard: Guard,
+    pub(crate) http: Arc<Http>,
+    /// The mesh's named credentials.
+    source: Mutex<Option<Arc<dyn CredentialSource>>>,
+}
+
+impl Context {
+    pub(crate) fn new(config: RemoteConfig) -> Result<Self> {
+        let (guard, http) = (Guard::new(&config.allowed)?, Arc::new(Http::new(&config)));
+        Ok(Self { config, guard, http, source: Mutex::default() })
+    }
+
+    pub(crate) fn use_credentials(&self, source: Option<Arc<dyn CredentialSource>>) {
+        *self.source.lock().unwrap_or_else(PoisonError::into_inner) = source;
+    }
+
+    pub(crate) fn backoff(&self) -> Backoff {
+        Backoff::new(self.config.retry_pause)
+    }
+
+    /// The settings for a location: those of a named credential, or else the environment's.
+    ///
+    /// Files are read each time, so that a token that a tool has renewed is used at once.
+    pub(crate) async fn settings(&self, location: &Location) -> Result<Settings> {
+        let environment = &self.config.environment;
+        let mut named = CredentialFile::locate(environment).map_or(Ok(Vec::new()), |file| file.all())?;
+        let source = self.source.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some(source) = source {
+            named.extend(source.credentials().await?);
+        }
+        let Some(credential) = credentials::choose(&named, location) else {
+            return credentials::of_environment(location, environment);
+        };
+        let settings = Settings::of_credential(credential)?;
+        // Any user of the mesh can add a credential, so its endpoint needs the owner's consent too.
+        if let Some(endpoint) = settings.get("endpoint") {
+            self.guard.locate(endpoint).map_err(|error| {
+                Error::invalid(format!("the endpoint of the credential '{}': {error}", credential.name), error.hint())
+            })?;
+        }
+        Ok(settings)
+    }
+}

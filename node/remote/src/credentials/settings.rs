@@ -1,0 +1,179 @@
+//! The keys, region and endpoint with which a store is reached, and where they came from.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use shoal_types::{Credential, Error, Result};
+use url::Url;
+
+use super::azure;
+use crate::location::Service;
+
+/// The settings that prove who asks.
+const KEYS: [&str; 10] = [
+    "secret_access_key",
+    "web_identity_token_file",
+    "account_key",
+    "sas_token",
+    "client_secret",
+    "federated_token_file",
+    "service_account_key",
+    "application_credentials",
+    "token",
+    "user",
+];
+
+/// The settings that an error may quote.
+const PUBLIC: [&str; 5] = ["region", "endpoint", "account", "url_style", "anonymous"];
+
+/// Each setting that is useless without another.
+const NEEDS: [(&str, &str); 6] = [
+    ("access_key_id", "secret_access_key"),
+    ("secret_access_key", "access_key_id"),
+    ("session_token", "access_key_id"),
+    ("client_secret", "client_id"),
+    ("client_secret", "tenant_id"),
+    ("password", "user"),
+];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Origin {
+    Named(String),
+    #[default]
+    Environment,
+    AwsProfile(String),
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Named(name) => write!(f, "the credential '{name}'"),
+            Self::Environment => f.write_str("the environment"),
+            Self::AwsProfile(name) => write!(f, "the AWS profile '{name}'"),
+        }
+    }
+}
+
+/// It has no `Debug`, because it holds secrets.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Settings {
+    pub(crate) origin: Origin,
+    values: BTreeMap<String, String>,
+}
+
+impl Settings {
+    /// A named credential stands alone: the peer's own keys never go to its endpoint.
+    pub(crate) fn of_credential(credential: &Credential) -> Result<Self> {
+        let mut settings = Self { origin: Origin::Named(credential.name.clone()), ..Self::default() };
+        for (key, value) in &credential.settings {
+            settings.fill(key, Some(value.reveal()));
+        }
+        if let Some(text) = settings.values.remove("connection_string") {
+            azure::read_connection_string(&text, &mut settings)?;
+        }
+        settings.checked()
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        self.values.get(key).map(String::as_str)
+    }
+
+    /// Sets a key unless it has a value.
+    pub(crate) fn fill(&mut self, key: &str, value: Option<&str>) {
+        if let Some(value) = value.map(str::trim).filter(|value| !value.is_empty()) {
+            self.values.entry(key.into()).or_insert_with(|| value.into());
+        }
+    }
+
+    pub(crate) fn has_keys(&self) -> bool {
+        self.get("anonymous") != Some("true") && KEYS.iter().any(|key| self.values.contains_key(*key))
+    }
+
+    /// Checks the values, which go into headers and host names, and completes the endpoint.
+    pub(crate) fn checked(mut self) -> Result<Self> {
+        let origin = self.origin.clone();
+        let invalid = |what: String| Error::invalid(format!("{origin} {what}"), "see: shoal credentials add --help");
+        if let Some((has, lacks)) =
+            NEEDS.iter().find(|(has, lacks)| self.get(has).is_some() && self.get(lacks).is_none())
+        {
+            return Err(invalid(format!("has '{has}' and no '{lacks}'")));
+        }
+        for (key, value) in &mut self.values {
+            let (is_valid, wanted) = match key.as_str() {
+                "region" | "account" | "tenant_id" => (
+                    value
+                        .chars()
+                        .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c) || c == '.' && key == "tenant_id"),
+                    "letters, digits and '-'",
+                ),
+                "anonymous" => (matches!(value.as_str(), "true" | "false"), "true or false"),
+                "url_style" => (matches!(value.as_str(), "path" | "virtual"), "path or virtual"),
+                "endpoint" => (complete_endpoint(value), "a URL such as https://HOST:PORT, without a user or a query"),
+                "service_account_key" => {
+                    (super::google::is_service_account(value), "the JSON of a service account's key")
+                }
+                "access_key_id" | "session_token" | "token" | "sas_token" => {
+                    (value.chars().all(|c| c.is_ascii_graphic()), "ASCII without spaces")
+                }
+                "account_key" => (data_encoding::BASE64.decode(value.as_bytes()).is_ok(), "in Base64"),
+                _ => (!value.contains(char::is_control), "one line"),
+            };
+            if !is_valid {
+                return Err(invalid(format!("has a '{key}' that is not {wanted}")));
+            }
+        }
+        Ok(self)
+    }
+
+    /// A text from a server or a library, without these secrets and without query strings.
+    pub(crate) fn scrub(&self, text: &str) -> String {
+        let secrets = self.values.iter().filter(|(key, value)| !PUBLIC.contains(&key.as_str()) && value.len() >= 4);
+        let text = secrets.fold(text.to_owned(), |text, (_, secret)| text.replace(secret.as_str(), "…"));
+        let words = text.split_whitespace().map(|word| match word.split_once('?') {
+            Some((before, query)) if query.contains('=') => before,
+            _ => word,
+        });
+        words.collect::<Vec<_>>().join(" ").chars().filter(|c| !c.is_control()).take(300).collect()
+    }
+
+    /// What to do when a server refuses these settings.
+    pub(crate) fn remedy(&self, service: Service) -> String {
+        let variables = match service {
+            Service::S3 => "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
+            Service::Azure => "AZURE_STORAGE_CONNECTION_STRING",
+            Service::Google => "GOOGLE_APPLICATION_CREDENTIALS",
+            Service::Hdfs => return "check the file's permissions, and HADOOP_USER_NAME where the peer starts".into(),
+            Service::Web if self.has_keys() => return format!("check that {} is valid and may do this", self.origin),
+            Service::Web => {
+                return "renew a signed URL, or store a token or password with: shoal credentials add".into();
+            }
+        };
+        match &self.origin {
+            Origin::Named(name) => format!(
+                "check that the credential '{name}' is valid and may do this; \
+                 change it with: shoal credentials add {name} … --replace"
+            ),
+            origin if self.has_keys() => format!(
+                "check that the keys from {origin} are valid and may do this; give others with: shoal credentials add"
+            ),
+            Origin::AwsProfile(name) => format!(
+                "the AWS profile '{name}' gets its keys by SSO, a role or a program, which Shoal does not run; \
+                 export them with: eval \"$(aws configure export-credentials --format env)\""
+            ),
+            Origin::Environment => format!(
+                "store keys with: shoal credentials add; or set {variables} where the peer starts; \
+                 or use the machine's role: SHOAL_INSTANCE_ROLE=1"
+            ),
+        }
+    }
+}
+
+/// Gives an endpoint a scheme and no last slash. Returns whether it is valid.
+fn complete_endpoint(endpoint: &mut String) -> bool {
+    let whole = if endpoint.contains("://") { endpoint.clone() } else { format!("https://{endpoint}") };
+    let Ok(url) = Url::parse(&whole) else { return false };
+    *endpoint = url.as_str().trim_end_matches('/').into();
+    matches!(url.scheme(), "http" | "https")
+        && url.username().is_empty()
+        && url.password().or(url.query()).or(url.fragment()).is_none()
+}

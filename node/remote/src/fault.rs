@@ -1,0 +1,156 @@
+//! Why a request failed, and the error that a user gets for it.
+
+use std::error::Error as StdError;
+use std::fmt;
+
+use reqwest::StatusCode;
+use reqwest::header::HeaderMap;
+use shoal_types::{Error, RemoteFile, shown_url};
+
+use crate::credentials::{Origin, Settings};
+use crate::location::{Location, Service};
+
+/// A failure whose texts may still hold secrets. [`Fault::explain`] removes them.
+#[derive(Debug, Clone)]
+pub(crate) enum Fault {
+    Refused(Refusal),
+    /// No whole answer came.
+    Unreachable(String),
+    Missing,
+    Exists,
+    Changed,
+    Other(String),
+    /// An error that is ready for the user.
+    Explained(Error),
+}
+
+/// A server's answer that is no success.
+#[derive(Debug, Clone)]
+pub(crate) struct Refusal {
+    pub(crate) status: StatusCode,
+    /// The store's own name for it, such as `NoSuchBucket`; may be empty.
+    pub(crate) code: String,
+    pub(crate) message: String,
+    /// The bucket's region, if the server tells it.
+    pub(crate) region: Option<String>,
+}
+
+impl Refusal {
+    pub(crate) fn new(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Self {
+        let body = String::from_utf8_lossy(body);
+        let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
+        let code = element(&body, "Code").or(header("x-ms-error-code")).or(header("x-minio-error-code"));
+        let message = element(&body, "Message").and_then(|message| message.lines().next());
+        let region = header("x-amz-bucket-region").or(element(&body, "Region"));
+        let is_region =
+            |region: &&str| !region.is_empty() && region.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        Self {
+            status,
+            code: code.unwrap_or_default().into(),
+            message: message.unwrap_or_default().into(),
+            region: region.filter(is_region).map(str::to_owned),
+        }
+    }
+
+    /// Whether the same request may succeed later.
+    pub(crate) fn is_transient(&self) -> bool {
+        matches!(self.status.as_u16(), 408 | 429 | 500 | 502..=504)
+            || matches!(self.code.as_str(), "RequestTimeout" | "ConditionalRequestConflict" | "SlowDown")
+    }
+
+    pub(crate) fn lacks_bucket(&self) -> bool {
+        matches!(self.code.as_str(), "NoSuchBucket" | "ContainerNotFound")
+    }
+}
+
+/// The text of the first XML element of this name.
+pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    xml.split_once(&format!("<{name}>"))?.1.split_once('<').map(|(text, _)| text)
+}
+
+impl Fault {
+    /// The fault that an error of a library wraps, or else the words of its innermost cause.
+    pub(crate) fn within(error: &(dyn StdError + 'static)) -> Result<Self, String> {
+        let causes = || std::iter::successors(Some(error), |&error| error.source());
+        let fault = causes().find_map(|cause| cause.downcast_ref::<Self>()).cloned();
+        fault.ok_or_else(|| causes().last().unwrap_or(error).to_string())
+    }
+
+    /// The error for a user who wanted to `verb` a location.
+    pub(crate) fn explain(self, verb: &str, location: &Location, settings: &Settings) -> Error {
+        let what = |why: &str| format!("cannot {verb} '{}': {why}", shown_url(&location.url));
+        match self {
+            Self::Explained(error) => error,
+            Self::Changed => RemoteFile::unversioned(location.url.as_str(), 0).changed(),
+            Self::Missing => Error::not_found(what("it does not exist"), "check the URL"),
+            Self::Exists => Error::invalid(what("something else has its name"), ""),
+            Self::Other(why) if why.contains("AccessControlException") => {
+                Error::invalid(what(&settings.scrub(&why)), settings.remedy(location.service))
+            }
+            Self::Other(why) => Error::invalid(what(&settings.scrub(&why)), ""),
+            Self::Unreachable(why) => Error::invalid(
+                what(&settings.scrub(&why)),
+                "check the address, and that the server is up and can be reached from every peer",
+            ),
+            Self::Refused(refusal) if refusal.lacks_bucket() => Error::not_found(
+                what(&format!("there is no bucket '{}'", location.bucket)),
+                "check its name and the endpoint; Shoal creates no buckets in other stores",
+            ),
+            Self::Refused(refusal) => {
+                let answer = settings.scrub(&refusal.to_string());
+                let is_about_keys = matches!(refusal.status.as_u16(), 401 | 403)
+                    || ["Token", "Auth"].iter().any(|word| refusal.code.contains(word));
+                let is_anonymous = !settings.has_keys() && !matches!(settings.origin, Origin::Named(_));
+                if refusal.is_transient() {
+                    let hint = "the server is overloaded or failing; try again later";
+                    Error::invalid(what(&format!("{answer}, also after retries")), hint)
+                } else if !is_about_keys {
+                    Error::invalid(what(&answer), "")
+                } else if is_anonymous && location.service != Service::Web {
+                    let why = format!("no credentials were found, and {answer}");
+                    Error::invalid(what(&why), settings.remedy(location.service))
+                } else {
+                    Error::invalid(what(&answer), settings.remedy(location.service))
+                }
+            }
+        }
+    }
+}
+
+impl From<Error> for Fault {
+    fn from(error: Error) -> Self {
+        Self::Explained(error)
+    }
+}
+
+impl From<object_store::Error> for Fault {
+    fn from(error: object_store::Error) -> Self {
+        match (Self::within(&error), error) {
+            (Ok(fault), _) => fault,
+            (_, object_store::Error::NotFound { .. }) => Self::Missing,
+            (_, object_store::Error::AlreadyExists { .. }) => Self::Exists,
+            (_, object_store::Error::Precondition { .. }) => Self::Changed,
+            (Err(why), _) => Self::Other(why),
+        }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the server answers {}", self.status)?;
+        match (self.code.as_str(), self.message.as_str()) {
+            ("", _) => Ok(()),
+            (code, "") => write!(f, " ({code})"),
+            (code, message) => write!(f, " ({code}: {})", message.trim_end_matches('.')),
+        }
+    }
+}
+
+/// Libraries may log this, so it says nothing that a server sent.
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a request to a remote store failed")
+    }
+}
+
+impl StdError for Fault {}

@@ -1,0 +1,186 @@
+//! Sends HTTP requests: only to permitted addresses, counted, and again if they fail.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt;
+use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService};
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::header::RETRY_AFTER;
+use reqwest::{Client, redirect};
+use shoal_types::RemoteStats;
+use tokio::net::lookup_host;
+use url::Url;
+
+use crate::RemoteConfig;
+use crate::backoff::Backoff;
+use crate::fault::{Fault, Refusal};
+use crate::guard::{check_addresses, check_host, permitted_addresses};
+
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The attempts at a server that takes no connection. Mostly its address is wrong, and a user waits.
+const CONNECT_ATTEMPTS_MAX: u32 = 4;
+
+/// A server that is silent for this long is asked again.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// The slowest upload that is waited for, in bytes a second.
+const UPLOAD_RATE_MIN: u64 = 32 << 10;
+
+/// The longest answer that is read into memory: a page of a listing, or that of a service.
+const BUFFERED_BYTES_MAX: usize = 256 << 20;
+
+/// How the body of a successful answer is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reading {
+    /// By the caller, who resumes it if it breaks.
+    Streamed,
+    /// Here, so that the request is repeated if it breaks.
+    Buffered,
+}
+
+#[derive(Debug)]
+pub(crate) struct Http {
+    /// Clients are built at first use, because they load the system's certificates.
+    downloads: OnceLock<Result<Client, Fault>>,
+    uploads: OnceLock<Result<Client, Fault>>,
+    has_proxy: bool,
+    retry_pause: Duration,
+    pub(crate) requests: AtomicU64,
+    pub(crate) read_bytes: AtomicU64,
+    pub(crate) written_bytes: AtomicU64,
+}
+
+impl Http {
+    pub(crate) fn new(config: &RemoteConfig) -> Self {
+        let proxies = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
+        Self {
+            downloads: OnceLock::new(),
+            uploads: OnceLock::new(),
+            has_proxy: config.environment.get(&proxies).is_some(),
+            retry_pause: config.retry_pause,
+            requests: AtomicU64::new(0),
+            read_bytes: AtomicU64::new(0),
+            written_bytes: AtomicU64::new(0),
+        }
+    }
+
+    pub(crate) fn stats(&self) -> RemoteStats {
+        RemoteStats {
+            requests: self.requests.load(Ordering::Relaxed),
+            read_bytes: self.read_bytes.load(Ordering::Relaxed),
+            written_bytes: self.written_bytes.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Returns the first answer that is not a transient failure. It follows no redirect.
+    pub(crate) async fn send(&self, request: HttpRequest, reading: Reading) -> Result<HttpResponse, Fault> {
+        let url = Url::parse(&request.uri().to_string()).map_err(|error| Fault::Other(error.to_string()))?;
+        let host = url.host_str().unwrap_or_default();
+        check_host(host)?;
+        // A proxy resolves the name itself, so the client's resolver never sees it.
+        if self.has_proxy
+            && let Ok(answer) = lookup_host((host, 0)).await
+        {
+            check_addresses(host, answer)?;
+        }
+        let client = match request.body().content_length() {
+            0 => self.downloads.get_or_init(|| client(SILENCE_MAX)),
+            // The read timeout also runs while a body is sent, so `attempt` limits that by its length.
+            _ => self.uploads.get_or_init(|| client(SILENCE_MAX * 120)),
+        };
+        let client = client.clone()?;
+        let mut backoff = Backoff::new(self.retry_pause);
+        loop {
+            let (fault, asked) = match self.attempt(&client, request.clone(), reading).await {
+                Ok(Attempt::Answered(response)) => return Ok(*response),
+                Ok(Attempt::Transient(refusal, asked)) => (Fault::Refused(refusal), asked),
+                Err(error) => {
+                    let why = match Fault::within(&error) {
+                        Ok(fault) => return Err(fault),
+                        Err(why) => why,
+                    };
+                    let fault = Fault::Unreachable(format!("no answer from {}: {why}", url.authority()));
+                    if error.kind() == HttpErrorKind::Connect && backoff.failures() + 1 >= CONNECT_ATTEMPTS_MAX {
+                        return Err(fault);
+                    }
+                    (fault, Duration::ZERO)
+                }
+            };
+            if !backoff.pause(asked).await {
+                return Err(fault);
+            }
+            tracing::debug!(host, failures = backoff.failures(), "repeats a request to a remote store");
+        }
+    }
+
+    async fn attempt(&self, client: &Client, request: HttpRequest, reading: Reading) -> Result<Attempt, HttpError> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        let time_max = SILENCE_MAX + Duration::from_secs(request.body().content_length() as u64 / UPLOAD_RATE_MIN);
+        let answer = tokio::time::timeout(time_max, HttpService::call(client, request)).await;
+        let response = answer.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))??;
+        if response.status().is_success() && reading == Reading::Streamed {
+            return Ok(Attempt::Answered(Box::new(response)));
+        }
+        let (head, body) = response.into_parts();
+        let body = buffer(body).await?;
+        if !head.status.is_success() {
+            let refusal = Refusal::new(head.status, &head.headers, &body);
+            if refusal.is_transient() {
+                let seconds = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+                return Ok(Attempt::Transient(refusal, Duration::from_secs(seconds.unwrap_or(0))));
+            }
+        }
+        Ok(Attempt::Answered(Box::new(HttpResponse::from_parts(head, body.into()))))
+    }
+}
+
+enum Attempt {
+    Answered(Box<HttpResponse>),
+    /// With the pause that the server asks for.
+    Transient(Refusal, Duration),
+}
+
+async fn buffer(body: HttpResponseBody) -> Result<Bytes, HttpError> {
+    let (mut pieces, mut bytes) = (body.bytes_stream(), Vec::new());
+    while let Some(piece) = pieces.next().await {
+        bytes.extend_from_slice(&piece?);
+        if bytes.len() > BUFFERED_BYTES_MAX {
+            let fault = Fault::Other("the server's answer is longer than 256 MiB".into());
+            return Err(HttpError::new(HttpErrorKind::Decode, fault));
+        }
+    }
+    Ok(bytes.into())
+}
+
+fn client(read_timeout: Duration) -> Result<Client, Fault> {
+    let builder = || {
+        Client::builder()
+            .user_agent(concat!("shoal/", env!("CARGO_PKG_VERSION")))
+            .dns_resolver(Arc::new(GuardedResolver))
+            .redirect(redirect::Policy::none())
+            .connect_timeout(CONNECT_TIME_MAX)
+            .read_timeout(read_timeout)
+            // Several connections carry more than the streams of one.
+            .http1_only()
+    };
+    // A machine without certificates can still reach servers by plain HTTP.
+    let client = builder().build().or_else(|_| builder().tls_certs_only([]).build());
+    client.map_err(|error| Fault::Other(format!("cannot make an HTTP client: {error}")))
+}
+
+/// Resolves names for the client, so that the addresses that are checked are those that are dialled.
+struct GuardedResolver;
+
+impl Resolve for GuardedResolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        Box::pin(async move {
+            let answer = lookup_host((name.as_str(), 0)).await?;
+            let permitted = permitted_addresses(name.as_str(), answer).map_err(Fault::from)?;
+            Ok(Box::new(permitted.into_iter()) as Addrs)
+        })
+    }
+}
