@@ -4,6 +4,7 @@ mod append;
 mod bucket;
 mod cat;
 mod cp;
+mod credentials;
 mod dev;
 mod doctor;
 mod down;
@@ -29,6 +30,7 @@ mod zone;
 use clap::Subcommand;
 
 pub use self::append::CsvOptionsParser;
+pub use self::credentials::CredentialsArgs;
 pub use self::dev::DevArgs;
 pub use self::down::DownArgs;
 pub use self::job::JobArgs;

@@ -1,6 +1,7 @@
 //! The typed client of a gateway.
 
 mod attending;
+mod credentials;
 mod error;
 mod http;
 mod objects;

@@ -3,6 +3,7 @@
 mod buckets;
 mod chunks;
 mod copy;
+mod credentials;
 mod health;
 mod jobs;
 mod members;
@@ -24,11 +25,12 @@ use std::sync::Arc;
 
 use axum::extract::DefaultBodyLimit;
 use axum::middleware;
-use axum::routing::{get, post};
+use axum::routing::{get, post, put};
 use axum::{Extension, Router};
 use shoal_runtime::Peer;
 
 pub(crate) use copy::CopyRequest;
+pub(crate) use credentials::CredentialRequest;
 pub(crate) use recover::RecoverRequest;
 pub(crate) use scrub::ScrubRequest;
 pub(crate) use sql::SqlRequest;
@@ -56,6 +58,9 @@ const RECOVER_BYTES_MAX: usize = 256 << 10;
 /// The longest `/v1/copy` request, in bytes: two names, whatever is escaped in them.
 const COPY_BYTES_MAX: usize = 32 << 10;
 
+/// The longest credential, in bytes, whatever is escaped in it.
+const CREDENTIAL_BYTES_MAX: usize = 128 << 10;
+
 /// Everything that a gateway answers.
 pub(crate) fn router(peer: Peer) -> Router {
     let requests = Arc::<Requests>::default();
@@ -82,6 +87,11 @@ pub(crate) fn router(peer: Peer) -> Router {
         .route(
             "/v1/buckets/{name}",
             get(buckets::show).patch(buckets::change).layer(DefaultBodyLimit::max(BUCKET_BYTES_MAX)),
+        )
+        .route("/v1/credentials", get(credentials::list))
+        .route(
+            "/v1/credentials/{name}",
+            put(credentials::add).delete(credentials::remove).layer(DefaultBodyLimit::max(CREDENTIAL_BYTES_MAX)),
         )
         .route("/v1/copy", post(copy::copy).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers", post(transfers::transfer).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))

@@ -1,5 +1,6 @@
 //! Starts and stops the services of a peer, and hands requests to them.
 
+pub(crate) mod credentials;
 pub(crate) mod disk;
 pub(crate) mod peer;
 pub(crate) mod request_handler;

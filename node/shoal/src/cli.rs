@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
-use shoal_cli::commands::{DevArgs, DownArgs, JobArgs, MeshCommand, ObjectCommand, SecretArgs};
+use shoal_cli::commands::{CredentialsArgs, DevArgs, DownArgs, JobArgs, MeshCommand, ObjectCommand, SecretArgs};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 
@@ -61,6 +61,7 @@ pub(crate) enum Command {
     Sim(shoal_sim_cli::SimArgs),
     #[cfg(feature = "bench")]
     Generate(shoal_bench::generate::GenerateArgs),
+    Credentials(CredentialsArgs),
     Secret(SecretArgs),
     #[command(hide = true)]
     Serve(serve::ServeArgs),
@@ -118,6 +119,7 @@ impl Command {
             Self::Sim(args) => args.run().await,
             #[cfg(feature = "bench")]
             Self::Generate(args) => args.run().await,
+            Self::Credentials(args) => args.run().await,
             Self::Secret(args) => args.run().await,
             Self::Serve(args) => args.run().await,
             Self::Completions(args) => args.run(),

@@ -22,10 +22,10 @@ use shoal_objects::objects::unnamed::Unnamed;
 use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_ports::{Inbound, Ports};
 use shoal_types::{
-    BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Error, Etag, Format, JobId, JobSummary,
-    Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, ProgramOptions,
-    ProgramReport, Query, QuerySource, RecoveryStats, RegisterPlace, RemoteFile, Request, RequestId, Response, Result,
-    RoleChange, Secrets, Status, Transfer, TransferUpdate,
+    BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Credential, CredentialSummary, Error,
+    Etag, Format, JobId, JobSummary, Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo,
+    ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, RecoveryStats, RegisterPlace,
+    RemoteFile, Request, RequestId, Response, Result, RoleChange, Secrets, Status, Transfer, TransferUpdate,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -34,6 +34,7 @@ use crate::admin::doctor::Examination;
 use crate::admin::health::CheckupUpdate;
 use crate::jobs::Work;
 use crate::jobs::answer::Answer;
+use crate::node::credentials::MeshCredentials;
 use crate::node::supervisor::{Start, Stop, Supervisor};
 use crate::services::Services;
 
@@ -49,6 +50,7 @@ impl Peer {
     /// Starts a peer's actors over its ports. `inbound` is the transport's.
     pub async fn start(config: PeerConfig, ports: Ports, inbound: mpsc::Receiver<Inbound>) -> Result<Peer> {
         let services = Services::new(config, ports);
+        MeshCredentials::connect(&services);
         let (stop, stopped) = watch::channel(None);
         let start = Start { services: services.clone(), inbound, stopped: stop };
         let (supervisor, _) = Actor::spawn(None, Supervisor, start)
@@ -300,6 +302,24 @@ impl Peer {
     /// [`Error::Invalid`] for impossible settings; nothing is changed then.
     pub async fn change_bucket(&self, bucket: BucketName, change: BucketChange) -> Result<BucketSettings> {
         self.services.metadata.change_bucket(&bucket, change).await
+    }
+
+    /// The mesh's credentials for other stores, without their values.
+    pub async fn credentials(&self) -> Result<Vec<CredentialSummary>> {
+        Ok(self.services.read_credentials().await?.0.iter().map(Credential::summary).collect())
+    }
+
+    /// Adds a credential. Every peer uses it once this has returned, which takes a second.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if it is incomplete, or if its name is taken and it `replaces` none.
+    pub async fn add_credential(&self, credential: Credential, replaces: bool) -> Result<()> {
+        self.services.add_credential(credential, replaces).await
+    }
+
+    /// Removes a credential; [`Error::NotFound`] if there is none of this name.
+    pub async fn remove_credential(&self, name: &str) -> Result<()> {
+        self.services.remove_credential(name).await
     }
 
     /// Runs a query. This peer coordinates it.

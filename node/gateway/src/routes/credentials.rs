@@ -1,0 +1,55 @@
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use shoal_runtime::Peer;
+use shoal_types::{Credential, CredentialSummary, Error, SecretText};
+
+use crate::query::{Asked, Nothing};
+use crate::reply::Failure;
+
+/// The body of `PUT /v1/credentials/NAME`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CredentialRequest {
+    pub(crate) scope: String,
+    pub(crate) settings: BTreeMap<String, SecretText>,
+    #[serde(default)]
+    pub(crate) replace: bool,
+}
+
+/// `GET /v1/credentials`. No route gives their values.
+pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<Vec<CredentialSummary>>, Failure> {
+    Ok(Json(peer.credentials().await?))
+}
+
+/// `PUT /v1/credentials/NAME`: 204 once every peer uses it.
+pub(crate) async fn add(
+    _: Asked<Nothing>,
+    State(peer): State<Peer>,
+    Path(name): Path<String>,
+    body: Bytes,
+) -> Result<StatusCode, Failure> {
+    // The parser's message may quote a secret.
+    let CredentialRequest { scope, settings, replace } = serde_json::from_slice(&body).map_err(|_| {
+        Error::invalid(
+            "the body is no credential",
+            r#"send {"scope": "s3://lake", "settings": {"access_key_id": "…", "secret_access_key": "…"}} as JSON"#,
+        )
+    })?;
+    peer.add_credential(Credential { name, scope, settings }, replace).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// `DELETE /v1/credentials/NAME`: 204 once no peer uses it.
+pub(crate) async fn remove(
+    _: Asked<Nothing>,
+    State(peer): State<Peer>,
+    Path(name): Path<String>,
+) -> Result<StatusCode, Failure> {
+    peer.remove_credential(&name).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
