@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 29] = [
+const ALLOWED: [(&str, &[&str]); 31] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -40,16 +40,26 @@ const ALLOWED: [(&str, &[&str]); 29] = [
         ],
     ),
     ("shoal-programs", &["shoal-types", "shoal-ports"]),
+    ("shoal-remote", &["shoal-types", "shoal-ports"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     ("shoal-cluster", &["shoal-types", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"]),
     ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
     ("shoal-runtime", &["shoal-types", "shoal-ports", "shoal-job", "shoal-cluster", "shoal-objects"]),
     (
         "shoal-host",
-        &["shoal-types", "shoal-ports", "shoal-net", "shoal-store", "shoal-engine", "shoal-programs", "shoal-runtime"],
+        &[
+            "shoal-types",
+            "shoal-ports",
+            "shoal-net",
+            "shoal-store",
+            "shoal-engine",
+            "shoal-programs",
+            "shoal-remote",
+            "shoal-runtime",
+        ],
     ),
     ("shoal-gateway", &["shoal-types", "shoal-runtime"]),
-    ("shoal-cli", &["shoal-types", "shoal-net", "shoal-store", "shoal-runtime", "shoal-gateway"]),
+    ("shoal-cli", &["shoal-types", "shoal-net", "shoal-store", "shoal-remote", "shoal-runtime", "shoal-gateway"]),
     (
         "shoal-bench",
         &[
@@ -70,6 +80,7 @@ const ALLOWED: [(&str, &[&str]); 29] = [
             "shoal-ports",
             "shoal-net",
             "shoal-engine",
+            "shoal-remote",
             "shoal-runtime",
             "shoal-host",
             "shoal-gateway",

@@ -30,6 +30,9 @@ pub const DIR_VAR: &str = "SHOAL_DIR";
 /// The environment variable that holds the mesh's secret.
 pub const SECRET_VAR: &str = "SHOAL_SECRET";
 
+/// The environment variable that stands for `shoal up --allow-remote`.
+pub const ALLOW_REMOTE_VAR: &str = "SHOAL_ALLOW_REMOTE";
+
 /// The size limit of a secret file or `peer.json`, in bytes.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 /// How long a gateway on this machine may take to accept a connection.

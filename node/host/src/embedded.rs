@@ -13,6 +13,7 @@ use std::sync::Arc;
 use shoal_engine::EngineConfig;
 use shoal_ports::LocalFiles;
 use shoal_programs::end_programs;
+use shoal_remote::{Allowed, RemoteConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange};
 use tempfile::TempDir;
 
@@ -85,7 +86,8 @@ impl Embedded {
             join: Vec::new(),
             form: true,
         };
-        Ok(Self { running: Running::start(parts).await?, _programs: EndPrograms(dir), _spill: spill })
+        let running = Running::start_with_remote(parts, RemoteConfig::new(Allowed::Everything)).await?;
+        Ok(Self { running, _programs: EndPrograms(dir), _spill: spill })
     }
 }
 

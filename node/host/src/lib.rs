@@ -18,6 +18,7 @@ pub use embedded::Embedded;
 pub use memory::slots;
 pub use mesh_peer::MeshPeer;
 pub use shoal_programs::end_programs;
+pub use shoal_remote::{Allowed, RemoteConfig};
 pub use start::{Network, Parts, Running, Writing, engine_config, open_disk, open_store, programs};
 pub use system::{
     OsRng, SystemFiles, cores, end_with_parent, host_name, leave_session, machine, memory_bytes, this_machine,

@@ -1,6 +1,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{ready_layout, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, Result, RoleChange, SecretText};
 
@@ -29,6 +30,11 @@ pub struct MeshPeer {
 impl MeshPeer {
     /// Starts it. Errors are those of its directory, its secret and its address.
     pub async fn start(self) -> Result<Running> {
+        self.start_with_remote(RemoteConfig::new(Allowed::Nothing)).await
+    }
+
+    /// Starts it, and lets it reach the URLs that `remote` allows.
+    pub async fn start_with_remote(self, remote: RemoteConfig) -> Result<Running> {
         let peer = shoal_net::peer_id(&self.identity);
         let memory_bytes = memory_bytes();
         let store = open_store(open_disk(&self.dir, Writing::default())?, peer, memory_bytes)?;
@@ -45,7 +51,7 @@ impl MeshPeer {
         let info = PeerInfo { name: self.name, ..this_machine(peer) };
         let form = self.join.is_empty();
         let role = RoleChange::default();
-        Running::start(Parts { network, store, engine, memory_bytes, files: None, info, role, join: self.join, form })
-            .await
+        let parts = Parts { network, store, engine, memory_bytes, files: None, info, role, join: self.join, form };
+        Running::start_with_remote(parts, remote).await
     }
 }

@@ -9,6 +9,7 @@ use shoal_engine::{Engine, EngineConfig};
 use shoal_net::{NetConfig, Secret};
 use shoal_ports::{Compute, Disk, Inbound, LocalFiles, Ports, Programs, Store, Transport};
 use shoal_programs::LocalPrograms;
+use shoal_remote::{Allowed, Remote, RemoteConfig};
 use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_role};
 use shoal_store::{LocalDisk, LocalStore, StoreConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText, Secrets};
@@ -75,10 +76,15 @@ pub struct Running {
 }
 
 impl Running {
-    /// Starts the peer. What it logs is within a span with its short id.
+    /// Starts the peer, which reaches no URLs. What it logs is within a span with its short id.
     pub async fn start(parts: Parts) -> Result<Self> {
+        Self::start_with_remote(parts, RemoteConfig::new(Allowed::Nothing)).await
+    }
+
+    /// Starts a peer that reaches the URLs that `remote` allows. It spools downloads where its engine spills.
+    pub async fn start_with_remote(parts: Parts, remote: RemoteConfig) -> Result<Self> {
         let span = tracing::info_span!("peer", id = %parts.network.peer().short());
-        start(parts, TokioSpawner::new(span.clone())).instrument(span).await
+        start(parts, remote, TokioSpawner::new(span.clone())).instrument(span).await
     }
 
     /// Says goodbye to the others, then ends everything.
@@ -138,13 +144,14 @@ pub fn programs(dir: &Path) -> Result<Arc<dyn Programs>> {
     Ok(Arc::new(LocalPrograms::new(dir)?))
 }
 
-async fn start(parts: Parts, spawner: TokioSpawner) -> Result<Running> {
+async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Result<Running> {
     let id = parts.network.peer();
     let clock = SystemClock::new();
     let incarnation = next_incarnation(&*parts.store, &clock)?;
     let configured = PeerInfo { id, incarnation, ..parts.info };
     let mut info = remembered_role(&*parts.store, configured, &parts.role)?;
-    let engine: Arc<dyn Compute> = Engine::new(parts.engine, id)?;
+    let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
+    let engine: Arc<dyn Compute> = Engine::with_remote(parts.engine, id, Vec::new(), Some(remote))?;
     let rng = Arc::new(OsRng::new()?);
     let secrets = parts.network.secrets();
     let (transport, inbound) = connect(parts.network, &info).await?;

@@ -12,7 +12,7 @@ use tokio::process::Command;
 
 use super::WriteMode;
 use crate::failure::Failure;
-use crate::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
+use crate::home::{ALLOW_REMOTE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
 
 /// How long a child may take to stop before it is killed. It exceeds the peer's own time limit.
 const STOP_TIME_MAX: Duration = Duration::from_secs(20);
@@ -79,6 +79,10 @@ impl Child {
         }
         if options.allow_exec {
             command.arg("--allow-exec");
+        }
+        // A variable, because not every release has the option.
+        if std::env::var_os(ALLOW_REMOTE_VAR).is_none() {
+            command.env(ALLOW_REMOTE_VAR, "*");
         }
         match join {
             Some(address) => command.args(["--join", &address]),

@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use shoal_cli::browser;
 use shoal_cli::failure::Failure;
-use shoal_cli::home::{DIR_VAR, Home, PeerFile, SECRET_VAR};
+use shoal_cli::home::{ALLOW_REMOTE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::invite::{self, Invite};
 use shoal_cli::spot_notice::SpotOptions;
@@ -23,6 +23,7 @@ use shoal_host::{
     Network, Parts, Running, Writing, cores, end_programs, end_with_parent, engine_config, host_name, leave_session,
     memory_bytes, open_disk, open_store, programs, slots, this_machine,
 };
+use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, Stopped, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
@@ -62,6 +63,7 @@ const GATEWAY_PORT: u16 = 7480;
   SHOAL_SECRET=… shoal up --join 192.168.1.5:7400   the same with the secret from 'shoal secret'
   shoal up --zone rack-2 --weight 200               twice the usual share of the data
   shoal up --allow-exec                             also runs programs: see 'shoal run'
+  shoal up --allow-remote s3://lake                 also reads and writes that bucket
   shoal up --drain                                  hands its data over before it stops
   shoal up --spot-notice aws                        hands it over when the machine is reclaimed
   shoal up --dir /data/shoal --gateway 127.0.0.1:0
@@ -165,6 +167,17 @@ pub(crate) struct UpArgs {
     #[arg(long)]
     allow_exec: bool,
 
+    /// Let everybody who can use the mesh read and write URLs through this peer, with its credentials: those below
+    /// these prefixes, or all. Link-local and metadata addresses are never fetched.
+    #[arg(long, env = ALLOW_REMOTE_VAR, value_name = "PREFIX", num_args = 0.., value_delimiter = ',')]
+    #[arg(default_missing_value = "*")]
+    allow_remote: Vec<String>,
+
+    /// Where there are no keys for a cloud's store, use the machine's role or managed identity. The peer then asks
+    /// the cloud's metadata service for tokens. [env: SHOAL_INSTANCE_ROLE=1]
+    #[arg(long)]
+    instance_role: bool,
+
     /// Sync nothing to disk, to measure what that costs: a power cut takes what was acknowledged.
     #[arg(long, hide = true)]
     unsynced: bool,
@@ -180,6 +193,7 @@ pub(crate) struct UpArgs {
 
 impl UpArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        let allowed = Allowed::parse(&self.allow_remote).map_err(|error| Failure::usage(&error, error.hint()))?;
         if self.detach {
             return detach::run(&self).await;
         }
@@ -247,8 +261,10 @@ impl UpArgs {
             join,
             form: self.new,
         };
+        let mut remote = RemoteConfig::new(allowed);
+        remote.instance_role |= self.instance_role;
         let running = tokio::select! {
-            running = Running::start(parts) => running.inspect_err(|_| {
+            running = Running::start_with_remote(parts, remote) => running.inspect_err(|_| {
                 // A secret generated for a failed start would keep the peer from joining a mesh later.
                 if is_drawn {
                     home.forget_secret();
