@@ -11,6 +11,7 @@ mod latency;
 mod placement;
 mod processes;
 mod programs;
+mod remote;
 pub mod sample_text;
 mod sort;
 mod store;
@@ -39,6 +40,7 @@ use shoal_host::{memory_bytes, slots};
   shoal bench text --mb 256 --peers 3
   shoal bench sort --mb 1000 --peers 2
   shoal bench tables --python venv/bin/python
+  shoal bench remote --python duck/bin/python
   shoal bench latency --versus old/shoal
   shoal bench programs --mb 256
   shoal bench placement
@@ -57,6 +59,7 @@ enum Benchmark {
     Text(text::TextArgs),
     Sort(sort::SortArgs),
     Tables(tables::TablesArgs),
+    Remote(remote::RemoteArgs),
     Latency(latency::LatencyArgs),
     Programs(programs::ProgramsArgs),
     Placement(placement::PlacementArgs),
@@ -76,6 +79,7 @@ impl BenchArgs {
                 Benchmark::Text(args) => args.run().await,
                 Benchmark::Sort(args) => args.run().await,
                 Benchmark::Tables(args) => args.run().await,
+                Benchmark::Remote(args) => args.run().await,
                 Benchmark::Latency(args) => args.run().await,
                 Benchmark::Programs(args) => args.run().await,
                 Benchmark::Placement(args) => args.run().await,

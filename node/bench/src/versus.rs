@@ -89,12 +89,7 @@ impl Comparison {
         files: &[PathBuf],
         runs: u16,
     ) -> Result<Self, Failure> {
-        for path in files {
-            let table = table_of(path);
-            let name = ObjectName::new(format!("{table}/{table}.parquet"))?;
-            let body = Upload::new(Source::File(path.clone())).open(progress(None)).await?;
-            client.put(&name, None, &PutCondition::Always, body).await?;
-        }
+        put_tables(&client, files).await?;
         let other = match versus {
             Versus::Datafusion => BaselineEngine::DataFusion(datafusion(files).await?),
             Versus::Duckdb => BaselineEngine::Python(Box::new(PythonEngine::start("duckdb", python, files)?)),
@@ -140,6 +135,17 @@ impl Comparison {
         let (ratio, (stages, tasks)) = (mesh_seconds / versus_seconds, shape);
         Ok(Row { query: number, mesh_seconds, versus_seconds, ratio, stages, tasks, equal })
     }
+}
+
+/// Puts each file into the mesh, as the table of its name.
+pub(super) async fn put_tables(client: &Client, files: &[PathBuf]) -> Result<(), Failure> {
+    for path in files {
+        let table = table_of(path);
+        let name = ObjectName::new(format!("{table}/{table}.parquet"))?;
+        let body = Upload::new(Source::File(path.clone())).open(progress(None)).await?;
+        client.put(&name, None, &PutCondition::Always, body).await?;
+    }
+    Ok(())
 }
 
 async fn datafusion(files: &[PathBuf]) -> Result<PlainSession, Failure> {

@@ -1,5 +1,6 @@
 //! Runs DuckDB or Polars in a Python process, as a baseline.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -41,16 +42,21 @@ impl PythonEngine {
         Self::with_program(PROGRAM, name, python, files)
     }
 
+    /// Starts DuckDB without tables, and with the S3 server at `address` as the place of `s3://` URLs.
+    pub(crate) fn with_httpfs(python: &Path, address: &str) -> Result<Self, Failure> {
+        Self::with_program(PROGRAM, "duckdb", python, &["--s3", address])
+    }
+
     /// Starts another program that answers each line with a [`ResultSummary`].
     pub(crate) fn with_program(
         program: &str,
         name: &'static str,
         python: &Path,
-        files: &[PathBuf],
+        args: &[impl AsRef<OsStr>],
     ) -> Result<Self, Failure> {
         let mut process = Command::new(python)
             .args(["-c", program, name])
-            .args(files)
+            .args(args)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)

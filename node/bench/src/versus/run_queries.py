@@ -1,17 +1,20 @@
 """Runs queries in DuckDB or Polars, for `shoal bench` to compare with.
 
 The arguments are `duckdb` or `polars`, and Parquet files, each a table of its
-name. A line of standard input is a query as JSON text; its answer is a line of
-JSON: the seconds until all rows were there, their number, and the sum of each
-column of numbers.
+name. In the place of files, `--s3 HOST:PORT` names the server of DuckDB's
+`s3://` URLs. A line of standard input is a query as JSON text; its answer is a
+line of JSON: the seconds until all rows were there, their number, and the sum
+of each column of numbers.
 """
 
+import importlib.util
 import json
 import pathlib
 import sys
 import time
 from collections.abc import Callable
 from decimal import Decimal
+from typing import Any
 
 Columns = list[list[object]]
 
@@ -23,6 +26,9 @@ def duckdb_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
     connection = duckdb.connect()
     # Long queries would draw it between the answers.
     connection.execute("SET enable_progress_bar = false")
+    if files[:1] == ["--s3"]:
+        connect_to_s3(connection, files[1])
+        files = []
     for file in files:
         path = file.replace("'", "''")
         connection.execute(f"CREATE VIEW \"{pathlib.Path(file).stem}\" AS SELECT * FROM read_parquet('{path}')")
@@ -34,6 +40,16 @@ def duckdb_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
         return lambda: [column.to_pylist() for column in table.columns]
 
     return run
+
+
+def connect_to_s3(connection: Any, address: str) -> None:
+    """Loads httpfs: from the package `duckdb-extension-httpfs`, or from where DuckDB's `INSTALL` has put it."""
+    connection.execute("SET autoinstall_known_extensions = false")
+    package = importlib.util.find_spec("duckdb_extension_httpfs")
+    packaged = pathlib.Path(package.origin).parent.rglob("*.duckdb_extension") if package and package.origin else []
+    connection.load_extension(str(next(iter(packaged), "httpfs")))
+    place = f"ENDPOINT '{address}', REGION 'us-east-1', URL_STYLE 'path', USE_SSL false"
+    connection.execute(f"CREATE SECRET (TYPE s3, KEY_ID 'any', SECRET 'any', {place})")
 
 
 def polars_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:

@@ -1,0 +1,132 @@
+//! `shoal bench remote`: TPC-H over files in a slow S3 server, the first time and from the cache.
+
+mod report;
+mod s3_server;
+mod table_urls;
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use arrow::array::RecordBatch;
+use clap::Args;
+use shoal_cli::failure::Failure;
+use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
+use shoal_cli::stdout;
+use shoal_engine::tpch_query;
+use shoal_gateway::Client;
+
+use self::report::{Cost, Report, Row, Sample};
+use self::s3_server::{BUCKET, S3Server};
+use self::table_urls::with_urls;
+use crate::generate::parse_scale;
+use crate::versus::{PythonEngine, put_tables, query_on_mesh};
+use crate::{start_mesh, tpch, tpch_data};
+
+/// TPC-H from a local S3 server that answers late: beside DuckDB's httpfs, and from the cache beside tables of the mesh.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  python3 -m venv duck && duck/bin/pip install duckdb-extension-httpfs pyarrow
+  shoal bench remote --python duck/bin/python
+  shoal bench remote --python duck/bin/python --peers 3 --delay-ms 50 --queries 1,6,9 --json
+
+DuckDB's extension httpfs must be installed: the benchmark downloads nothing.")]
+pub(super) struct RemoteArgs {
+    /// The scale factor.
+    #[arg(long, default_value_t = 1.0, value_parser = parse_scale)]
+    sf: f64,
+
+    /// How many peers, on this machine: they share its cores.
+    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
+    peers: u16,
+
+    /// How long the server waits before each answer.
+    #[arg(long, value_name = "MS", default_value_t = 20, value_parser = clap::value_parser!(u64).range(..=5_000))]
+    delay_ms: u64,
+
+    /// The Python that has the packages duckdb and pyarrow, and DuckDB's extension httpfs.
+    #[arg(long, value_name = "PATH", default_value = "python3")]
+    python: PathBuf,
+
+    /// Which queries; by default all.
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(1..=22))]
+    queries: Vec<u8>,
+
+    /// Runs of each query, of which the median counts.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
+    runs: u16,
+
+    /// Where the generated files are kept for the next time; by default they go with the run.
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+
+    #[arg(long)]
+    json: bool,
+}
+
+/// A mesh and DuckDB, which both reach one server.
+struct Contest {
+    client: Client,
+    duckdb: PythonEngine,
+    server: S3Server,
+}
+
+impl RemoteArgs {
+    pub(super) async fn run(self) -> Result<(), Failure> {
+        let mesh = start_mesh(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let outcome = self.measure(&mesh).await;
+        mesh.stop().await;
+        let report = outcome?;
+        if self.json { stdout::json(&report) } else { report.print() }
+    }
+
+    async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
+        let dir = self.data.clone().unwrap_or_else(|| mesh.dir().join("data")).join(format!("tpch-sf{}", self.sf));
+        let server = S3Server::start(dir.clone(), Duration::from_millis(self.delay_ms)).await?;
+        let mut duckdb = PythonEngine::with_httpfs(&self.python, &server.address)?;
+        // Fail before the tables are generated, if DuckDB lacks something.
+        duckdb.ask("SELECT 1").await.map_err(|failure| failure.hinting("see 'shoal bench remote --help'"))?;
+        let mut files = Vec::new();
+        for table in tpch_data::TABLES {
+            files.push(tpch::generate(table, self.sf, &dir).await?);
+        }
+        let client = mesh.client(0)?;
+        put_tables(&client, &files).await?;
+        client.add_credential(server.credential(), false).await?;
+
+        let mut contest = Contest { client, duckdb, server };
+        let mut rows = Vec::new();
+        for number in (1..=22).filter(|number| self.queries.is_empty() || self.queries.contains(number)) {
+            let Some(sql) = tpch_query(usize::from(number)) else { continue };
+            let mut samples = Vec::new();
+            for run in 0..self.runs {
+                samples.push(contest.sample(sql, &format!("s3://{BUCKET}/q{number}-run{run}")).await?);
+            }
+            let row = Row::of_medians(number, &samples);
+            eprintln!("Q{number}: {:.3} s against {:.3} s", row.first.seconds, row.duckdb.seconds);
+            rows.push(row);
+        }
+        Ok(Report::new(self, rows))
+    }
+}
+
+impl Contest {
+    /// Runs a query in each way. Nobody has read `folder` yet, so no cache knows its files.
+    async fn sample(&mut self, sql: &str, folder: &str) -> Result<Sample, Failure> {
+        let remote_sql = with_urls(sql, folder);
+        let (first, first_rows) = self.on_mesh(&remote_sql).await?;
+        let (second, second_rows) = self.on_mesh(&remote_sql).await?;
+        let answer = self.duckdb.ask(&remote_sql).await?;
+        let duckdb = self.server.take_cost(answer.seconds);
+        // The tables of the mesh get their second run too.
+        self.on_mesh(sql).await?;
+        let (stored, stored_rows) = self.on_mesh(sql).await?;
+        let equal = [first_rows, second_rows, stored_rows].iter().all(|rows| answer.matches(rows));
+        Ok(Sample { first, duckdb, second, stored_seconds: stored.seconds, equal })
+    }
+
+    async fn on_mesh(&self, sql: &str) -> Result<(Cost, Vec<RecordBatch>), Failure> {
+        let started = Instant::now();
+        let (rows, ..) = query_on_mesh(&self.client, sql).await?;
+        Ok((self.server.take_cost(started.elapsed().as_secs_f64()), rows))
+    }
+}
