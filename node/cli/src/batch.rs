@@ -147,6 +147,13 @@ impl BatchTotals {
         format!("{}, {}/s", self.summary(), units::bytes(per_second))
     }
 
+    /// The counts for `--json`. Skipped items count in `files` and `bytes` too.
+    pub(crate) fn to_json(&self) -> serde_json::Value {
+        let Self { done, skipped, failed, bytes, .. } = self;
+        let elapsed_ms = self.elapsed_ms();
+        serde_json::json!({ "files": done, "skipped": skipped, "failed": failed, "bytes": bytes, "elapsed_ms": elapsed_ms })
+    }
+
     /// Fails if any item failed. Each failure has been reported already.
     pub(crate) fn outcome(&self) -> Result<(), Failure> {
         match self.failed {

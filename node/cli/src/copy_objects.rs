@@ -6,6 +6,8 @@
 //! ```
 
 use std::collections::HashSet;
+use std::fmt::Display;
+use std::hash::Hash;
 use std::path::Path;
 
 use clap::Args;
@@ -26,7 +28,7 @@ use crate::transfer;
 /// The default number of concurrent copies. They are cheap, as no data moves.
 const JOBS: usize = 16;
 /// The most objects in one command.
-const OBJECTS_MAX: usize = 1_000_000;
+pub(crate) const OBJECTS_MAX: usize = 1_000_000;
 
 /// Whether the original is kept or removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,34 +41,34 @@ pub(crate) enum CopyMode {
 pub(crate) struct CopyOptions {
     /// Objects, or patterns.
     #[arg(value_name = "SRC", required = true)]
-    sources: Vec<String>,
+    pub(crate) sources: Vec<String>,
 
     /// BUCKET/KEY, or a prefix that ends in a slash.
     #[arg(value_name = "DST")]
-    target_name: String,
+    pub(crate) target_name: String,
 
     /// Everything below each SRC, which is a bucket or a path, to the same place below DST.
     #[arg(short, long)]
-    recursive: bool,
+    pub(crate) recursive: bool,
 
     /// Take each SRC as it is: no character of it makes it a pattern.
     #[arg(long)]
-    exact: bool,
+    pub(crate) exact: bool,
 
     /// Only where there is no such object yet.
     #[arg(long)]
-    if_absent: bool,
+    pub(crate) if_absent: bool,
 
     /// Only while SRC, a single object, is the version with this ETag.
     #[arg(long, value_name = "ETAG")]
-    source_etag: Option<String>,
+    pub(crate) source_etag: Option<String>,
 
-    /// Objects under way at once.
-    #[arg(short, long, value_name = "N", default_value_t = JOBS, value_parser = transfer::parse_jobs)]
-    jobs: usize,
+    /// Objects under way at once [default: 16].
+    #[arg(short, long, value_name = "N", value_parser = transfer::parse_jobs)]
+    pub(crate) jobs: Option<usize>,
 
     #[command(flatten)]
-    target: Target,
+    pub(crate) target: Target,
 }
 
 /// A source object and its destination name.
@@ -78,7 +80,7 @@ struct CopyPair {
 
 impl CopyOptions {
     /// Runs the copy or move. `former` selects an old version of a single object by the start of its ETag.
-    pub(crate) async fn run(self, effect: CopyMode, former: Option<String>) -> Result<(), Failure> {
+    pub(crate) async fn run(self, effect: CopyMode, former: Option<String>) -> Result<BatchTotals, Failure> {
         let client = self.target.client()?;
         let version = match (&self.source_etag, former) {
             (None, None) => CopyVersion::Now,
@@ -91,7 +93,7 @@ impl CopyOptions {
         interruptible(self.work(&client, effect, version), async || {}).await
     }
 
-    async fn work(&self, client: &Client, effect: CopyMode, version: CopyVersion) -> Result<(), Failure> {
+    async fn work(&self, client: &Client, effect: CopyMode, version: CopyVersion) -> Result<BatchTotals, Failure> {
         let condition = if self.if_absent { PutCondition::IfAbsent } else { PutCondition::Always };
         // An old version may belong to a name that has been removed.
         let is_exact = self.exact || matches!(version, CopyVersion::Of(_));
@@ -118,13 +120,13 @@ impl CopyOptions {
                 progress.inc(1);
                 outcome.map_err(|failure| failure.about(&pair.from))
             };
-            let ended = tally.run(stream::iter(pairs).map(Ok), self.jobs, &progress, change).await;
+            let ended = tally.run(stream::iter(pairs).map(Ok), self.jobs.unwrap_or(JOBS), &progress, change).await;
             progress.finish_and_clear();
             ended?;
         }
         let done = if effect == CopyMode::Copy { "copied" } else { "moved" };
         eprintln!("{done}: {}", tally.summary());
-        tally.outcome()
+        Ok(tally)
     }
 
     /// The destination prefix for several objects.
@@ -169,25 +171,28 @@ async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result
             return Err(selection.not_found());
         }
     }
-    check_collisions(pairs)
+    pairs.sort();
+    check_collisions(pairs.iter().map(|pair| (&pair.to, &pair.from)).collect())?;
+    Ok(pairs)
 }
 
 /// Refuses duplicate destinations, and a destination that is also a source. Either would be a race.
-fn check_collisions(mut pairs: Vec<CopyPair>) -> Result<Vec<CopyPair>, Failure> {
+/// Each pair is a destination and its source.
+pub(crate) fn check_collisions<T: Ord + Hash + Display>(mut pairs: Vec<(&T, &T)>) -> Result<(), Failure> {
     pairs.sort();
-    if let Some([one, other]) = pairs.array_windows().find(|[one, other]| one.to == other.to) {
+    if let Some([(to, one), (_, other)]) = pairs.array_windows().find(|[one, other]| one.0 == other.0) {
         return Err(Failure::usage(
-            format!("'{}' and '{}' would both be '{}'", one.from, other.from, one.to),
+            format!("'{one}' and '{other}' would both be '{to}'"),
             "copy them to different prefixes",
         ));
     }
-    let sources: HashSet<&ObjectName> = pairs.iter().map(|pair| &pair.from).collect();
-    match pairs.iter().find(|pair| sources.contains(&pair.to)) {
-        Some(pair) => Err(Failure::usage(
-            format!("'{}' would become '{}', which is to be copied itself", pair.from, pair.to),
+    let sources: HashSet<&T> = pairs.iter().map(|(_, from)| *from).collect();
+    match pairs.iter().find(|(to, _)| sources.contains(*to)) {
+        Some((to, from)) => Err(Failure::usage(
+            format!("'{from}' would become '{to}', which is to be copied itself"),
             "copy to a prefix where none of them is",
         )),
-        None => Ok(pairs),
+        None => Ok(()),
     }
 }
 
@@ -264,8 +269,7 @@ mod tests {
     use super::*;
 
     fn pairs(pairs: &[(&str, &str)]) -> Result<usize, Failure> {
-        let pair = |(from, to): &(&str, &str)| CopyPair { from: from.parse().unwrap(), to: to.parse().unwrap() };
-        check_collisions(pairs.iter().map(pair).collect()).map(|pairs| pairs.len())
+        check_collisions(pairs.iter().map(|(from, to)| (to, from)).collect()).map(|()| pairs.len())
     }
 
     #[test]

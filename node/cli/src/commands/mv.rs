@@ -21,6 +21,6 @@ pub struct MvArgs {
 
 impl MvArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        self.copying.run(CopyMode::Move, None).await
+        self.copying.run(CopyMode::Move, None).await?.outcome()
     }
 }

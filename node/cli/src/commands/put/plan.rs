@@ -1,19 +1,16 @@
 //! Plans a put: lists its files and gives each an object name.
 
-use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use shoal_types::ObjectName;
 
+use crate::directory_walk;
 use crate::failure::Failure;
 use crate::object_name;
 use crate::transfer::Source;
 
 /// The most files in one put.
 const FILES_MAX: usize = 1_000_000;
-/// The deepest nesting of directories.
-const DEPTH_MAX: usize = 64;
 
 /// The objects that a put will store, and the files that it refuses.
 #[derive(Debug, Default)]
@@ -77,7 +74,7 @@ impl Plan {
         let name = match (meta.is_dir(), prefix) {
             (false, None) => object_name::parse_target(target)?,
             (false, Some(prefix)) => name_below(prefix, source.file_name().map_or(source, Path::new))?,
-            (true, Some(prefix)) => return self.walk(source, &meta, prefix),
+            (true, Some(prefix)) => return self.walk(source, prefix),
             (true, None) => {
                 return Err(Failure::usage(
                     format!("'{}' is a directory, and '{target}' the name of one object", source.display()),
@@ -90,36 +87,15 @@ impl Plan {
     }
 
     /// Adds the files below a directory, following links.
-    fn walk(&mut self, root: &Path, meta: &Metadata, prefix: &str) -> Result<(), Failure> {
-        // Each directory comes with the identities of its ancestors and itself, outermost first.
-        let mut waiting = vec![(root.to_path_buf(), vec![identity(meta)])];
-        while let Some((dir, around)) = waiting.pop() {
-            let unreadable = |error: &std::io::Error| Failure::file("read", &dir, error);
-            let entries = match std::fs::read_dir(&dir) {
-                Ok(entries) => entries,
-                Err(error) if around.len() == 1 => return Err(unreadable(&error)),
-                Err(error) => {
-                    self.refused.push(unreadable(&error));
-                    continue;
-                }
-            };
-            for entry in entries {
-                let path = entry.map_err(|error| unreadable(&error))?.path();
-                match std::fs::metadata(&path) {
-                    Ok(meta) if meta.is_dir() => match enter(&path, &meta, &around) {
-                        Ok(within) => waiting.push((path, within)),
-                        Err(failure) => self.refused.push(failure),
-                    },
-                    Ok(meta) if meta.is_file() => match name_below(prefix, path.strip_prefix(root).unwrap_or(&path)) {
-                        Ok(name) => self.puts.push(Put { source: Source::File(path), name }),
-                        Err(failure) => self.refused.push(failure.about(path.display())),
-                    },
-                    Ok(_) => eprintln!("warning: '{}' is not a file and is left out", path.display()),
-                    Err(error) => self.refused.push(Failure::file("read", &path, &error)),
-                }
-                if self.is_full() {
-                    return Ok(());
-                }
+    fn walk(&mut self, root: &Path, prefix: &str) -> Result<(), Failure> {
+        for found in directory_walk::files_below(root, FILES_MAX)? {
+            let put = found.and_then(|(path, _)| {
+                let name = name_below(prefix, path.strip_prefix(root).unwrap_or(&path));
+                Ok(Put { name: name.map_err(|failure| failure.about(path.display()))?, source: Source::File(path) })
+            });
+            match put {
+                Ok(put) => self.puts.push(put),
+                Err(failure) => self.refused.push(failure),
             }
         }
         Ok(())
@@ -131,42 +107,14 @@ impl Plan {
     }
 }
 
-/// Adds a directory to its chain of ancestors. Refuses a cycle of links and nesting beyond [`DEPTH_MAX`].
-fn enter(path: &Path, meta: &Metadata, around: &[Identity]) -> Result<Vec<Identity>, Failure> {
-    let this = identity(meta);
-    if let Some(at) = around.iter().rev().position(|dir| *dir == this) {
-        let back = path.ancestors().nth(at + 1).unwrap_or(path);
-        return Err(Failure::request(
-            format!("'{}' links back to '{}', in which it is", path.display(), back.display()),
-            "take the link away; all else that is there is put",
-        ));
-    }
-    if around.len() > DEPTH_MAX {
-        return Err(Failure::request(
-            format!("'{}' is more than {DEPTH_MAX} directories deep", path.display()),
-            "put it by itself",
-        ));
-    }
-    Ok(around.iter().copied().chain([this]).collect())
-}
-
-/// A directory's device and inode.
-type Identity = (u64, u64);
-
-fn identity(meta: &Metadata) -> Identity {
-    (meta.dev(), meta.ino())
-}
-
 fn name_below(prefix: &str, path: &Path) -> Result<ObjectName, Failure> {
-    let path = path.to_str().ok_or_else(|| {
-        Failure::request(format!("the file name '{}' is not UTF-8, as names must be", path.display()), "rename it")
-    })?;
-    Ok(ObjectName::new(format!("{prefix}/{path}"))?)
+    Ok(ObjectName::new(format!("{prefix}/{}", directory_walk::utf8(path)?))?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::directory_walk::DEPTH_MAX;
 
     fn names(sources: &[PathBuf], target: &str) -> Result<Vec<String>, Failure> {
         Ok(plan(sources, target)?.puts.into_iter().map(|put| put.name.to_string()).collect())
