@@ -1,0 +1,56 @@
+variable "name" {
+  description = "The name of the Auto Scaling group, and the prefix of all else."
+  type        = string
+  default     = "shoal"
+}
+
+variable "subnet_ids" {
+  description = "Subnets of one VPC with a way out to the internet, best in three availability zones."
+  type        = list(string)
+}
+
+variable "secret_arn" {
+  description = "The secret in Secrets Manager whose text is the mesh's secret. The module never reads it."
+  type        = string
+}
+
+variable "binary" {
+  description = "The shoal binary in S3, built for x86-64 and a glibc of 2.39 or older."
+  type        = object({ bucket = string, key = string, sha256 = string })
+}
+
+variable "peers" {
+  description = "The number of machines."
+  type        = number
+  default     = 5
+}
+
+variable "on_demand_peers" {
+  description = "How many of them are no spot instances."
+  type        = number
+  default     = 0
+}
+
+variable "instance_types" {
+  description = "The more types, the fewer machines are reclaimed at once."
+  type        = list(string)
+  default     = ["m6i.xlarge", "m6a.xlarge", "m7i.xlarge", "m7a.xlarge"]
+}
+
+variable "disk_gib" {
+  description = "The size of each machine's disk. It is deleted with the machine."
+  type        = number
+  default     = 200
+}
+
+variable "handover_seconds" {
+  description = "How long a machine that the group removes is kept, to hand its data over."
+  type        = number
+  default     = 600
+}
+
+variable "options" {
+  description = "Further arguments of 'shoal up', for example [\"--allow-remote\", \"s3://lake\"]."
+  type        = list(string)
+  default     = []
+}

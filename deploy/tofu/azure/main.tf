@@ -1,0 +1,116 @@
+# A mesh on spot machines, in a scale set.
+
+terraform {
+  required_version = ">= 1.6"
+
+  required_providers {
+    azurerm = { source = "registry.terraform.io/hashicorp/azurerm", version = "~> 4.0" }
+  }
+}
+
+resource "azurerm_resource_group" "this" {
+  name     = var.name
+  location = var.location
+}
+
+resource "azurerm_user_assigned_identity" "peer" {
+  name                = var.name
+  location            = var.location
+  resource_group_name = azurerm_resource_group.this.name
+}
+
+resource "azurerm_role_assignment" "start" {
+  for_each = {
+    "Reader"                   = azurerm_resource_group.this.id
+    "Key Vault Secrets User"   = "${var.secret.key_vault_id}/secrets/${var.secret.name}"
+    "Storage Blob Data Reader" = "${var.binary.storage_account_id}/blobServices/default/containers/${var.binary.container}"
+  }
+
+  role_definition_name = each.key
+  scope                = each.value
+  principal_id         = azurerm_user_assigned_identity.peer.principal_id
+  principal_type       = "ServicePrincipal"
+}
+
+module "machine" {
+  source        = "../machine"
+  cloud         = "azure"
+  cloud_script  = file("${path.module}/cloud.sh")
+  binary_sha256 = var.binary.sha256
+  options       = var.options
+  settings = {
+    binary_url   = "https://${basename(var.binary.storage_account_id)}.blob.core.windows.net/${var.binary.container}/${var.binary.name}"
+    secret_url   = "https://${basename(var.secret.key_vault_id)}.vault.azure.net/secrets/${var.secret.name}"
+    client_id    = azurerm_user_assigned_identity.peer.client_id
+    scale_set_id = "${azurerm_resource_group.this.id}/providers/Microsoft.Compute/virtualMachineScaleSets/${var.name}"
+  }
+}
+
+# Its default rules admit the virtual network, and nothing from the internet.
+resource "azurerm_network_security_group" "peers" {
+  name                = var.name
+  location            = var.location
+  resource_group_name = azurerm_resource_group.this.name
+}
+
+resource "azurerm_linux_virtual_machine_scale_set" "peers" {
+  name                = var.name
+  location            = var.location
+  resource_group_name = azurerm_resource_group.this.name
+  zones               = var.zones
+  sku                 = var.size
+  instances           = var.peers
+  priority            = "Spot"
+  eviction_policy     = "Delete"
+  admin_username      = "azureuser"
+  custom_data         = base64encode(module.machine.cloud_init)
+  # Surplus machines would join, take data, and be deleted without notice.
+  overprovision = false
+
+  admin_ssh_key {
+    username   = "azureuser"
+    public_key = var.ssh_public_key
+  }
+
+  identity {
+    type         = "UserAssigned"
+    identity_ids = [azurerm_user_assigned_identity.peer.id]
+  }
+
+  source_image_reference {
+    publisher = "Canonical"
+    offer     = "ubuntu-24_04-lts"
+    sku       = "server"
+    version   = "latest"
+  }
+
+  os_disk {
+    storage_account_type = "Premium_LRS"
+    caching              = "ReadOnly"
+    disk_size_gb         = var.disk_gib
+  }
+
+  network_interface {
+    name                      = "peer"
+    primary                   = true
+    network_security_group_id = azurerm_network_security_group.peers.id
+
+    ip_configuration {
+      name      = "peer"
+      primary   = true
+      subnet_id = var.subnet_id
+    }
+  }
+
+  # Replaces evicted machines when there is capacity again.
+  spot_restore {
+    enabled = true
+  }
+
+  depends_on = [azurerm_role_assignment.start]
+}
+
+output "principal_id" {
+  description = "The peers' managed identity. Give it roles on the storage accounts that they use."
+  value       = azurerm_user_assigned_identity.peer.principal_id
+}

@@ -1,0 +1,60 @@
+variable "name" {
+  description = "The name of the scale set, of its new resource group, and of its identity."
+  type        = string
+  default     = "shoal"
+}
+
+variable "location" {
+  description = "The region."
+  type        = string
+}
+
+variable "zones" {
+  description = "The availability zones; empty in a region without."
+  type        = list(string)
+  default     = ["1", "2", "3"]
+}
+
+variable "subnet_id" {
+  description = "A subnet with a way out to the internet, such as a NAT gateway."
+  type        = string
+}
+
+variable "secret" {
+  description = "The mesh's secret, in a Key Vault with role-based access. The module never reads it."
+  type        = object({ key_vault_id = string, name = string })
+}
+
+variable "binary" {
+  description = "The shoal binary as a blob, built for x86-64 and a glibc of 2.39 or older."
+  type        = object({ storage_account_id = string, container = string, name = string, sha256 = string })
+}
+
+variable "ssh_public_key" {
+  description = "The key of the user 'azureuser'."
+  type        = string
+}
+
+variable "peers" {
+  description = "The number of machines."
+  type        = number
+  default     = 5
+}
+
+variable "size" {
+  description = "The size of each machine."
+  type        = string
+  default     = "Standard_D4s_v5"
+}
+
+variable "disk_gib" {
+  description = "The size of each machine's disk. It is deleted with the machine."
+  type        = number
+  default     = 200
+}
+
+variable "options" {
+  description = "Further arguments of 'shoal up', for example [\"--allow-remote\"]."
+  type        = list(string)
+  default     = []
+}
