@@ -59,7 +59,10 @@ const ALLOWED: [(&str, &[&str]); 31] = [
         ],
     ),
     ("shoal-gateway", &["shoal-types", "shoal-runtime"]),
-    ("shoal-cli", &["shoal-types", "shoal-net", "shoal-store", "shoal-remote", "shoal-runtime", "shoal-gateway"]),
+    (
+        "shoal-cli",
+        &["shoal-types", "shoal-ports", "shoal-net", "shoal-store", "shoal-remote", "shoal-runtime", "shoal-gateway"],
+    ),
     (
         "shoal-bench",
         &[
