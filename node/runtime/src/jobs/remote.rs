@@ -5,6 +5,8 @@ mod output;
 mod read;
 mod resolve;
 mod table_store;
+#[cfg(test)]
+mod tests;
 
 use std::sync::{Arc, Mutex};
 
