@@ -119,12 +119,14 @@ impl Layouts {
         }
     }
 
-    /// Whether a layout is as late as the recovered one and has a member that was given up. Then the lost members
-    /// have recovered too, and it is theirs.
+    /// Whether a layout is as late as the recovered one, and a peer that was given up has stayed its member. Then the
+    /// lost members have recovered too, and it is theirs. One that a peer without the record has added again has joined
+    /// later: that layout is this mesh's, and to refuse it would stop the mesh.
     pub(super) fn is_of_given_up(&self, layout: &Layout) -> bool {
         self.recovery_record().is_some_and(|record| {
-            let is_later = record.layout.mesh == layout.mesh && record.layout.version <= layout.version;
-            is_later && record.given_up.iter().any(|peer| layout.involves(*peer))
+            let LayoutId { mesh, version } = record.layout.id();
+            let has_stayed = |peer: &PeerId| layout.since(*peer).is_some_and(|since| since < version);
+            layout.mesh == mesh && layout.version >= version && record.given_up.iter().any(has_stayed)
         })
     }
 }

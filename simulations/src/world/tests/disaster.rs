@@ -135,7 +135,6 @@ fn two_of_five_go_on_with_the_latest_that_either_knew_whatever_the_old_majority_
     });
 }
 
-/// With one acceptor for each name, most survivors hold nothing of a name, and its new acceptor may be any of them.
 #[test]
 fn names_survive_where_their_only_acceptor_has_and_are_written_again_where_not() {
     mesh_with(
