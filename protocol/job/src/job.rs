@@ -1,15 +1,24 @@
+//! The state machine of one job.
+
+mod adoption;
+mod deaths;
+mod failures;
+mod races;
 mod task_placement;
+mod waits;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use shoal_types::{
-    Error, ErrorClass, InputPin, JobEvent, JobId, JobPlan, OutputId, PeerId, StageId, StageInput, StageProgress,
-    TaskId, TaskReport,
+    Error, InputPin, JobEvent, JobId, JobPlan, OutputId, PeerId, StageId, StageProgress, TaskId, TaskReport,
 };
 
+pub use self::failures::Patience;
 use self::task_placement::{Reach, spread};
 use crate::graph::{self, GraphError};
-use crate::task::{Task, TaskState};
+use crate::stage::Stage;
+use crate::task::{Attempt, TaskState};
 
 /// How many failures a job survives.
 #[derive(Debug, Clone, Copy)]
@@ -86,20 +95,22 @@ pub enum Action {
     Failed(Error),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Worker {
     slots: u32,
     running: u32,
+    /// It has lost a race, and gets no tasks until then.
+    slow_until: Option<Duration>,
 }
 
-#[derive(Debug)]
-struct Stage {
-    inputs: Vec<StageInput>,
-    title: String,
-    tasks: Vec<Task>,
-    /// Per partition, the peers that hold its chunks, best first; empty where
-    /// any peer will do.
-    preferred: Vec<Vec<PeerId>>,
+impl Worker {
+    fn is_usable(&self) -> bool {
+        self.slots > 0 && self.slow_until.is_none()
+    }
+
+    fn is_free(&self) -> bool {
+        self.is_usable() && self.running < self.slots
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,6 +120,9 @@ enum Phase {
     Over,
 }
 
+/// A task by the numbers of its stage and its partition.
+type Place = (usize, usize);
+
 /// One job as its coordinator drives it.
 #[derive(Debug)]
 pub struct Job {
@@ -117,6 +131,12 @@ pub struct Job {
     stages: Vec<Stage>,
     workers: BTreeMap<PeerId, Worker>,
     phase: Phase,
+    /// `None` until the owner tells the time: nothing is delayed without it.
+    time: Option<Duration>,
+    races: bool,
+    patience: Patience,
+    /// For each of the latest deaths, the tasks that the peer was running.
+    deaths: Vec<Vec<Place>>,
 }
 
 impl Job {
@@ -129,57 +149,58 @@ impl Job {
         preferred: impl Fn(usize, usize) -> Vec<PeerId>,
     ) -> Result<Self, GraphError> {
         graph::check(plan)?;
-        let stages = plan
-            .stages
-            .iter()
-            .enumerate()
-            .map(|(at, stage)| Stage {
-                inputs: stage.inputs.clone(),
-                title: stage.title.clone(),
-                tasks: (0..stage.partitions).map(|_| Task::new(config.first_attempt)).collect(),
-                preferred: spread((0..stage.partitions as usize).map(|partition| preferred(at, partition)).collect()),
-            })
-            .collect();
-        Ok(Self { id, config, stages, workers: BTreeMap::new(), phase: Phase::Running })
+        let stages = plan.stages.iter().enumerate().map(|(at, stage)| {
+            let preferred = spread((0..stage.partitions as usize).map(|partition| preferred(at, partition)).collect());
+            Stage::new(stage, preferred, config.first_attempt)
+        });
+        Ok(Self {
+            id,
+            config,
+            stages: stages.collect(),
+            workers: BTreeMap::new(),
+            phase: Phase::Running,
+            time: None,
+            races: false,
+            patience: Patience::None,
+            deaths: Vec::new(),
+        })
+    }
+
+    /// Tells the time of the next events. An owner that does so must also call [`Job::tick`].
+    pub fn set_time(&mut self, now: Duration) {
+        self.time = Some(now);
     }
 
     /// Handles an event.
     pub fn handle(&mut self, event: Event) -> Vec<Action> {
-        let mut actions = Vec::new();
-        if self.phase == Phase::Over {
-            return actions;
-        }
-        match event {
+        self.step(|job, actions| match event {
             Event::PeersUp { slots } => {
                 for (peer, slots) in slots {
-                    self.workers.entry(peer).or_insert(Worker { slots, running: 0 }).slots = slots;
+                    job.workers.entry(peer).or_default().slots = slots;
                 }
+                job.pardon_slow_peers();
             }
-            Event::PeerLost { peer } => self.lose_peer(peer, &mut actions),
-            Event::Finished { output, peer, report } => self.finish(output, peer, report, &mut actions),
-            Event::Failed { output, peer, error } => self.fail(output, peer, error, &mut actions),
-            Event::AnswerLost { output } => self.lose_output(output),
-            Event::Cancel => self.give_up(Error::Cancelled, &mut actions),
-        }
-        self.schedule(&mut actions);
+            Event::PeerLost { peer } => job.lose_peer(peer, true, actions),
+            Event::Finished { output, peer, report } => job.finish(output, peer, report, actions),
+            Event::Failed { output, peer, error } => job.fail(output, peer, error, actions),
+            Event::AnswerLost { output } => job.lose_output(output),
+            Event::Cancel => job.give_up(Error::Cancelled, actions),
+        })
+    }
+
+    /// Starts what is due by now: delayed tasks, and rivals of slow ones.
+    pub fn tick(&mut self) -> Vec<Action> {
+        let mut actions = self.step(|job, _| {
+            job.end_delays();
+            job.pardon_slow_peers();
+        });
+        self.race_slow_tasks(&mut actions);
         actions
     }
 
     /// How far each stage is.
     pub fn progress(&self) -> Vec<StageProgress> {
-        let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
-        self.stages
-            .iter()
-            .map(|stage| StageProgress {
-                title: stage.title.clone(),
-                tasks: count(stage.tasks.len()),
-                running: count(
-                    stage.tasks.iter().filter(|task| matches!(task.state, TaskState::Running { .. })).count(),
-                ),
-                done: count(stage.tasks.iter().filter(|task| task.is_done()).count()),
-                reruns: stage.tasks.iter().map(|task| task.attempts().saturating_sub(1)).sum(),
-            })
-            .collect()
+        self.stages.iter().map(Stage::progress).collect()
     }
 
     /// The reports of the accepted attempts, the last stage's last.
@@ -187,222 +208,173 @@ impl Job {
         self.stages.iter().zip(0u32..).flat_map(|(stage, at)| {
             stage.tasks.iter().filter_map(move |task| match &task.state {
                 TaskState::Done { report, .. } => Some((StageId(at), report)),
-                TaskState::Pending | TaskState::Running { .. } => None,
+                TaskState::Pending | TaskState::Delayed { .. } | TaskState::Running { .. } => None,
             })
         })
     }
 
-    fn task(&mut self, id: TaskId) -> Option<&mut Task> {
-        self.stages.get_mut(id.stage.0 as usize)?.tasks.get_mut(id.partition as usize)
+    /// Makes a change, and starts the tasks that can run after it.
+    fn step(&mut self, change: impl FnOnce(&mut Self, &mut Vec<Action>)) -> Vec<Action> {
+        let mut actions = Vec::new();
+        if self.phase != Phase::Over {
+            change(self, &mut actions);
+            self.schedule(&mut actions);
+        }
+        actions
     }
 
-    fn free_slot(&mut self, peer: PeerId) {
-        if let Some(worker) = self.workers.get_mut(&peer) {
-            worker.running = worker.running.saturating_sub(1);
+    fn now(&self) -> Duration {
+        self.time.unwrap_or_default()
+    }
+
+    /// `None` for a task that the plan does not have.
+    fn place_of(&self, task: TaskId) -> Option<Place> {
+        let (at, partition) = (task.stage.0 as usize, task.partition as usize);
+        (partition < self.stages.get(at)?.tasks.len()).then_some((at, partition))
+    }
+
+    fn task_id(&self, (at, partition): Place) -> TaskId {
+        TaskId { job: self.id, stage: StageId(at as u32), partition: partition as u32 }
+    }
+
+    /// `None` for an attempt that was given up.
+    fn running_attempt(&self, output: OutputId, peer: PeerId) -> Option<(Place, Attempt)> {
+        let (at, partition) = self.place_of(output.task)?;
+        Some(((at, partition), self.stages[at].tasks[partition].running(output.attempt, peer)?))
+    }
+
+    /// All attempts that run.
+    fn running_attempts(&self) -> impl Iterator<Item = (Place, Attempt)> {
+        self.stages.iter().enumerate().flat_map(|(at, stage)| {
+            stage.running.iter().flat_map(move |&partition| {
+                stage.tasks[partition].state.attempts().map(move |attempt| ((at, partition), attempt))
+            })
+        })
+    }
+
+    /// Changes the state of a task, and with it the slots that are taken. Returns the state before.
+    fn set_state(&mut self, (at, partition): Place, state: TaskState) -> TaskState {
+        for attempt in state.attempts() {
+            self.workers.entry(attempt.peer).and_modify(|worker| worker.running += 1);
         }
+        let before = self.stages[at].set_state(partition, state);
+        for attempt in before.attempts() {
+            self.workers.entry(attempt.peer).and_modify(|worker| worker.running = worker.running.saturating_sub(1));
+        }
+        before
+    }
+
+    fn abort(&self, place: Place, attempt: Attempt) -> Action {
+        Action::Abort { output: OutputId { task: self.task_id(place), attempt: attempt.number }, peer: attempt.peer }
     }
 
     fn finish(&mut self, output: OutputId, peer: PeerId, report: TaskReport, actions: &mut Vec<Action>) {
-        let Some(task) = self.task(output.task).filter(|task| task.runs(output.attempt, peer)) else {
+        let Some((place, winner)) = self.running_attempt(output, peer) else {
             // A late report of an attempt that was given up.
             actions.push(Action::Abort { output, peer });
             return;
         };
+        let took = self.now().saturating_sub(winner.since);
+        for loser in self.accept(place, output, peer, report, took, actions).attempts().filter(|it| *it != winner) {
+            self.judge_race(winner, loser);
+            actions.push(self.abort(place, loser));
+        }
+    }
+
+    /// Makes an output that of its task. Returns the task's state before.
+    fn accept(
+        &mut self,
+        (at, partition): Place,
+        output: OutputId,
+        peer: PeerId,
+        report: TaskReport,
+        took: Duration,
+        actions: &mut Vec<Action>,
+    ) -> TaskState {
         // Peers report these numbers: an overflow is no reason to fail.
         let rows = report.rows.iter().fold(0u64, |sum, rows| sum.saturating_add(*rows));
-        let elapsed_ms = report.elapsed_ms;
-        task.state = TaskState::Done { attempt: output.attempt, peer, report };
-        self.free_slot(peer);
-        actions.push(Action::Happened(JobEvent::Finished { output, peer, rows, elapsed_ms }));
-    }
-
-    fn fail(&mut self, output: OutputId, peer: PeerId, error: Error, actions: &mut Vec<Action>) {
-        let config = self.config;
-        let Some(task) = self.task(output.task).filter(|task| task.runs(output.attempt, peer)) else {
-            return;
-        };
-        task.state = TaskState::Pending;
-        task.first_cause.get_or_insert(error.clone());
-        // Its input was lost: that is not its own failure.
-        let exhausted = if let Error::OutputLost { .. } = error {
-            task.losses += 1;
-            task.losses > config.losses_max
-        } else {
-            task.failures += 1;
-            error.class() != ErrorClass::Retry || task.failures >= config.attempts_max
-        };
-        let (attempts, cause) = (task.attempts(), task.first_cause.clone());
-        self.free_slot(peer);
-        actions.push(Action::Happened(JobEvent::AttemptFailed { output, peer, error: error.clone() }));
-        if exhausted {
-            let failure = match (error.class(), cause) {
-                (ErrorClass::Retry, Some(cause)) => Error::exhausted(output.task.to_string(), attempts, cause),
-                _ => error,
-            };
-            self.give_up(failure, actions);
-            return;
+        actions.push(Action::Happened(JobEvent::Finished { output, peer, rows, elapsed_ms: report.elapsed_ms }));
+        let stage = &mut self.stages[at];
+        if !std::mem::replace(&mut stage.tasks[partition].has_finished, true) {
+            stage.durations.push(took);
         }
-        if let Error::OutputLost { output: lost, .. } = error {
-            self.lose_output(lost);
-        }
-    }
-
-    /// A finished output is lost. Its task runs again if the output is still needed.
-    fn lose_output(&mut self, output: OutputId) {
-        if let Some(task) = self.task(output.task)
-            && matches!(task.state, TaskState::Done { attempt, .. } if attempt == output.attempt)
-        {
-            task.state = TaskState::Pending;
-            task.losses += 1;
-            if self.phase == Phase::Answered {
-                self.phase = Phase::Running;
-            }
-        }
-    }
-
-    fn lose_peer(&mut self, lost: PeerId, actions: &mut Vec<Action>) {
-        if self.workers.remove(&lost).is_none() {
-            return;
-        }
-        let (mut running, mut outputs) = (Vec::new(), Vec::new());
-        let mut exhausted = None;
-        let (id, config) = (self.id, self.config);
-        for (stage, at) in self.stages.iter_mut().zip(0u32..) {
-            for (task, partition) in stage.tasks.iter_mut().zip(0u32..) {
-                let task_id = TaskId { job: id, stage: StageId(at), partition };
-                match task.state {
-                    TaskState::Running { attempt, peer } if peer == lost => {
-                        running.push(OutputId { task: task_id, attempt });
-                        task.state = TaskState::Pending;
-                        task.failures += 1;
-                        let cause = Error::Unreachable { peer: lost, why: "it died while it ran the task".into() };
-                        let cause = task.first_cause.get_or_insert(cause).clone();
-                        if task.failures >= config.attempts_max {
-                            exhausted = Some(Error::exhausted(task_id.to_string(), task.attempts(), cause));
-                        }
-                    }
-                    TaskState::Done { attempt, peer, .. } if peer == lost => {
-                        outputs.push(OutputId { task: task_id, attempt });
-                        task.state = TaskState::Pending;
-                        task.losses += 1;
-                    }
-                    TaskState::Pending | TaskState::Running { .. } | TaskState::Done { .. } => {}
-                }
-            }
-        }
-        if self.phase == Phase::Answered
-            && outputs.iter().any(|output| output.task.stage.0 as usize + 1 == self.stages.len())
-        {
-            self.phase = Phase::Running;
-        }
-        actions.push(Action::Happened(JobEvent::PeerLost { peer: lost, running, outputs }));
-        if let Some(error) = exhausted {
-            self.give_up(error, actions);
-        }
+        self.set_state((at, partition), TaskState::Done { attempt: output.attempt, peer, report })
     }
 
     fn give_up(&mut self, error: Error, actions: &mut Vec<Action>) {
         self.phase = Phase::Over;
-        for (stage, at) in self.stages.iter_mut().zip(0u32..) {
-            for (task, partition) in stage.tasks.iter_mut().zip(0u32..) {
-                if let TaskState::Running { attempt, peer } = task.state {
-                    let output = OutputId { task: TaskId { job: self.id, stage: StageId(at), partition }, attempt };
-                    actions.push(Action::Abort { output, peer });
-                    task.state = TaskState::Pending;
-                }
-            }
+        for (place, attempt) in self.running_attempts().collect::<Vec<_>>() {
+            actions.push(self.abort(place, attempt));
+            self.set_state(place, TaskState::Pending);
         }
         actions.push(Action::Failed(error));
     }
 
-    /// Stages whose outputs are still needed: the last one, and those that an unfinished task
-    /// of a needed stage reads.
-    fn needed(&self) -> Vec<bool> {
+    /// The stages whose tasks may run: their inputs are complete, and their outputs are still
+    /// needed. Needed are the last stage, and those that an unfinished needed stage reads.
+    fn ready_stages(&self) -> Vec<usize> {
         let mut needed = vec![false; self.stages.len()];
         if let Some(last) = needed.last_mut() {
             *last = true;
         }
-        for at in (0..self.stages.len()).rev() {
-            if needed[at] && self.stages[at].tasks.iter().any(|task| !task.is_done()) {
-                for input in &self.stages[at].inputs {
-                    needed[input.stage().0 as usize] = true;
-                }
+        let mut ready = Vec::new();
+        for (at, stage) in self.stages.iter().enumerate().rev() {
+            if !needed[at] || stage.is_done() {
+                continue;
+            }
+            let inputs = || stage.inputs.iter().map(|input| input.stage().0 as usize);
+            inputs().for_each(|input| needed[input] = true);
+            if inputs().all(|input| self.stages[input].is_done()) {
+                ready.push(at);
             }
         }
-        needed
+        ready.reverse();
+        ready
     }
 
     fn schedule(&mut self, actions: &mut Vec<Action>) {
         if self.phase != Phase::Running {
             return;
         }
-        let done = |stage: &Stage| stage.tasks.iter().all(Task::is_done);
-        if self.stages.last().is_some_and(done) {
+        if self.stages.last().is_some_and(Stage::is_done) {
             self.phase = Phase::Answered;
-            actions.push(Action::Answered(self.pins(StageId(self.stages.len() as u32 - 1))));
+            actions.push(Action::Answered(self.pins(self.stages.len() - 1)));
             return;
         }
-        let needed = self.needed();
-        let ready: Vec<usize> = (0..self.stages.len())
-            .filter(|at| needed[*at])
-            .filter(|at| self.stages[*at].inputs.iter().all(|input| done(&self.stages[input.stage().0 as usize])))
-            .collect();
+        let ready = self.ready_stages();
         // First every task where its data lies, then what is left wherever
         // there is room: an idle peer that reads from afar beats a queue.
         for reach in [Reach::First, Reach::Preferred, Reach::Anyone] {
-            for at in &ready {
-                self.schedule_stage(*at, reach, actions);
+            for &at in &ready {
+                while let Some((partition, peer)) = self.next_task(at, reach) {
+                    let attempt = self.start((at, partition), peer, actions);
+                    self.set_state((at, partition), TaskState::Running { attempt, rival: None });
+                }
             }
         }
     }
 
-    fn schedule_stage(&mut self, at: usize, reach: Reach, actions: &mut Vec<Action>) {
-        let waiting: Vec<usize> = self.stages[at]
-            .tasks
-            .iter()
-            .enumerate()
-            .filter(|(_, task)| task.is_pending())
-            .map(|(partition, _)| partition)
-            .collect();
-        if waiting.is_empty() {
-            return;
-        }
-        let inputs: Pinned = self.stages[at].inputs.iter().map(|input| self.pins(input.stage())).collect();
-        for partition in waiting {
-            if self.workers.values().all(|worker| worker.running >= worker.slots) {
-                return;
-            }
-            let Some(peer) = self.choose_peer(at, partition, reach) else {
-                continue;
-            };
-            let task = &mut self.stages[at].tasks[partition];
-            let attempt = task.next_attempt;
-            task.next_attempt += 1;
-            task.state = TaskState::Running { attempt, peer };
-            if let Some(worker) = self.workers.get_mut(&peer) {
-                worker.running += 1;
-            }
-            let id = TaskId { job: self.id, stage: StageId(at as u32), partition: partition as u32 };
-            let output = OutputId { task: id, attempt };
-            actions.push(Action::Happened(JobEvent::Started { output, peer }));
-            actions.push(Action::Run { output, peer, inputs: inputs.clone() });
-        }
+    /// Starts the next attempt at a task. The caller sets the task's state.
+    fn start(&mut self, (at, partition): Place, peer: PeerId, actions: &mut Vec<Action>) -> Attempt {
+        let task = &mut self.stages[at].tasks[partition];
+        let number = task.next_attempt;
+        task.next_attempt += 1;
+        let output = OutputId { task: self.task_id((at, partition)), attempt: number };
+        let inputs = self.stages[at].inputs.iter().map(|input| self.pins(input.stage().0 as usize)).collect();
+        actions.push(Action::Happened(JobEvent::Started { output, peer }));
+        actions.push(Action::Run { output, peer, inputs });
+        Attempt { number, peer, since: self.now() }
     }
 
     /// The accepted outputs of a stage, by partition.
-    fn pins(&self, stage: StageId) -> Vec<InputPin> {
-        self.stages[stage.0 as usize]
-            .tasks
-            .iter()
-            .zip(0u32..)
-            .filter_map(|(task, partition)| match task.state {
-                TaskState::Done { attempt, peer, .. } => Some(InputPin {
-                    output: OutputId { task: TaskId { job: self.id, stage, partition }, attempt },
-                    holder: peer,
-                }),
-                TaskState::Pending | TaskState::Running { .. } => None,
-            })
-            .collect()
+    fn pins(&self, at: usize) -> Vec<InputPin> {
+        let pin = |(partition, state): (usize, &TaskState)| match *state {
+            TaskState::Done { attempt, peer, .. } => {
+                Some(InputPin { output: OutputId { task: self.task_id((at, partition)), attempt }, holder: peer })
+            }
+            TaskState::Pending | TaskState::Delayed { .. } | TaskState::Running { .. } => None,
+        };
+        self.stages[at].tasks.iter().map(|task| &task.state).enumerate().filter_map(pin).collect()
     }
 }
 

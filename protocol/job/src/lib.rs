@@ -1,15 +1,17 @@
 //! The scheduler of one job: what to run, run again, accept, or give up.
 //!
 //! [`Job`] gets events ([`Event`]: peers that join or die, tasks that end) and returns actions
-//! ([`Action`]). It knows neither clock nor network, so a test can try every order of events.
+//! ([`Action`]). It is told the time and knows no network, so a test can try every order of events.
 //!
 //! A task runs once all tasks of its inputs are done, and pins the exact attempts that it
 //! reads: an output that is made again never mixes with the first. An output that was lost with
-//! its holder is made again only if it is still needed.
+//! its holder is made again only if it is still needed. A slow task gets a rival on
+//! another peer, and a new coordinator adopts the outputs that its predecessor has left.
 
 mod graph;
 mod job;
+mod stage;
 mod task;
 
 pub use graph::GraphError;
-pub use job::{Action, Event, Job, JobConfig, Pinned};
+pub use job::{Action, Event, Job, JobConfig, Patience, Pinned};

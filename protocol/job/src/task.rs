@@ -1,48 +1,94 @@
+//! One task of a job: where it stands, and what has happened to it.
+
+use std::time::Duration;
+
 use shoal_types::{Error, PeerId, TaskReport};
+
+/// One try at a task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Attempt {
+    pub(crate) number: u32,
+    pub(crate) peer: PeerId,
+    pub(crate) since: Duration,
+}
 
 /// Where a task stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TaskState {
     Pending,
-    Running { attempt: u32, peer: PeerId },
+    /// It is pending again at that time.
+    Delayed { until: Duration, cause: Error },
+    /// A slow attempt has a rival on another peer.
+    Running { attempt: Attempt, rival: Option<Attempt> },
     Done { attempt: u32, peer: PeerId, report: TaskReport },
+}
+
+impl TaskState {
+    /// The attempts that run.
+    pub(crate) fn attempts(&self) -> impl Iterator<Item = Attempt> + use<> {
+        let both = match self {
+            Self::Running { attempt, rival } => [Some(*attempt), *rival],
+            Self::Pending | Self::Delayed { .. } | Self::Done { .. } => [None, None],
+        };
+        both.into_iter().flatten()
+    }
+
+    /// The state in which only the other attempt runs, if there is one.
+    pub(crate) fn without(&self, ended: Attempt) -> Option<Self> {
+        self.attempts().find(|other| *other != ended).map(|attempt| Self::Running { attempt, rival: None })
+    }
+}
+
+/// The death of a peer while it ran a task.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Death {
+    pub(crate) peer: PeerId,
+    pub(crate) at: Duration,
+    /// How long the task had run by then.
+    pub(crate) after: Duration,
 }
 
 /// A task and its history.
 #[derive(Debug, Clone)]
 pub(crate) struct Task {
     pub(crate) state: TaskState,
-    /// The numbers of the first attempt and of the next; none is ever reused.
+    /// The numbers of the first attempt and of the next.
     first_attempt: u32,
     pub(crate) next_attempt: u32,
-    /// Attempts that failed by themselves, or took their peer with them.
+    /// Attempts that were started as rivals.
+    pub(crate) races: u32,
+    /// Attempts that failed by themselves.
     pub(crate) failures: u32,
     /// Times that a finished output, or an input under its reader, was lost.
     pub(crate) losses: u32,
+    pub(crate) deaths: Vec<Death>,
+    /// Whether an attempt has ever finished: such a task kills no peer.
+    pub(crate) has_finished: bool,
     pub(crate) first_cause: Option<Error>,
 }
 
 impl Task {
     pub(crate) fn new(first_attempt: u32) -> Self {
-        let next_attempt = first_attempt;
-        Self { state: TaskState::Pending, first_attempt, next_attempt, failures: 0, losses: 0, first_cause: None }
+        Self {
+            state: TaskState::Pending,
+            first_attempt,
+            next_attempt: first_attempt,
+            races: 0,
+            failures: 0,
+            losses: 0,
+            deaths: Vec::new(),
+            has_finished: false,
+            first_cause: None,
+        }
     }
 
-    /// How many attempts have begun.
+    /// How many attempts have begun, rivals left out.
     pub(crate) fn attempts(&self) -> u32 {
-        self.next_attempt - self.first_attempt
+        (self.next_attempt - self.first_attempt).saturating_sub(self.races)
     }
 
-    pub(crate) fn is_done(&self) -> bool {
-        matches!(self.state, TaskState::Done { .. })
-    }
-
-    pub(crate) fn is_pending(&self) -> bool {
-        matches!(self.state, TaskState::Pending)
-    }
-
-    /// Whether `attempt` on `peer` is what runs.
-    pub(crate) fn runs(&self, attempt: u32, peer: PeerId) -> bool {
-        matches!(&self.state, TaskState::Running { attempt: a, peer: p } if *a == attempt && *p == peer)
+    /// The attempt of that number, if it runs on `peer`.
+    pub(crate) fn running(&self, number: u32, peer: PeerId) -> Option<Attempt> {
+        self.state.attempts().find(|attempt| attempt.number == number && attempt.peer == peer)
     }
 }

@@ -17,9 +17,22 @@ pub(super) enum Reach {
 }
 
 impl Job {
+    /// The first pending task of a stage that a peer within `reach` has a free slot for, and that peer.
+    pub(super) fn next_task(&self, at: usize, reach: Reach) -> Option<(usize, PeerId)> {
+        let stage = &self.stages[at];
+        let first_of_all = *stage.pending.first()?;
+        let mut free = self.workers.iter().filter(|(_, worker)| worker.is_free()).map(|(peer, _)| peer);
+        let partition = match reach {
+            Reach::First => *free.filter_map(|peer| stage.pending_by_first.get(peer)?.first()).min()?,
+            Reach::Preferred => *free.filter_map(|peer| stage.pending_by_preferred.get(peer)?.first()).min()?,
+            Reach::Anyone => free.next().map(|_| first_of_all)?,
+        };
+        Some((partition, self.choose_peer(at, partition, reach, None)?))
+    }
+
     /// The least loaded peer with a free slot, of those that `reach` allows.
     /// Ties among all go round by partition, so that the tasks of a stage spread.
-    pub(super) fn choose_peer(&self, at: usize, partition: usize, reach: Reach) -> Option<PeerId> {
+    pub(super) fn choose_peer(&self, at: usize, partition: usize, reach: Reach, except: Option<PeerId>) -> Option<PeerId> {
         let preferred = &self.stages[at].preferred[partition];
         let known = |peer: &PeerId| self.workers.get(peer).map(|worker| (*peer, worker));
         let candidates: Vec<(PeerId, &Worker)> = match reach {
@@ -33,7 +46,7 @@ impl Job {
         candidates
             .into_iter()
             .enumerate()
-            .filter(|(_, (_, worker))| worker.running < worker.slots)
+            .filter(|(_, (peer, worker))| worker.is_free() && Some(*peer) != except)
             .min_by_key(|(n, (_, worker))| (worker.running, (n + count - turn % count) % count))
             .map(|(_, (peer, _))| peer)
     }

@@ -1,5 +1,7 @@
+mod over_time;
+
 use bytes::Bytes;
-use shoal_types::StagePlan;
+use shoal_types::{StageInput, StagePlan};
 
 use super::*;
 

@@ -1,0 +1,106 @@
+//! The tasks of a stage, indexed by their state: an event costs no walk over all of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use shoal_types::{PeerId, StageInput, StagePlan, StageProgress};
+
+use crate::task::{Task, TaskState};
+
+/// Partitions, in their order.
+type Partitions = BTreeSet<usize>;
+
+#[derive(Debug)]
+pub(crate) struct Stage {
+    pub(crate) inputs: Vec<StageInput>,
+    title: String,
+    /// Their states change by [`Stage::set_state`] alone.
+    pub(crate) tasks: Vec<Task>,
+    /// Per partition, the peers that hold its chunks, best first; empty where
+    /// any peer will do.
+    pub(crate) preferred: Vec<Vec<PeerId>>,
+    pub(crate) pending: Partitions,
+    /// Pending tasks by their first choice, and by each of their preferred peers.
+    pub(crate) pending_by_first: BTreeMap<PeerId, Partitions>,
+    pub(crate) pending_by_preferred: BTreeMap<PeerId, Partitions>,
+    pub(crate) delayed: Partitions,
+    pub(crate) running: Partitions,
+    done: usize,
+    /// How long the finished attempts took.
+    pub(crate) durations: Vec<Duration>,
+}
+
+impl Stage {
+    pub(crate) fn new(plan: &StagePlan, preferred: Vec<Vec<PeerId>>, first_attempt: u32) -> Self {
+        let mut stage = Self {
+            inputs: plan.inputs.clone(),
+            title: plan.title.clone(),
+            tasks: (0..plan.partitions).map(|_| Task::new(first_attempt)).collect(),
+            preferred,
+            pending: Partitions::new(),
+            pending_by_first: BTreeMap::new(),
+            pending_by_preferred: BTreeMap::new(),
+            delayed: Partitions::new(),
+            running: Partitions::new(),
+            done: 0,
+            durations: Vec::new(),
+        };
+        (0..stage.tasks.len()).for_each(|partition| stage.index(partition, true));
+        stage
+    }
+
+    /// Returns the state before.
+    pub(crate) fn set_state(&mut self, partition: usize, state: TaskState) -> TaskState {
+        self.index(partition, false);
+        let before = std::mem::replace(&mut self.tasks[partition].state, state);
+        self.index(partition, true);
+        before
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.done == self.tasks.len()
+    }
+
+    /// The median duration of its tasks, once half of them have finished.
+    pub(crate) fn usual_duration(&self) -> Option<Duration> {
+        if self.durations.len() * 2 < self.tasks.len() {
+            return None;
+        }
+        let mut durations = self.durations.clone();
+        Some(*durations.select_nth_unstable(self.durations.len() / 2).1)
+    }
+
+    pub(crate) fn progress(&self) -> StageProgress {
+        let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+        StageProgress {
+            title: self.title.clone(),
+            tasks: count(self.tasks.len()),
+            running: count(self.running.len()),
+            done: count(self.done),
+            reruns: self.tasks.iter().map(|task| task.attempts().saturating_sub(1)).sum(),
+        }
+    }
+
+    pub(crate) fn title(&self) -> &str {
+        &self.title
+    }
+
+    /// Adds a task to the indexes of its state, or removes it.
+    fn index(&mut self, partition: usize, is_added: bool) {
+        let change = |set: &mut Partitions| _ = if is_added { set.insert(partition) } else { set.remove(&partition) };
+        match self.tasks[partition].state {
+            TaskState::Pending => {
+                change(&mut self.pending);
+                let preferred = &self.preferred[partition];
+                if let Some(first) = preferred.first() {
+                    change(self.pending_by_first.entry(*first).or_default());
+                }
+                preferred.iter().for_each(|peer| change(self.pending_by_preferred.entry(*peer).or_default()));
+            }
+            TaskState::Delayed { .. } => change(&mut self.delayed),
+            TaskState::Running { .. } => change(&mut self.running),
+            TaskState::Done { .. } if is_added => self.done += 1,
+            TaskState::Done { .. } => self.done -= 1,
+        }
+    }
+}
