@@ -1,30 +1,37 @@
-//! Runs queries: the jobs that this peer coordinates, and its tasks for all
-//! coordinators.
+//! Runs jobs: those that this peer coordinates or stands by for, and its tasks for all coordinators.
 
 pub(crate) mod answer;
 pub(crate) mod coordinator;
 mod exchange;
 pub(crate) mod executors;
+mod follower;
+mod lookup;
+mod messages;
 pub(crate) mod output;
 pub(crate) mod output_retention;
 pub(crate) mod plan_cache;
 pub(crate) mod program_peers;
 mod program_reports;
 pub(crate) mod publication;
+mod queue;
+mod record;
 pub(crate) mod remote;
 pub(crate) mod serve;
+mod standby;
+mod stored_answer;
+mod submission;
+mod sweep;
 mod table_store;
 pub(crate) mod tables;
+mod takeover;
 pub(crate) mod worker;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Deref;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
-use futures::StreamExt;
-use futures::channel::mpsc::UnboundedReceiver;
-use futures::stream::{self, BoxStream};
 use ractor::{ActorCell, ActorId, ActorRef, ActorRuntime, call};
 use shoal_cluster::common::actor_handle::ActorHandle;
 use shoal_cluster::common::gauge::{Gauge, Level};
@@ -33,52 +40,33 @@ use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
 use shoal_objects::chunks::Chunks;
 use shoal_objects::gc::Gc;
-use shoal_objects::gc::holds::Hold;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
-use shoal_types::{
-    Error, FragmentId, JobId, JobPlan, JobSummary, PeerId, ProgramJob, ProgramOptions, ProgramReport, Query,
-    QuerySource, Result,
-};
-use tokio::sync::mpsc::Receiver;
+use shoal_types::{Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, OutputId, ProgramReport, Result};
 
-use crate::jobs::answer::{Answer, Update};
 use crate::jobs::coordinator::{Coordinator, CoordinatorMsg, Start};
+use crate::jobs::follower::Seat;
 use crate::jobs::output::StoredOutputs;
 use crate::jobs::program_peers::ProgramPeers;
+use crate::jobs::queue::{JobQueue, QUEUED_JOBS_MAX};
+use crate::jobs::record::{Ending, is_expired};
+use crate::jobs::standby::Standbys;
 use crate::jobs::worker::WorkerMsg;
+use crate::jobs::worker::slots::express_slots;
 
-/// Frames of an answer that wait for a slow reader.
-const FRAMES_MAX: usize = 8;
-
-/// The work of a job.
-pub(crate) enum Work {
-    Query(Query),
-    /// A query of another front end than plain SQL. `query` gives its title, memory and tables.
-    Source {
-        source: QuerySource,
-        query: Query,
-    },
-    Program(Arc<ProgramJob>, ProgramOptions),
-    /// A part of a query with its plan.
-    Plan(JobPlan, Query),
-}
-
-/// A job under way.
-#[derive(Clone)]
+/// A job that has a coordinator here.
 struct Running {
     actor: ActorRef<CoordinatorMsg>,
-    fragments: Arc<BTreeMap<FragmentId, Bytes>>,
-    /// Keeps the scanned chunks from being deleted.
-    _hold: Option<Arc<Hold>>,
+    fragments: BTreeMap<FragmentId, Bytes>,
 }
 
 #[derive(Default)]
 struct Inner {
+    /// Jobs whose record is being written before their coordinator starts.
+    starting: BTreeSet<JobId>,
     running: BTreeMap<JobId, Running>,
-    finished: VecDeque<JobSummary>,
-    /// What the programs of finished jobs have reported, unless that is nothing.
-    program_reports: BTreeMap<JobId, ProgramReport>,
+    queue: JobQueue,
+    finished: VecDeque<Arc<Ending>>,
 }
 
 /// A copy for a listing, which is asked for often: events are most of a summary.
@@ -99,7 +87,7 @@ fn without_events(job: &JobSummary) -> JobSummary {
     }
 }
 
-/// Runs queries: coordinates those that clients of this peer ask for, and runs
+/// Coordinates the jobs of this peer's clients and those that it has taken over, and runs
 /// tasks for all coordinators.
 pub(crate) struct Jobs {
     pub(crate) node: Arc<Node>,
@@ -111,14 +99,26 @@ pub(crate) struct Jobs {
     /// Supervises the coordinators.
     supervisor: OnceLock<ActorCell>,
     inner: Mutex<Inner>,
+    standbys: Standbys,
+    is_stopping: AtomicBool,
+    numbers: AtomicU64,
     running_tasks: Level,
     waiting_tasks: Level,
     /// What tasks here have stored for the output of their jobs.
     stored: StoredOutputs,
-    pub(crate) remote_cache: remote::RangeCache,
     program_peers: ProgramPeers,
+    pub(crate) remote_cache: remote::RangeCache,
     /// Hears of each job that has ended here.
     pub(crate) ended: Subscriber<JobId>,
+}
+
+/// While it lives, this peer says that it runs the job.
+struct Starting<'a>(&'a Jobs, JobId);
+
+impl Drop for Starting<'_> {
+    fn drop(&mut self) {
+        lock(&self.0.inner).starting.remove(&self.1);
+    }
 }
 
 impl Jobs {
@@ -132,11 +132,14 @@ impl Jobs {
             actor: ActorHandle::default(),
             supervisor: OnceLock::new(),
             inner: Mutex::default(),
+            standbys: Standbys::default(),
+            is_stopping: AtomicBool::new(false),
+            numbers: AtomicU64::new(0),
             running_tasks: Level::default(),
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),
-            remote_cache: Default::default(),
             program_peers: ProgramPeers::default(),
+            remote_cache: Default::default(),
             ended: Subscriber::default(),
         }
     }
@@ -147,137 +150,198 @@ impl Jobs {
     }
 
     pub(crate) fn gauges(&self) -> Vec<Gauge> {
-        let bounds = &self.config.bounds;
-        let (running, finished) = self.counts();
+        let (bounds, inner) = (&self.config.bounds, lock(&self.inner));
         vec![
-            Gauge::new("running jobs", running, bounds.running_jobs),
-            Gauge::new("finished jobs", finished, bounds.finished_jobs),
+            Gauge::new("running jobs", inner.queue.admitted(), bounds.running_jobs),
+            Gauge::new("queued jobs", inner.queue.waiting(), QUEUED_JOBS_MAX),
+            Gauge::new("finished jobs", inner.finished.len(), bounds.finished_jobs),
             Gauge::new("waiting tasks", self.waiting_tasks.get(), bounds.waiting_tasks),
-            Gauge::new("running tasks", self.running_tasks.get(), self.config.info.slots.max(1) as usize),
+            Gauge::new("running tasks", self.running_tasks.get(), self.slots() + express_slots(self.slots())),
         ]
     }
 
-    /// All of them, newest first, without their events.
+    /// The jobs that this peer coordinates or remembers, newest first, without their events.
     pub(crate) async fn summaries(&self) -> Vec<JobSummary> {
-        let (running, mut summaries) = {
-            let inner = lock(&self.inner);
-            let running: Vec<Running> = inner.running.values().cloned().collect();
-            (running, inner.finished.iter().map(without_events).collect::<Vec<_>>())
-        };
-        for job in running {
-            if let Ok(summary) = call!(job.actor, CoordinatorMsg::Show) {
-                summaries.push(JobSummary { events: Vec::new(), ..summary });
+        let mut summaries = BTreeMap::new();
+        for actor in self.running_actors() {
+            if let Ok(summary) = call!(actor, CoordinatorMsg::Brief) {
+                summaries.insert(summary.id, summary);
             }
         }
+        let now_ms = self.ports.clock.wall_ms();
+        for Ending { details, .. } in lock(&self.inner).finished.iter().map(Arc::as_ref) {
+            if !is_expired(details, now_ms) {
+                summaries.insert(details.summary.id, without_events(&details.summary));
+            }
+        }
+        let mut summaries: Vec<JobSummary> = summaries.into_values().collect();
         summaries.sort_by_key(|summary| std::cmp::Reverse(summary.submitted_ms));
         summaries
     }
 
-    pub(crate) async fn summary(&self, job: JobId) -> Option<JobSummary> {
-        let running = lock(&self.inner).running.get(&job).cloned();
-        if let Some(running) = running
-            && let Ok(summary) = call!(running.actor, CoordinatorMsg::Show)
+    /// A job that this peer coordinates or remembers.
+    pub(crate) async fn details(&self, job: JobId) -> Option<JobDetails> {
+        if let Some(actor) = self.coordinator_of(job)
+            && let Ok(details) = call!(actor, CoordinatorMsg::Show)
         {
-            return Some(summary);
+            return Some(details);
         }
-        lock(&self.inner).finished.iter().find(|summary| summary.id == job).cloned()
+        let details = self.ending_of(job)?.details.clone();
+        (!is_expired(&details, self.ports.clock.wall_ms())).then_some(details)
     }
 
-    /// Whether it is being coordinated here now.
-    pub(crate) fn runs(&self, job: JobId) -> bool {
-        lock(&self.inner).running.contains_key(&job)
+    pub(crate) fn standing(&self, job: JobId) -> JobStanding {
+        let inner = lock(&self.inner);
+        if inner.running.contains_key(&job) || inner.starting.contains(&job) {
+            JobStanding::Runs
+        } else if inner.finished.iter().any(|ending| ending.details.summary.id == job) {
+            JobStanding::Over
+        } else {
+            JobStanding::Unknown
+        }
+    }
+
+    /// What the programs of a job have reported; `None` unless it has finished here.
+    pub(crate) fn program_report(&self, job: JobId) -> Option<ProgramReport> {
+        self.ending_of(job).map(|ending| ending.report.clone())
+    }
+
+    /// The tasks of a job that wait for a slot here.
+    pub(crate) async fn tasks_waiting(&self, job: JobId) -> Result<Vec<OutputId>> {
+        let worker = self.actor.require(self)?;
+        call!(worker, WorkerMsg::Waiting, job).map_err(|_| self.not_ready("its worker has stopped"))
     }
 
     pub(crate) fn cancel(&self, job: JobId) {
-        if let Some(running) = lock(&self.inner).running.get(&job) {
-            let _ = running.actor.cast(CoordinatorMsg::Cancel);
+        if let Some(actor) = self.coordinator_of(job) {
+            let _ = actor.cast(CoordinatorMsg::Cancel);
         }
     }
 
     /// Has each coordinator check again which peers can run tasks.
     pub(crate) fn reconsider(&self) {
-        for running in lock(&self.inner).running.values() {
-            let _ = running.actor.cast(CoordinatorMsg::Members);
+        for actor in self.running_actors() {
+            let _ = actor.cast(CoordinatorMsg::Members);
         }
+    }
+
+    /// From now on no job is cancelled because its client goes, and none is taken over.
+    pub(crate) fn begin_to_stop(&self) {
+        self.is_stopping.store(true, Relaxed);
+    }
+
+    /// Removes the job of a coordinator that has crashed. Returns whether there was one.
+    pub(crate) fn crashed(&self, actor: ActorId) -> bool {
+        let job = lock(&self.inner).running.iter().find(|(_, job)| job.actor.get_id() == actor).map(|(id, _)| *id);
+        job.inspect(|job| self.remove_coordinator(*job)).is_some()
+    }
+
+    /// The jobs that have a coordinator here.
+    pub(crate) fn coordinated(&self) -> Vec<JobId> {
+        lock(&self.inner).running.keys().copied().collect()
+    }
+
+    /// The coordinators, in the order of their jobs.
+    pub(crate) fn coordinators(&self) -> Vec<ActorCell> {
+        self.running_actors().iter().map(|actor| actor.get_cell()).collect()
+    }
+
+    fn running_actors(&self) -> Vec<ActorRef<CoordinatorMsg>> {
+        lock(&self.inner).running.values().map(|job| job.actor.clone()).collect()
+    }
+
+    fn coordinator_of(&self, job: JobId) -> Option<ActorRef<CoordinatorMsg>> {
+        lock(&self.inner).running.get(&job).map(|job| job.actor.clone())
+    }
+
+    fn ending_of(&self, job: JobId) -> Option<Arc<Ending>> {
+        lock(&self.inner).finished.iter().rfind(|ending| ending.details.summary.id == job).cloned()
     }
 
     fn fragment(&self, job: JobId, fragment: FragmentId) -> Option<Bytes> {
         lock(&self.inner).running.get(&job)?.fragments.get(&fragment).cloned()
     }
 
-    pub(crate) fn planned(&self, job: JobId, fragments: BTreeMap<FragmentId, Bytes>, hold: Hold) {
-        if let Some(running) = lock(&self.inner).running.get_mut(&job) {
-            running.fragments = Arc::new(fragments);
-            running._hold = Some(Arc::new(hold));
-        }
+    fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Relaxed)
     }
 
-    /// What the programs of a job have reported; `None` unless it has finished here.
-    pub(crate) fn program_report(&self, job: JobId) -> Option<ProgramReport> {
+    fn slots(&self) -> usize {
+        self.config.info.slots.max(1) as usize
+    }
+
+    /// A number that this peer has not given before.
+    fn next_number(&self) -> u64 {
+        self.numbers.fetch_add(1, Relaxed)
+    }
+
+    /// Refuses a client's job while the queue is full.
+    fn check_room(&self) -> Result<()> {
         let inner = lock(&self.inner);
-        let is_known = inner.finished.iter().any(|summary| summary.id == job);
-        is_known.then(|| inner.program_reports.get(&job).cloned().unwrap_or_default())
-    }
-
-    pub(crate) fn finished(&self, summary: JobSummary, report: ProgramReport) {
-        let job = summary.id;
-        self.remember(summary, report);
-        self.ended.notify(job);
-    }
-
-    fn remember(&self, summary: JobSummary, report: ProgramReport) {
-        let inner = &mut *lock(&self.inner);
-        inner.running.remove(&summary.id);
-        if inner.finished.len() >= self.config.bounds.finished_jobs
-            && let Some(oldest) = inner.finished.pop_front()
-        {
-            inner.program_reports.remove(&oldest.id);
+        match inner.running.len() + inner.starting.len() < self.config.bounds.running_jobs + QUEUED_JOBS_MAX {
+            true => Ok(()),
+            false => Err(Error::Busy { peer: self.me, retry_after_ms: 1_000 }),
         }
-        if !report.is_empty() {
-            inner.program_reports.insert(summary.id, report);
-        }
-        inner.finished.push_back(summary);
     }
 
-    /// Removes the job of a coordinator that has crashed. Returns whether there was
-    /// one.
-    pub(crate) fn crashed(&self, actor: ActorId) -> bool {
-        let inner = &mut *lock(&self.inner);
-        let before = inner.running.len();
-        inner.running.retain(|_, job| job.actor.get_id() != actor);
-        inner.running.len() < before
+    /// `None` if the job starts or runs here already.
+    fn mark_starting(&self, job: JobId) -> Option<Starting<'_>> {
+        let mut inner = lock(&self.inner);
+        (!inner.running.contains_key(&job) && inner.starting.insert(job)).then(|| Starting(self, job))
     }
 
-    /// The coordinators of those that are running, in the order of their jobs.
-    pub(crate) fn coordinators(&self) -> Vec<ActorCell> {
-        lock(&self.inner).running.values().map(|job| job.actor.get_cell()).collect()
-    }
-
-    /// How many are running, and how many that have finished are remembered.
-    fn counts(&self) -> (usize, usize) {
-        let inner = lock(&self.inner);
-        (inner.running.len(), inner.finished.len())
-    }
-
-    /// Starts a job here. Its answer is streamed.
-    pub(crate) fn start(self: &Arc<Self>, work: Work) -> Result<Answer> {
-        if self.counts().0 >= self.config.bounds.running_jobs {
-            return Err(Error::Busy { peer: self.me, retry_after_ms: 1_000 });
-        }
-        let mut id = [0; 10];
-        self.ports.rng.fill(&mut id);
-        let id = JobId::from_bytes(id);
-        let (events, event_stream) = futures::channel::mpsc::unbounded();
-        let (frames, frame_stream) = tokio::sync::mpsc::channel(FRAMES_MAX);
-        let start = Start { jobs: self.clone(), id, work, events, frames };
+    /// Starts the coordinator of a job, with its submitter if that is here.
+    fn start(&self, start: Start, submitter: Option<Seat>) -> Result<ActorRef<CoordinatorMsg>> {
         let supervisor = self.supervisor.get().cloned().ok_or_else(|| self.not_ready("it is starting"))?;
+        let (job, priority, may_wait) = (start.record.job, start.record.options.priority, start.may_wait());
         // It may finish at once, and must be registered before that.
         let mut inner = lock(&self.inner);
-        let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, start, supervisor)
+        let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, (start, submitter), supervisor)
             .map_err(|error| Error::bug(format!("a coordinator does not start: {error}")))?;
-        inner.running.insert(id, Running { actor: actor.clone(), fragments: Arc::default(), _hold: None });
-        drop(inner);
-        Ok(Answer { job: id, updates: updates(self.me, event_stream, frame_stream, actor) })
+        inner.running.insert(job, Running { actor: actor.clone(), fragments: BTreeMap::new() });
+        let has_room = inner.queue.waiting() < QUEUED_JOBS_MAX;
+        if !inner.queue.try_admit(job, self.config.bounds.running_jobs) && may_wait && has_room {
+            inner.queue.enqueue(job, priority);
+        } else {
+            let _ = actor.cast(CoordinatorMsg::Admitted);
+        }
+        Ok(actor)
+    }
+
+    fn set_fragments(&self, job: JobId, fragments: BTreeMap<FragmentId, Bytes>) {
+        if let Some(running) = lock(&self.inner).running.get_mut(&job) {
+            running.fragments = fragments;
+        }
+    }
+
+    fn jobs_ahead_of(&self, job: JobId) -> usize {
+        lock(&self.inner).queue.ahead_of(job)
+    }
+
+    /// A job needs its place no longer: the next one gets it.
+    fn leave_queue(&self, job: JobId) {
+        let inner = &mut *lock(&self.inner);
+        if let Some(next) = inner.queue.leave(job).and_then(|next| inner.running.get(&next)) {
+            let _ = next.actor.cast(CoordinatorMsg::Admitted);
+        }
+    }
+
+    fn remember(&self, ending: Arc<Ending>) {
+        let inner = &mut *lock(&self.inner);
+        if inner.finished.len() >= self.config.bounds.finished_jobs {
+            inner.finished.pop_front();
+        }
+        inner.finished.push_back(ending);
+    }
+
+    /// The end that this peer remembers is not the job's: another coordinator goes on.
+    fn disown(&self, job: JobId) {
+        lock(&self.inner).finished.retain(|ending| ending.details.summary.id != job);
+    }
+
+    fn remove_coordinator(&self, job: JobId) {
+        self.leave_queue(job);
+        lock(&self.inner).running.remove(&job);
     }
 }
 
@@ -287,39 +351,4 @@ impl Deref for Jobs {
     fn deref(&self) -> &Node {
         &self.node
     }
-}
-
-/// Cancels the job when the reader of its answer goes away.
-struct CancelOnDrop(ActorRef<CoordinatorMsg>);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        // Mostly the job is over already.
-        let _ = self.0.cast(CoordinatorMsg::Cancel);
-    }
-}
-
-/// Events and frames as they come, ending with a summary or an error. If the
-/// coordinator ends without either, it or its peer has failed: the client can ask
-/// another peer.
-fn updates(
-    me: PeerId,
-    events: UnboundedReceiver<Update>,
-    frames: Receiver<Result<Update>>,
-    actor: ActorRef<CoordinatorMsg>,
-) -> BoxStream<'static, Result<Update>> {
-    let frames = stream::unfold(frames, |mut frames| async move { frames.recv().await.map(|frame| (frame, frames)) });
-    let both = stream::select(events.map(Ok), frames.boxed());
-    let guard = CancelOnDrop(actor);
-    let state = (both, guard, false);
-    stream::unfold(state, move |(mut both, guard, ended)| async move {
-        if ended {
-            return None;
-        }
-        let gone = || Err(Error::NotReady { peer: me, why: "the job's coordinator has stopped".into() });
-        let update = both.next().await.unwrap_or_else(gone);
-        let ended = matches!(update, Err(_) | Ok(Update::Summary(_)));
-        Some((update, (both, guard, ended)))
-    })
-    .boxed()
 }

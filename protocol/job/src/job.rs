@@ -198,6 +198,11 @@ impl Job {
         actions
     }
 
+    /// Whether this attempt runs on `peer`, and was not given up.
+    pub fn runs(&self, output: OutputId, peer: PeerId) -> bool {
+        self.running_attempt(output, peer).is_some()
+    }
+
     /// How far each stage is.
     pub fn progress(&self) -> Vec<StageProgress> {
         self.stages.iter().map(Stage::progress).collect()

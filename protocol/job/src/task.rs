@@ -17,10 +17,20 @@ pub(crate) struct Attempt {
 pub(crate) enum TaskState {
     Pending,
     /// It is pending again at that time.
-    Delayed { until: Duration, cause: Error },
+    Delayed {
+        until: Duration,
+        cause: Error,
+    },
     /// A slow attempt has a rival on another peer.
-    Running { attempt: Attempt, rival: Option<Attempt> },
-    Done { attempt: u32, peer: PeerId, report: TaskReport },
+    Running {
+        attempt: Attempt,
+        rival: Option<Attempt>,
+    },
+    Done {
+        attempt: u32,
+        peer: PeerId,
+        report: TaskReport,
+    },
 }
 
 impl TaskState {

@@ -24,7 +24,17 @@ impl Objects {
         name: &ObjectName,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<Unnamed> {
-        let (stored, _) = self.take_in(name, Said::default(), None, body).await?;
+        self.store_unnamed_as(name, Said::default(), body).await
+    }
+
+    /// Like [`Objects::store_unnamed`], with a given format.
+    pub async fn store_unnamed_as(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        said: Said,
+        body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<Unnamed> {
+        let (stored, _) = self.take_in(name, said, None, body).await?;
         let chunks = stored.manifest.chunks.iter().map(|chunk| chunk.id).collect();
         Ok(Unnamed { content: stored.manifest, _hold: self.gc.holds.hold(chunks) })
     }

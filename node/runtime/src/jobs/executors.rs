@@ -2,21 +2,41 @@ use std::collections::BTreeMap;
 
 use shoal_types::{PeerId, PeerInfo};
 
+use crate::jobs::Jobs;
+
 /// The most tasks that any peer is given at once, whatever it reports.
 const SLOTS_MAX: u32 = 1024;
 
 /// A peer that can run tasks of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Executor {
+pub(crate) struct Executor {
     /// The most tasks that it gets at once.
     pub(super) slots: u32,
     pub(super) incarnation: u64,
-    leaves: bool,
+    pub(super) leaves: bool,
 }
 
 impl Executor {
     pub(super) fn of(info: &PeerInfo) -> Self {
         Self { slots: info.slots.clamp(1, SLOTS_MAX), incarnation: info.incarnation, leaves: info.leaves }
+    }
+
+    pub(super) fn without_slots(self) -> Self {
+        Self { slots: 0, ..self }
+    }
+}
+
+impl Jobs {
+    /// This peer and the live peers of its build. Another build might compute other bits.
+    pub(super) fn same_build(&self) -> BTreeMap<PeerId, Executor> {
+        let ours = self.info();
+        let mut present = BTreeMap::from([(ours.id, Executor::of(&ours))]);
+        self.members.look(|table| {
+            let infos = table.live().filter_map(|(peer, entry)| entry.info.as_ref().map(|info| (peer, info)));
+            let same_build = infos.filter(|(_, info)| info.version == ours.version);
+            present.extend(same_build.map(|(peer, info)| (peer, Executor::of(info))));
+        });
+        present
     }
 }
 

@@ -6,8 +6,8 @@ use shoal_types::{JobId, PeerId};
 /// After so long without a task, the coordinator of a job is asked about it.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// How long a coordinator must be gone before its job is given up. It may only be cut
-/// off, with its client.
+/// How long a coordinator must be gone before its job is given up. Another peer
+/// takes the job over well before that.
 const GONE: Duration = Duration::from_secs(10);
 
 /// Jobs whose outputs may be kept here. A coordinator reports when its job is over. One
@@ -20,7 +20,7 @@ pub(super) struct RetainedOutputs {
 
 struct Job {
     coordinator: PeerId,
-    /// Tasks that wait or run.
+    /// Tasks that a coordinator waits for.
     tasks: u32,
     /// Since when there has been no task, and no reply about it.
     idle_since: Duration,
@@ -60,11 +60,22 @@ impl RetainedOutputs {
             is_asked: false,
             gone_since: None,
         });
-        job.coordinator = coordinator;
+        (job.coordinator, job.gone_since) = (coordinator, None);
         job.tasks += 1;
     }
 
-    /// A task of the job has ended.
+    /// The job has a new coordinator.
+    pub(super) fn adopted(&mut self, id: JobId, coordinator: PeerId, now: Duration) {
+        self.began(id, coordinator, now);
+        self.ended(id, now);
+    }
+
+    /// The coordinator waits for a task that an earlier one has started.
+    pub(super) fn attached(&mut self, id: JobId) {
+        self.jobs.entry(id).and_modify(|job| job.tasks += 1);
+    }
+
+    /// A task of the job has ended, or its coordinator has stopped waiting for it.
     pub(super) fn ended(&mut self, id: JobId, now: Duration) {
         if let Some(job) = self.jobs.get_mut(&id) {
             job.tasks = job.tasks.saturating_sub(1);

@@ -11,7 +11,8 @@ use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
-    ChunkId, Error, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result, is_remote_url,
+    ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result,
+    is_remote_url,
 };
 
 use crate::jobs::remote::RemoteFiles;
@@ -29,8 +30,18 @@ const ENDINGS: [&str; 6] = ["parquet", "csv", "jsonl", "json", "ndjson", "txt"];
 pub(crate) struct Tables {
     jobs: Arc<Jobs>,
     query: Query,
+    planned: PlannedJob,
     known: Arc<Mutex<Known>>,
     remote: RemoteFiles,
+}
+
+/// The job whose tables are asked for.
+#[derive(Clone, Copy)]
+pub(crate) struct PlannedJob {
+    pub(crate) id: JobId,
+    pub(crate) priority: i32,
+    /// See [`Planning::is_repeated`].
+    pub(crate) is_repeated: bool,
 }
 
 /// What was found out about the tables so far.
@@ -46,8 +57,8 @@ struct Known {
 pub(crate) type KeptCopies = BTreeMap<ChunkId, ReplicationFactor>;
 
 impl Tables {
-    pub(crate) fn of(jobs: &Arc<Jobs>, query: Query) -> Self {
-        Self { jobs: jobs.clone(), query, known: Arc::default(), remote: RemoteFiles::new(jobs) }
+    pub(crate) fn of(jobs: &Arc<Jobs>, query: Query, planned: PlannedJob) -> Self {
+        Self { jobs: jobs.clone(), query, planned, known: Arc::default(), remote: RemoteFiles::new(jobs) }
     }
 
     /// The files that a name stands for in the mesh, on this machine, or in another store.
@@ -102,9 +113,10 @@ impl Planning for Tables {
 
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>> {
         let (jobs, query, known) = (self.jobs.clone(), self.query.clone(), self.known.clone());
+        let priority = self.planned.priority;
         async move {
             let bound = jobs.config.bounds.subquery_bytes;
-            let jobs::answer::Answer { job, mut updates } = jobs.start(jobs::Work::Plan(plan, query))?;
+            let jobs::answer::Answer { job, mut updates } = jobs.submit_subquery(plan, query, priority)?;
             let (mut frames, mut bytes) = (Vec::new(), 0);
             while let Some(update) = updates.next().await {
                 if let crate::jobs::answer::Update::Frame(frame) = update? {
@@ -123,6 +135,14 @@ impl Planning for Tables {
             Ok(frames)
         }
         .boxed()
+    }
+
+    fn job(&self) -> Option<JobId> {
+        Some(self.planned.id)
+    }
+
+    fn is_repeated(&self) -> bool {
+        self.planned.is_repeated
     }
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {

@@ -1,27 +1,30 @@
 //! Runs tasks for coordinators on all peers, including this one.
 
+mod adoption;
+mod flows;
 pub(crate) mod io;
-mod slots;
+pub(crate) mod slots;
 
-use std::collections::VecDeque;
-use std::future::Future;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
-use ractor::{Actor, ActorProcessingErr, ActorRef};
+use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::rpc;
-use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, JobId, PeerId, ProgramReport, Request, Response, Result, TaskReport, TaskSpec, wire};
+use shoal_types::{
+    Error, JobId, JobStanding, OutputId, PeerId, ProgramReport, Request, Response, Result, Salvage, TaskReport,
+    TaskSpec, TaskTerms,
+};
 
 use crate::jobs::Jobs;
 use crate::jobs::output_retention::{CoordinatorReply, RetainedOutputs, RetentionDecision};
 use crate::jobs::plan_cache::PlanCache;
+use crate::jobs::worker::adoption::History;
 use crate::jobs::worker::io::Io;
-use crate::jobs::worker::slots::{Slot, Slots};
+use crate::jobs::worker::slots::Slots;
 
 /// Released jobs that are remembered, so that their late tasks are refused.
 const RELEASED_MAX: usize = 1_024;
@@ -30,12 +33,30 @@ const RELEASED_MAX: usize = 1_024;
 const LOOK: Duration = Duration::from_secs(1);
 
 pub(crate) enum WorkerMsg {
-    /// A coordinator's task; the report goes back on the flow, and its end cancels the task.
-    Run { from: PeerId, spec: TaskSpec, flow: Flow },
-    /// A task of a job coordinated here. Dropping the receiver cancels it.
-    RunHere { spec: TaskSpec, fragment: Bytes, report: oneshot::Sender<Result<TaskResult>> },
-    /// A task has ended, and its slot is free.
-    Ended(Slot),
+    Run(Box<Assignment>),
+    /// A new coordinator waits for a task that an earlier one has started.
+    Await {
+        output: OutputId,
+        epoch: u32,
+        report: Report,
+    },
+    /// The coordinator has stopped waiting for a task.
+    Abandoned {
+        output: OutputId,
+        is_cancelled: bool,
+    },
+    /// A task has ended, without a result if it was stopped. Its slot is free.
+    Ended(OutputId, Option<Result<TaskResult>>),
+    /// A job has a new coordinator, which asks what is here of its plan.
+    Adopt {
+        job: JobId,
+        coordinator: PeerId,
+        epoch: u32,
+        plan: u32,
+        reply: RpcReplyPort<Result<Vec<Salvage>>>,
+    },
+    /// Asks for the tasks of a job that wait for a slot.
+    Waiting(JobId, RpcReplyPort<Vec<OutputId>>),
     /// Time to ask the coordinators of idle jobs.
     Look,
     /// The reply about a job.
@@ -44,28 +65,33 @@ pub(crate) enum WorkerMsg {
     Release(JobId),
 }
 
+/// A task as a coordinator hands it over.
+pub(crate) struct Assignment {
+    pub(crate) spec: TaskSpec,
+    pub(crate) terms: TaskTerms,
+    /// `None` if it is to be fetched from the coordinator.
+    pub(crate) fragment: Option<Bytes>,
+    pub(crate) report: Report,
+}
+
+/// Where the result of a task goes.
+pub(crate) type Report = oneshot::Sender<Result<TaskResult>>;
+
 /// What a finished task tells its coordinator.
+#[derive(Clone)]
 pub(crate) struct TaskResult {
     pub(crate) report: TaskReport,
     /// What its programs have reported, unless that is nothing.
     pub(crate) programs: Option<Box<ProgramReport>>,
 }
 
-enum Waiting {
-    There { from: PeerId, spec: TaskSpec, flow: Flow },
-    Here { spec: TaskSpec, fragment: Bytes, report: oneshot::Sender<Result<TaskResult>> },
-}
-
-impl Waiting {
-    fn spec(&self) -> &TaskSpec {
-        match self {
-            Self::There { spec, .. } | Self::Here { spec, .. } => spec,
-        }
-    }
-
-    fn job(&self) -> JobId {
-        self.spec().output.task.job
-    }
+struct RunningTask {
+    terms: TaskTerms,
+    since: Duration,
+    /// Dropping it stops the task. The slot stays taken until the task has ended.
+    cancel: Option<oneshot::Sender<()>>,
+    /// `None` while no coordinator waits for it.
+    report: Option<Report>,
 }
 
 pub(crate) struct Worker;
@@ -73,8 +99,9 @@ pub(crate) struct Worker;
 pub(crate) struct State {
     jobs: Arc<Jobs>,
     fragments: Arc<PlanCache>,
-    running: Slots,
-    waiting: VecDeque<Waiting>,
+    slots: Slots<Assignment>,
+    running: BTreeMap<OutputId, RunningTask>,
+    histories: BTreeMap<JobId, History>,
     released: VecDeque<JobId>,
     kept: RetainedOutputs,
     /// Whether the next `Look` is scheduled.
@@ -96,42 +123,31 @@ impl Actor for Worker {
         message: Self::Msg,
         state: &mut State,
     ) -> Result<(), ActorProcessingErr> {
+        // A reply fails if its asker has gone, and then nobody needs it.
         match message {
-            WorkerMsg::Run { from, spec, flow } => state.admit(Waiting::There { from, spec, flow }),
-            WorkerMsg::RunHere { spec, fragment, report } => state.admit(Waiting::Here { spec, fragment, report }),
-            WorkerMsg::Ended(slot) => {
-                if let Some(job) = state.running.free(slot) {
-                    state.kept.ended(job, state.jobs.ports.clock.now());
-                }
+            WorkerMsg::Run(task) => state.admit(*task),
+            WorkerMsg::Await { output, epoch, report } => state.attach(output, epoch, report),
+            WorkerMsg::Abandoned { output, is_cancelled } => state.abandon(output, is_cancelled),
+            WorkerMsg::Ended(output, result) => state.ended(output, result),
+            WorkerMsg::Adopt { job, coordinator, epoch, plan, reply } => {
+                let _ = reply.send(state.adopt(job, coordinator, epoch, plan));
+            }
+            WorkerMsg::Waiting(job, reply) => {
+                let _ = reply.send(state.slots.waiting_of(job).map(|task| task.spec.output).collect());
             }
             WorkerMsg::Look => {
                 state.looks = false;
                 state.ask_after(&myself);
             }
-            WorkerMsg::Heard(job, word) => match state.kept.heard(job, word, state.jobs.ports.clock.now()) {
-                RetentionDecision::Keep => {}
-                RetentionDecision::Release => {
-                    tracing::info!(%job, "released a job that is over");
-                    state.release(job);
-                }
-                RetentionDecision::Forget => {
-                    tracing::info!(%job, "dropped the outputs of a job whose coordinator is gone");
-                    state.jobs.ports.compute.forget(job);
-                    state.jobs.stored.forget(job);
-                    state.kept.released(job);
-                }
-            },
+            WorkerMsg::Heard(job, reply) => state.heard(job, reply),
             WorkerMsg::Release(job) => state.release(job),
         }
         state.look_later(&myself);
-        while state.running.taken() < state.jobs.config.info.slots.max(1) as usize {
-            let Some(next) = state.waiting.pop_front() else {
-                break;
-            };
+        while let Some(next) = state.slots.next() {
             state.start(&myself, next);
         }
-        state.jobs.running_tasks.set(state.running.taken());
-        state.jobs.waiting_tasks.set(state.waiting.len());
+        state.jobs.running_tasks.set(state.slots.taken());
+        state.jobs.waiting_tasks.set(state.slots.waiting());
         Ok(())
     }
 }
@@ -141,22 +157,98 @@ impl State {
         Self {
             jobs: jobs.clone(),
             fragments: Arc::default(),
-            running: Slots::default(),
-            waiting: VecDeque::new(),
+            slots: Slots::new(jobs.slots()),
+            running: BTreeMap::new(),
+            histories: BTreeMap::new(),
             released: VecDeque::new(),
             kept: RetainedOutputs::default(),
             looks: false,
         }
     }
 
+    fn admit(&mut self, task: Assignment) {
+        let (job, jobs) = (task.spec.output.task.job, self.jobs.clone());
+        let is_full = self.slots.waiting() >= jobs.config.bounds.waiting_tasks;
+        let admitted = if self.released.contains(&job) && !jobs.has_injected(InjectedBug::RunsReleasedTasks) {
+            Err(Error::Cancelled)
+        } else if is_full && !jobs.has_injected(InjectedBug::UnboundedQueue)
+            || self.running.contains_key(&task.spec.output)
+        {
+            Err(Error::Busy { peer: jobs.me, retry_after_ms: 500 })
+        } else {
+            self.raise_epoch(job, task.terms.epoch)
+        };
+        if let Err(refusal) = admitted {
+            // The coordinator may be gone already.
+            let _ = task.report.send(Err(refusal));
+            return;
+        }
+        // This coordinator is alive, so it has given up the tasks whose flows broke.
+        self.stop_orphans(job, Some(task.terms.epoch));
+        if !jobs.has_injected(InjectedBug::RunsReleasedTasks) {
+            self.kept.began(job, task.spec.coordinator, jobs.ports.clock.now());
+        }
+        self.slots.push(job, task.terms, task);
+    }
+
+    fn start(&mut self, myself: &ActorRef<WorkerMsg>, Assignment { spec, terms, fragment, report }: Assignment) {
+        let (jobs, fragments, myself) = (self.jobs.clone(), self.fragments.clone(), myself.clone());
+        let (output, (cancel, cancelled)) = (spec.output, oneshot::channel::<()>());
+        let since = jobs.ports.clock.now();
+        self.running.insert(output, RunningTask { terms, since, cancel: Some(cancel), report: Some(report) });
+        self.jobs.spawn("task", async move {
+            let result = match select(std::pin::pin!(jobs.run_task(spec, fragment, &fragments)), cancelled).await {
+                Either::Left((result, _)) => Some(result),
+                Either::Right(_) => None,
+            };
+            let _ = myself.cast(WorkerMsg::Ended(output, result));
+        });
+    }
+
+    fn ended(&mut self, output: OutputId, result: Option<Result<TaskResult>>) {
+        let (job, task) = (output.task.job, self.running.remove(&output));
+        let now = self.jobs.ports.clock.now();
+        self.slots.free(job, task.as_ref().map_or(Duration::ZERO, |task| now.saturating_sub(task.since)));
+        let (Some(task), Some(result)) = (task, result) else { return };
+        if let (Ok(result), Some(history)) = (&result, self.histories.get_mut(&job)) {
+            history.add(task.terms.plan, output, result);
+        }
+        if let Some(report) = task.report {
+            self.answer(job, report, result);
+        }
+    }
+
+    /// Ends a coordinator's wait for a task.
+    fn answer(&mut self, job: JobId, report: Report, result: Result<TaskResult>) {
+        self.kept.ended(job, self.jobs.ports.clock.now());
+        // The coordinator may have gone this moment.
+        let _ = report.send(result);
+    }
+
+    fn heard(&mut self, job: JobId, reply: CoordinatorReply) {
+        match self.kept.heard(job, reply, self.jobs.ports.clock.now()) {
+            RetentionDecision::Keep if reply == CoordinatorReply::Runs => self.stop_orphans(job, None),
+            RetentionDecision::Keep => {}
+            RetentionDecision::Release => {
+                tracing::info!(%job, "released a job that is over");
+                self.release(job);
+            }
+            RetentionDecision::Forget => {
+                tracing::info!(%job, "dropped the outputs of a job whose coordinator is gone");
+                self.drop_tasks(job);
+                self.jobs.ports.compute.forget(job);
+                self.jobs.stored.forget(job);
+            }
+        }
+    }
+
     fn release(&mut self, job: JobId) {
         // The end of a task's flow would stop it too, but arrives behind all bytes that
         // are on their way here.
-        self.waiting.retain(|task| task.job() != job);
-        self.running.cancel(job);
+        self.drop_tasks(job);
         self.jobs.ports.compute.release(job);
         self.jobs.stored.release(job);
-        self.kept.released(job);
+        self.jobs.standbys.dismiss(job);
         if self.released.contains(&job) {
             return;
         }
@@ -164,6 +256,15 @@ impl State {
             self.released.pop_front();
         }
         self.released.push_back(job);
+    }
+
+    fn drop_tasks(&mut self, job: JobId) {
+        self.slots.forget(job);
+        for (_, task) in self.running.iter_mut().filter(|(output, _)| output.task.job == job) {
+            (task.cancel, task.report) = (None, None);
+        }
+        self.histories.remove(&job);
+        self.kept.released(job);
     }
 
     /// Schedules the next look, as long as there are jobs.
@@ -184,73 +285,30 @@ impl State {
         for (job, coordinator) in self.kept.due(self.jobs.ports.clock.now()) {
             let (jobs, myself) = (self.jobs.clone(), myself.clone());
             self.jobs.spawn("worker ask", async move {
-                let word = match jobs.call(coordinator, Request::IsJobRunning { job }).await {
-                    Ok(Response::Runs(true)) => CoordinatorReply::Runs,
-                    Ok(_) => CoordinatorReply::Over,
+                let reply = match jobs.call(coordinator, Request::JobStanding { job }).await {
+                    Ok(Response::JobStanding(JobStanding::Runs)) => CoordinatorReply::Runs,
+                    Ok(Response::JobStanding(JobStanding::Over)) => CoordinatorReply::Over,
+                    // It has restarted, and another peer may take the job over.
+                    Ok(_) => CoordinatorReply::None { is_live: false },
                     Err(_) => CoordinatorReply::None { is_live: jobs.is_live(coordinator) },
                 };
-                let _ = myself.cast(WorkerMsg::Heard(job, word));
+                let _ = myself.cast(WorkerMsg::Heard(job, reply));
             });
         }
-    }
-
-    fn admit(&mut self, task: Waiting) {
-        let (job, coordinator) = (task.job(), task.spec().coordinator);
-        let jobs = &self.jobs;
-        let is_full = self.waiting.len() >= jobs.config.bounds.waiting_tasks;
-        let refusal = if self.released.contains(&job) && !jobs.has_injected(InjectedBug::RunsReleasedTasks) {
-            Error::Cancelled
-        } else if is_full && !jobs.has_injected(InjectedBug::UnboundedQueue) {
-            Error::Busy { peer: self.jobs.me, retry_after_ms: 500 }
-        } else {
-            if !jobs.has_injected(InjectedBug::RunsReleasedTasks) {
-                self.kept.began(job, coordinator, jobs.ports.clock.now());
-            }
-            self.waiting.push_back(task);
-            return;
-        };
-        match task {
-            Waiting::There { flow, .. } => {
-                let jobs = self.jobs.clone();
-                self.jobs.spawn("task refusal", async move {
-                    let Flow { writer, reader } = flow;
-                    // The coordinator may be gone already.
-                    let _ = rpc::send_error(writer, refusal).await;
-                    jobs.drain(reader).await;
-                });
-            }
-            Waiting::Here { report, .. } => {
-                let _ = report.send(Err(refusal));
-            }
-        }
-    }
-
-    fn start(&mut self, myself: &ActorRef<WorkerMsg>, task: Waiting) {
-        let (jobs, fragments, myself) = (self.jobs.clone(), self.fragments.clone(), myself.clone());
-        let (slot, cancelled) = self.running.take(task.job());
-        self.jobs.spawn("task", async move {
-            let work = async {
-                match task {
-                    Waiting::There { from, spec, flow } => jobs.run_task_from(&fragments, from, spec, flow).await,
-                    Waiting::Here { spec, fragment, report } => jobs.run_task_here(spec, fragment, report).await,
-                }
-            };
-            unless(cancelled, work).await;
-            let _ = myself.cast(WorkerMsg::Ended(slot));
-        });
-    }
-}
-
-/// Runs `work` until it is cancelled.
-async fn unless(cancelled: oneshot::Receiver<()>, work: impl Future<Output = ()>) {
-    let work = std::pin::pin!(work);
-    if let Either::Right(_) = select(work, cancelled).await {
-        tracing::debug!("task stopped: its job is over");
     }
 }
 
 impl Jobs {
-    async fn run_task(self: &Arc<Self>, spec: TaskSpec, fragment: Bytes) -> Result<TaskResult> {
+    async fn run_task(
+        self: &Arc<Self>,
+        spec: TaskSpec,
+        fragment: Option<Bytes>,
+        cache: &PlanCache,
+    ) -> Result<TaskResult> {
+        let fragment = match fragment {
+            Some(fragment) => fragment,
+            None => cache.get(self, &spec).await?,
+        };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
         let io = Arc::new(Io::new(self.clone()));
@@ -260,48 +318,4 @@ impl Jobs {
         }
         Ok(TaskResult { report: result?, programs: io.program_report() })
     }
-
-    async fn run_task_here(
-        self: &Arc<Self>,
-        spec: TaskSpec,
-        fragment: Bytes,
-        mut report: oneshot::Sender<Result<TaskResult>>,
-    ) {
-        let work = std::pin::pin!(self.run_task(spec, fragment));
-        let gone = std::pin::pin!(std::future::poll_fn(|cx| report.poll_canceled(cx)));
-        if let Either::Left((result, _)) = select(work, gone).await {
-            let _ = report.send(result);
-        }
-    }
-
-    async fn run_task_from(self: &Arc<Self>, fragments: &PlanCache, from: PeerId, spec: TaskSpec, flow: Flow) {
-        let Flow { writer, mut reader } = flow;
-        let work = std::pin::pin!(async {
-            if spec.coordinator != from {
-                return Err(Error::BadFrame { what: "a task in another coordinator's name".into() });
-            }
-            let fragment = fragments.get(self, &spec).await?;
-            self.run_task(spec, fragment).await
-        });
-        // The coordinator sends nothing more: an end or a reset cancels the task.
-        let report = match select(work, reader.next()).await {
-            Either::Left((report, _)) => report,
-            Either::Right(_) => {
-                tracing::debug!("a task was cancelled");
-                return;
-            }
-        };
-        match tell(writer, report).await {
-            Ok(()) => self.drain(reader).await,
-            Err(error) => tracing::debug!(%error, "the coordinator did not take a task report"),
-        }
-    }
-}
-
-async fn tell(mut writer: Box<dyn FlowWriter>, result: Result<TaskResult>) -> Result<()> {
-    writer.send(wire::encode(&result.as_ref().map(|result| &result.report))?).await?;
-    if let Ok(TaskResult { programs: Some(programs), .. }) = &result {
-        writer.send(wire::encode(programs)?).await?;
-    }
-    writer.finish().await
 }

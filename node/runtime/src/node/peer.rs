@@ -23,16 +23,16 @@ use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_ports::{Inbound, Ports};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Credential, CredentialSummary, Error,
-    Etag, Format, JobId, JobSummary, Layout, Manifest, ObjectEntry, ObjectName, PeerCondition, PeerId, PeerInfo,
-    ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, RecoveryStats, RegisterPlace,
-    RemoteFile, Request, RequestId, Response, Result, RoleChange, Secrets, Status, Transfer, TransferUpdate,
+    Etag, Format, JobDetails, JobId, JobOptions, JobSummary, JobWork, Layout, Manifest, ObjectEntry, ObjectName,
+    PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource,
+    RecoveryStats, RegisterPlace, RemoteFile, Request, RequestId, Response, Result, RoleChange, Secrets, Status,
+    Transfer, TransferUpdate,
 };
 use tokio::sync::{mpsc, watch};
 
 use crate::admin::disaster::{Recover, RecoveryUpdate};
 use crate::admin::doctor::Examination;
 use crate::admin::health::CheckupUpdate;
-use crate::jobs::Work;
 use crate::jobs::answer::Answer;
 use crate::node::credentials::MeshCredentials;
 use crate::node::supervisor::{Start, Stop, Supervisor};
@@ -322,10 +322,23 @@ impl Peer {
         self.services.remove_credential(name).await
     }
 
+    /// Submits a job. This peer coordinates it, unless its request has a job already. `files`
+    /// are those that go along with programs. A detached job has no updates.
+    ///
+    /// # Errors
+    /// [`Error::Busy`] while the queue is full; [`Error::Invalid`] if the request's id was used for other work.
+    pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<Unnamed>) -> Result<Answer> {
+        if let JobWork::Program { job, options } = &work {
+            options.check(job)?;
+            self.services.jobs.check_output(job.output.as_ref())?;
+        }
+        self.services.require_layout()?;
+        self.services.jobs.submit(work, options, files).await
+    }
+
     /// Runs a query. This peer coordinates it.
     pub async fn query(&self, query: Query) -> Result<Answer> {
-        self.services.require_layout()?;
-        self.services.jobs.start(Work::Query(query))
+        self.submit(JobWork::Query(query), JobOptions::default(), Vec::new()).await
     }
 
     /// Runs a query of any front end that the engine has. This peer coordinates it.
@@ -336,8 +349,7 @@ impl Peer {
 
     /// Like [`Peer::query_source`], with the memory and the tables of `query`. Its text is only the job's title.
     pub async fn query_source_with(&self, source: QuerySource, query: Query) -> Result<Answer> {
-        self.services.require_layout()?;
-        self.services.jobs.start(Work::Source { source, query })
+        self.submit(JobWork::Source { source, query }, JobOptions::default(), Vec::new()).await
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.
@@ -347,15 +359,7 @@ impl Peer {
 
     /// Like [`Peer::run`], with further options.
     pub async fn run_with(&self, job: ProgramJob, options: ProgramOptions, files: Vec<Unnamed>) -> Result<Answer> {
-        options.check(&job)?;
-        self.services.require_layout()?;
-        self.services.jobs.check_output(job.output.as_ref())?;
-        let Answer { job, updates } = self.services.jobs.start(Work::Program(Arc::new(job), options))?;
-        let updates = updates.inspect(move |_| {
-            // Their chunks are needed until the job is over.
-            let _ = &files;
-        });
-        Ok(Answer { job, updates: updates.boxed() })
+        self.submit(JobWork::Program { job: Arc::new(job), options }, JobOptions::default(), files).await
     }
 
     /// Stores bytes without a name, for as long as what comes back lives.
@@ -384,18 +388,7 @@ impl Peer {
 
     /// What the programs of a finished job have reported, wherever it was coordinated.
     pub async fn program_report(&self, job: JobId) -> Result<ProgramReport> {
-        if let Some(report) = self.services.jobs.program_report(job) {
-            return Ok(report);
-        }
-        for answer in self.ask_everyone(|| Request::ProgramReport { job }).await {
-            if let Response::ProgramReport(Some(report)) = answer {
-                return Ok(*report);
-            }
-        }
-        Err(Error::not_found(
-            format!("there is no finished job {job} on any peer that answers"),
-            "see the jobs with: shoal job ls",
-        ))
+        self.services.jobs.find_report(job).await
     }
 
     /// The names and patterns of the tables that a statement reads, as it
@@ -404,38 +397,47 @@ impl Peer {
         self.services.ports.compute.tables(sql).await
     }
 
-    /// Jobs of all peers that answer, newest first.
+    /// The jobs of all peers that answer, and the newest recorded ones, newest first. It lists all records.
     pub async fn jobs(&self) -> Result<Vec<JobSummary>> {
-        let mut all = self.services.jobs.summaries().await;
-        for answer in self.ask_everyone(|| Request::JobList).await {
-            if let Response::Jobs(jobs) = answer {
-                all.extend(jobs);
-            }
-        }
-        all.sort_by_key(|job| std::cmp::Reverse(job.submitted_ms));
-        Ok(all)
+        Ok(self.services.jobs.recent_and_recorded().await)
     }
 
-    /// A job, wherever it is coordinated.
+    /// Like [`Peer::jobs`], without those that only a record knows. Cheap enough for polling.
+    pub async fn recent_jobs(&self) -> Result<Vec<JobSummary>> {
+        Ok(self.services.jobs.recent().await)
+    }
+
+    /// The jobs that this peer coordinates now.
+    pub fn coordinated_jobs(&self) -> Vec<JobId> {
+        self.services.jobs.coordinated()
+    }
+
+    /// A job, wherever it is coordinated or recorded.
     pub async fn job(&self, id: JobId) -> Result<JobSummary> {
-        if let Some(job) = self.services.jobs.summary(id).await {
-            return Ok(job);
-        }
-        for answer in self.ask_everyone(|| Request::JobShow { job: id }).await {
-            if let Response::Job(Some(job)) = answer {
-                return Ok(job);
-            }
-        }
-        Err(Error::not_found(
-            format!("there is no job {id} on any peer that answers"),
-            "see the jobs with: shoal job ls",
-        ))
+        self.services.jobs.find(id).await.map(|details| details.summary)
+    }
+
+    /// Like [`Peer::job`], with its options and what it waits for.
+    pub async fn job_details(&self, id: JobId) -> Result<JobDetails> {
+        self.services.jobs.find_with_waits(id).await
+    }
+
+    /// Follows a job to its end, and gives its stored answer. Dropping that cancels nothing.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such job, or its answer is not kept.
+    pub async fn job_result(&self, id: JobId) -> Result<Answer> {
+        self.services.jobs.result(id).await
     }
 
     /// Cancels a job, wherever it is coordinated. Nothing happens if it is over.
     pub async fn cancel(&self, id: JobId) -> Result<()> {
-        let job = self.job(id).await?;
-        self.services.call(job.coordinator, Request::JobCancel { job: id }).await.map(|_| ())
+        self.services.jobs.cancel_anywhere(id).await
+    }
+
+    /// Call it before a stopping peer drops its clients: their jobs are then left to other peers, not cancelled.
+    pub fn hand_over_jobs(&self) {
+        self.services.jobs.begin_to_stop();
     }
 
     /// Changes the role of a member: its zone or weight, or that it leaves. Returns
@@ -496,6 +498,7 @@ impl Peer {
 
     /// Says goodbye and stops every actor. The data stays on disk.
     pub async fn stop(&self) {
+        self.hand_over_jobs();
         if let Some(members) = self.services.membership.actor.get() {
             // One that does not answer has stopped already.
             let _ = call!(members, MembersMsg::Leave);
@@ -517,6 +520,7 @@ impl Peer {
     /// Ends every actor at once and without goodbye, like a crash. The caller must
     /// abort the tasks of its spawner, and owns the transport.
     pub fn kill(&self) {
+        self.hand_over_jobs();
         self.supervisor.kill();
         // Ractor kills the children too, but in a random order.
         for actor in self.services.jobs.coordinators().into_iter().chain(self.services.actors()) {
@@ -563,10 +567,5 @@ impl Peer {
     /// The queues and caches of this peer, with their bounds.
     pub fn gauges(&self) -> Vec<Gauge> {
         self.services.gauges()
-    }
-
-    async fn ask_everyone(&self, request: impl Fn() -> Request) -> Vec<Response> {
-        let asked = join_all(self.live().into_iter().map(|peer| self.services.call(peer, request())));
-        asked.await.into_iter().flatten().collect()
     }
 }

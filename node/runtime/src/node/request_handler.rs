@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_ports::Flow;
-use shoal_types::{Error, FlowHeader, PeerId, RegisterKey, Request, Response, Result, wire};
+use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, Request, Response, Result, TaskTerms, wire};
 
 use crate::jobs::worker::WorkerMsg;
 use crate::services::Services;
@@ -58,8 +58,8 @@ impl Services {
                 Ok(Response::Empty(!insists && self.layouts.holds_nothing().await?))
             }
             Request::JobList => Ok(Response::Jobs(self.jobs.summaries().await)),
-            Request::JobShow { job } => Ok(Response::Job(self.jobs.summary(job).await)),
-            Request::IsJobRunning { job } => Ok(Response::Runs(self.jobs.runs(job))),
+            Request::JobShow { job } => Ok(Response::Job(self.jobs.details(job).await.map(|it| it.summary))),
+            Request::IsJobRunning { job } => Ok(Response::Runs(self.jobs.standing(job) == JobStanding::Runs)),
             Request::JobCancel { job } => {
                 self.jobs.cancel(job);
                 Ok(Response::Done)
@@ -85,18 +85,13 @@ impl Services {
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
-            Request::JobDetails { .. }
-            | Request::JobStanding { .. }
-            | Request::JobStandBy(_)
-            | Request::WaitingTasks { .. } => Err(self.not_ready("it takes no jobs over")),
-            Request::RecoverySurvey => Ok(Response::Survivor(Box::new(self.layouts.survey()))),
-            Request::RecoveryLearn(record) => {
-                self.layouts.learn_record(record).await?;
-                Ok(Response::Survivor(Box::new(self.layouts.survey())))
+            Request::JobDetails { job } => Ok(Response::JobDetails(self.jobs.details(job).await.map(Box::new))),
+            Request::JobStanding { job } => Ok(Response::JobStanding(self.jobs.standing(job))),
+            Request::JobStandBy(note) => {
+                self.jobs.stand_by(from, note);
+                Ok(Response::Done)
             }
-            Request::RecoveryRestore { layout, entries } => {
-                self.layouts.restore_registers(layout, entries).await.map(|()| Response::Done)
-            }
+            Request::WaitingTasks { job } => self.jobs.tasks_waiting(job).await.map(Response::WaitingTasks),
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }
@@ -129,8 +124,9 @@ impl Services {
                 self.jobs.serve_fragment(job, fragment, read_end(flow).await?).await
             }
             FlowHeader::TaskRun(spec) => {
-                let worker = self.jobs.actor.require(self)?;
-                worker.cast(WorkerMsg::Run { from, spec, flow }).map_err(|_| Error::Cancelled)
+                // Its sender does not say whether the task starts processes.
+                let terms = TaskTerms { runs_programs: true, ..TaskTerms::default() };
+                self.jobs.serve_task(from, spec, terms, flow).await
             }
             FlowHeader::OutputGet { output, bucket } => {
                 self.jobs.serve_outputs(from, &[output], bucket, read_end(flow).await?).await
@@ -141,10 +137,12 @@ impl Services {
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await
             }
-            FlowHeader::TaskStart { .. }
-            | FlowHeader::TaskAwait { .. }
-            | FlowHeader::JobAdopt { .. }
-            | FlowHeader::JobFollow { .. } => Err(self.not_ready("it takes no jobs over")),
+            FlowHeader::TaskStart { spec, terms } => self.jobs.serve_task(from, spec, terms, flow).await,
+            FlowHeader::TaskAwait { output, epoch } => self.jobs.serve_await(output, epoch, flow).await,
+            FlowHeader::JobAdopt { job, epoch, plan } => {
+                self.jobs.serve_salvage(from, (job, epoch, plan), read_end(flow).await?).await
+            }
+            FlowHeader::JobFollow { job, is_submitter } => self.jobs.serve_follower(job, is_submitter, flow).await,
             FlowHeader::RemoteGet { file, range } => self.jobs.serve_remote(file, range, read_end(flow).await?).await,
             FlowHeader::Transfer(transfer) => self.transfers.serve(transfer, read_end(flow).await?).await,
             FlowHeader::RegisterSlot { key } => self.consensus.serve_slot(from, key, flow).await,

@@ -36,7 +36,7 @@ pub(crate) struct State {
     /// In the order in which they were started.
     children: Vec<(&'static str, ActorCell)>,
     /// The maintenance tasks.
-    background: [TaskHandle; 9],
+    background: [TaskHandle; 11],
     reason: Stopped,
 }
 
@@ -86,6 +86,8 @@ impl Actor for Supervisor {
             services.spawn("compare", services.metadata.clone().run_anti_entropy()),
             services.spawn("scrub", services.repair.clone().run_scrub()),
             services.spawn("disk", services.clone().watch_disk()),
+            services.spawn("standby", services.jobs.clone().watch_coordinators()),
+            services.spawn("sweep", services.jobs.clone().run_sweeps()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];
         Ok(State { services, stopped, children, background, reason: Stopped::Asked })
@@ -140,6 +142,7 @@ impl Actor for Supervisor {
     }
 
     async fn post_stop(&self, _: ActorRef<Stop>, state: &mut State) -> Result<(), ActorProcessingErr> {
+        state.services.jobs.begin_to_stop();
         state.background.iter().for_each(TaskHandle::abort);
         // Ractor would stop them too, but in a random order.
         for coordinator in state.services.jobs.coordinators() {

@@ -29,7 +29,8 @@ impl Job {
 
     /// The place of a pending task. Its peer counts as one of the job from now on.
     fn adoptable(&mut self, output: OutputId, peer: PeerId) -> Option<Place> {
-        let place = self.place_of(output.task).filter(|(at, partition)| self.stages[*at].pending.contains(partition))?;
+        let place =
+            self.place_of(output.task).filter(|(at, partition)| self.stages[*at].pending.contains(partition))?;
         self.workers.entry(peer).or_default();
         Some(place)
     }

@@ -102,9 +102,7 @@ impl Job {
 
     pub(super) fn end_delays(&mut self) {
         let now = self.now();
-        let is_due = |&(at, partition): &Place| {
-            matches!(self.stages[at].tasks[partition].state, TaskState::Delayed { until, .. } if until <= now)
-        };
+        let is_due = |&(at, partition): &Place| matches!(self.stages[at].tasks[partition].state, TaskState::Delayed { until, .. } if until <= now);
         for place in self.delayed_tasks().filter(is_due).collect::<Vec<_>>() {
             self.set_state(place, TaskState::Pending);
         }

@@ -32,7 +32,13 @@ impl Job {
 
     /// The least loaded peer with a free slot, of those that `reach` allows.
     /// Ties among all go round by partition, so that the tasks of a stage spread.
-    pub(super) fn choose_peer(&self, at: usize, partition: usize, reach: Reach, except: Option<PeerId>) -> Option<PeerId> {
+    pub(super) fn choose_peer(
+        &self,
+        at: usize,
+        partition: usize,
+        reach: Reach,
+        except: Option<PeerId>,
+    ) -> Option<PeerId> {
         let preferred = &self.stages[at].preferred[partition];
         let known = |peer: &PeerId| self.workers.get(peer).map(|worker| (*peer, worker));
         let candidates: Vec<(PeerId, &Worker)> = match reach {

@@ -8,7 +8,8 @@ use shoal_job::Action;
 use shoal_types::{Error, PeerId, Result};
 
 use crate::jobs::Jobs;
-use crate::jobs::coordinator::{CoordinatorMsg, EXCLUDE_FOR, State};
+use crate::jobs::coordinator::tasks::EXCLUDE_FOR;
+use crate::jobs::coordinator::{CoordinatorMsg, State};
 use crate::jobs::executors::Executor;
 
 /// The answers of peers, each by one incarnation.
@@ -80,19 +81,13 @@ pub(super) fn refused() -> Error {
 }
 
 impl State {
-    pub(super) fn permission(
-        &mut self,
-        myself: &ActorRef<CoordinatorMsg>,
-        peer: PeerId,
-        incarnation: u64,
-        answer: Result<bool>,
-    ) -> Vec<Action> {
-        let Some((_, permissions)) = &mut self.program else { return vec![] };
+    pub(super) fn permission(&mut self, peer: PeerId, incarnation: u64, answer: Result<bool>) -> Vec<Action> {
+        let Some(permissions) = &mut self.permissions else { return vec![] };
         if answer.is_err() {
             self.excluded.insert(peer, (self.jobs.ports.clock.now() + EXCLUDE_FOR, incarnation));
         }
         permissions.heard(peer, incarnation, answer.ok());
-        self.members(myself)
+        self.members(None)
     }
 }
 

@@ -1,48 +1,105 @@
+//! Runs one attempt on a peer, and waits for its end.
+
+use std::pin::pin;
+
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use shoal_cluster::common::rpc;
 use shoal_ports::Flow;
-use shoal_types::{FlowHeader, PeerId, Result, TaskReport, TaskSpec, wire};
+use shoal_types::{Error, FlowHeader, OutputId, PeerId, Result, StandbyNote, TaskReport, TaskSpec, TaskTerms, wire};
 
 use crate::jobs::Jobs;
-use crate::jobs::worker::{TaskResult, WorkerMsg};
+use crate::jobs::worker::{Assignment, TaskResult, WorkerMsg};
+
+pub(super) enum Order {
+    /// A task that runs on the coordinator is first noted at a `witness`: it may kill the coordinator.
+    Start { spec: TaskSpec, terms: TaskTerms, fragment: Bytes, witness: Option<(PeerId, StandbyNote)> },
+    /// An earlier coordinator has started it.
+    Await { epoch: u32 },
+}
+
+/// How an attempt has ended.
+pub(crate) struct Outcome {
+    pub(super) result: Result<TaskResult>,
+    /// Whether the order may have come to the peer.
+    pub(super) has_reached: bool,
+}
 
 impl Jobs {
-    /// Runs a task on a peer, perhaps this one. `None` if it was cancelled.
+    /// Gives a peer an order, perhaps this one. `None` if `stop` came first: a value cancels the
+    /// attempt, and a dropped sender leaves it to a successor.
     pub(super) async fn run_task_at(
         &self,
         peer: PeerId,
-        spec: TaskSpec,
-        fragment: Bytes,
-        runs_programs: bool,
-        cancelled: oneshot::Receiver<()>,
-    ) -> Option<Result<TaskResult>> {
-        let work = std::pin::pin!(async {
-            if peer == self.me {
-                let (report, result) = oneshot::channel();
-                let worker = self.actor.require(self)?.clone();
-                worker
-                    .cast(WorkerMsg::RunHere { spec, fragment, report })
-                    .map_err(|_| self.not_ready("its worker has stopped"))?;
-                return result.await.map_err(|_| self.not_ready("its worker has stopped"))?;
-            }
-            let header = wire::encode(&FlowHeader::TaskRun(spec))?;
-            // The writer stays open: its end would cancel the task.
-            let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
-            let result = async {
-                let report = rpc::first_frame::<TaskReport>(&mut reader, peer).await?;
-                let programs = if runs_programs { reader.next().await? } else { None };
-                Ok(TaskResult { report, programs: programs.map(|frame| wire::decode(&frame)).transpose()? })
-            };
-            let result = result.await;
-            // The worker waits for this end; if it is gone, that is fine.
-            let _ = writer.finish().await;
-            result
-        });
-        match select(work, cancelled).await {
-            Either::Left((result, _)) => Some(result),
-            Either::Right(_) => None,
+        output: OutputId,
+        order: Order,
+        stop: oneshot::Receiver<()>,
+    ) -> Option<Outcome> {
+        let is_adopted = matches!(order, Order::Await { .. });
+        let mut outcome = match peer == self.me {
+            true => Outcome { result: self.run_here(output, order, stop).await?, has_reached: true },
+            false => self.run_there(peer, output, order, stop).await?,
+        };
+        if is_adopted && matches!(outcome.result, Err(Error::Cancelled)) {
+            // It has asked its former coordinator for its fragment.
+            outcome.result = Err(Error::OutputLost { output, holder: peer });
         }
+        Some(outcome)
+    }
+
+    async fn run_here(
+        &self,
+        output: OutputId,
+        order: Order,
+        stop: oneshot::Receiver<()>,
+    ) -> Option<Result<TaskResult>> {
+        if let Order::Start { witness: Some((standby, note)), .. } = &order {
+            self.send_note(*standby, note.clone()).await;
+        }
+        let message = |report| match order {
+            Order::Start { spec, terms, fragment, .. } => {
+                WorkerMsg::Run(Box::new(Assignment { spec, terms, fragment: Some(fragment), report }))
+            }
+            Order::Await { epoch } => WorkerMsg::Await { output, epoch, report },
+        };
+        self.order_task(output, message, async { stop.await.is_ok() }).await
+    }
+
+    async fn run_there(
+        &self,
+        peer: PeerId,
+        output: OutputId,
+        order: Order,
+        mut stop: oneshot::Receiver<()>,
+    ) -> Option<Outcome> {
+        let header = match order {
+            Order::Start { spec, terms, .. } => FlowHeader::TaskStart { spec, terms },
+            Order::Await { epoch } => FlowHeader::TaskAwait { output, epoch },
+        };
+        let open = pin!(async { self.ports.transport.open(peer, wire::encode(&header)?).await });
+        let Flow { writer, mut reader } = match select(open, &mut stop).await {
+            Either::Left((Ok(flow), _)) => flow,
+            Either::Left((Err(error), _)) => return Some(Outcome { result: Err(error), has_reached: false }),
+            Either::Right(_) => return None,
+        };
+        let result = {
+            let read = pin!(async {
+                let report = rpc::first_frame::<TaskReport>(&mut reader, peer).await?;
+                let programs = reader.next().await?;
+                Ok(TaskResult { report, programs: programs.map(|frame| wire::decode(&frame)).transpose()? })
+            });
+            match select(read, stop).await {
+                Either::Left((result, _)) => Some(result),
+                Either::Right((Ok(()), _)) => None,
+                Either::Right((Err(_), _)) => return None,
+            }
+        };
+        // This end cancels a task that still runs. If the worker is gone, that is fine.
+        let _ = writer.finish().await;
+        if result.is_none() {
+            self.drain(reader).await;
+        }
+        result.map(|result| Outcome { result, has_reached: true })
     }
 }

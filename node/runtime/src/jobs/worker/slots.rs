@@ -1,49 +1,98 @@
-use std::collections::BTreeMap;
+//! Shares the slots of a peer among jobs.
 
-use futures::channel::oneshot;
-use shoal_types::JobId;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
-/// The id of a running task's slot; each is used once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Slot(u64);
+use shoal_types::{JobId, TaskTerms};
 
-/// The running tasks, each of which can be stopped.
-#[derive(Default)]
-pub(super) struct Slots {
-    last: u64,
-    taken: BTreeMap<Slot, Task>,
+/// A job is small until its tasks have run so long on this peer.
+const SMALL: Duration = Duration::from_millis(250);
+
+/// The tasks that a peer runs beyond its slots, so that a small query need not wait for a long task.
+pub(crate) const fn express_slots(slots: usize) -> usize {
+    1 + slots / 4
 }
 
-struct Task {
-    job: JobId,
-    /// Dropping it stops the task. The slot stays taken until the task has ended.
-    cancel: Option<oneshot::Sender<()>>,
+/// Waiting tasks, and the order in which they get a slot: by priority, then the job with the
+/// fewest running tasks, then in turn.
+pub(super) struct Slots<T> {
+    slots: usize,
+    taken: usize,
+    waiting: usize,
+    turns: u64,
+    jobs: BTreeMap<JobId, Share<T>>,
 }
 
-impl Slots {
-    /// A slot for a task of a job. The receiver fires when the task must stop.
-    pub(super) fn take(&mut self, job: JobId) -> (Slot, oneshot::Receiver<()>) {
-        let (cancel, cancelled) = oneshot::channel();
-        self.last += 1;
-        let slot = Slot(self.last);
-        self.taken.insert(slot, Task { job, cancel: Some(cancel) });
-        (slot, cancelled)
+struct Share<T> {
+    terms: TaskTerms,
+    waiting: VecDeque<T>,
+    running: usize,
+    served: Duration,
+    /// When it came, or last got a slot.
+    turn: u64,
+}
+
+impl<T> Slots<T> {
+    pub(super) fn new(slots: usize) -> Self {
+        Self { slots, taken: 0, waiting: 0, turns: 0, jobs: BTreeMap::new() }
     }
 
-    /// Frees the slot of a task that has ended; returns its job.
-    pub(super) fn free(&mut self, slot: Slot) -> Option<JobId> {
-        self.taken.remove(&slot).map(|task| task.job)
+    pub(super) fn push(&mut self, job: JobId, terms: TaskTerms, task: T) {
+        self.turns += 1;
+        let new = Share { terms, waiting: VecDeque::new(), running: 0, served: Duration::ZERO, turn: self.turns };
+        self.jobs.entry(job).or_insert(new).waiting.push_back(task);
+        self.waiting += 1;
     }
 
-    /// Stops all tasks of a job.
-    pub(super) fn cancel(&mut self, job: JobId) {
-        for task in self.taken.values_mut().filter(|task| task.job == job) {
-            task.cancel = None;
+    /// Takes a slot for the next task, if there is one of both.
+    pub(super) fn next(&mut self) -> Option<T> {
+        if self.waiting == 0 || self.taken >= self.slots + express_slots(self.slots) {
+            return None;
+        }
+        let is_full = self.taken >= self.slots;
+        let is_small = |share: &Share<T>| share.running == 0 && share.served < SMALL && !share.terms.runs_programs;
+        let shares = self.jobs.values_mut().filter(|share| !share.waiting.is_empty() && (!is_full || is_small(share)));
+        let share = shares.min_by_key(|share| (Reverse(share.terms.priority), share.running, share.turn))?;
+        self.turns += 1;
+        (share.running, share.turn) = (share.running + 1, self.turns);
+        (self.taken, self.waiting) = (self.taken + 1, self.waiting - 1);
+        share.waiting.pop_front()
+    }
+
+    /// Frees the slot of a task that ran so long.
+    pub(super) fn free(&mut self, job: JobId, ran: Duration) {
+        self.taken = self.taken.saturating_sub(1);
+        if let Some(share) = self.jobs.get_mut(&job) {
+            share.running = share.running.saturating_sub(1);
+            share.served += ran;
         }
     }
 
+    /// Takes waiting tasks of a job out of the queue.
+    pub(super) fn remove(&mut self, job: JobId, is_meant: impl FnMut(&T) -> bool) -> VecDeque<T> {
+        let Some(share) = self.jobs.get_mut(&job) else { return VecDeque::new() };
+        let removed: VecDeque<T>;
+        (removed, share.waiting) = std::mem::take(&mut share.waiting).into_iter().partition(is_meant);
+        self.waiting -= removed.len();
+        removed
+    }
+
+    /// Drops a job with its waiting tasks. Its running tasks hold their slots until they have ended.
+    pub(super) fn forget(&mut self, job: JobId) {
+        self.waiting -= self.jobs.remove(&job).map_or(0, |share| share.waiting.len());
+    }
+
+    pub(super) fn waiting_of(&self, job: JobId) -> impl Iterator<Item = &T> {
+        self.jobs.get(&job).into_iter().flat_map(|share| &share.waiting)
+    }
+
     pub(super) fn taken(&self) -> usize {
-        self.taken.len()
+        self.taken
+    }
+
+    pub(super) fn waiting(&self) -> usize {
+        self.waiting
     }
 }
 
@@ -51,17 +100,48 @@ impl Slots {
 mod tests {
     use super::*;
 
+    const LONG: Duration = Duration::from_secs(9);
+
+    fn job(n: u8) -> JobId {
+        JobId::from_bytes([n; 10])
+    }
+
+    /// Adds tasks that are the number of their job.
+    fn push(slots: &mut Slots<u8>, n: u8, tasks: usize, priority: i32, runs_programs: bool) {
+        let terms = TaskTerms { priority, runs_programs, ..TaskTerms::default() };
+        (0..tasks).for_each(|_| slots.push(job(n), terms, n));
+    }
+
+    fn start_all(slots: &mut Slots<u8>) -> Vec<u8> {
+        std::iter::from_fn(|| slots.next()).collect()
+    }
+
     #[test]
-    fn the_tasks_of_a_job_are_stopped_and_hold_their_slots_until_they_have_ended() {
-        let (ours, theirs) = (JobId::from_bytes([1; 10]), JobId::from_bytes([2; 10]));
-        let mut slots = Slots::default();
-        let (first, mut first_stops) = slots.take(ours);
-        let (second, mut second_stops) = slots.take(theirs);
-        assert_eq!((first_stops.try_recv(), second_stops.try_recv()), (Ok(None), Ok(None)));
-        slots.cancel(ours);
-        assert_eq!((first_stops.try_recv(), second_stops.try_recv()), (Err(oneshot::Canceled), Ok(None)));
-        assert_eq!(slots.taken(), 2);
-        assert_eq!((slots.free(first), slots.free(first)), (Some(ours), None));
-        assert_eq!((slots.taken(), slots.free(second)), (1, Some(theirs)));
+    fn a_later_job_gets_half_of_the_slots_and_one_with_priority_all() {
+        let mut slots = Slots::new(4);
+        push(&mut slots, 1, 20, 0, true);
+        assert_eq!(start_all(&mut slots), [1; 4]);
+        push(&mut slots, 2, 20, 0, true);
+        (0..4).for_each(|_| slots.free(job(1), LONG));
+        assert_eq!(start_all(&mut slots), [1, 2, 1, 2]);
+        push(&mut slots, 3, 20, 1, true);
+        [1, 2, 2].into_iter().for_each(|n| slots.free(job(n), LONG));
+        assert_eq!(start_all(&mut slots), [3; 3]);
+    }
+
+    #[test]
+    fn a_small_query_runs_beside_full_slots_until_it_has_proved_large() {
+        let mut slots = Slots::new(2);
+        push(&mut slots, 1, 9, 0, false);
+        assert_eq!(start_all(&mut slots), [1, 1]);
+        push(&mut slots, 2, 9, 0, true);
+        push(&mut slots, 3, 9, 0, false);
+        assert_eq!(start_all(&mut slots), [3]);
+        slots.free(job(3), Duration::from_millis(1));
+        assert_eq!(start_all(&mut slots), [3]);
+        slots.free(job(3), LONG);
+        assert!(start_all(&mut slots).is_empty());
+        slots.forget(job(3));
+        assert_eq!((slots.remove(job(2), |_| true).len(), slots.taken(), slots.waiting()), (9, 2, 7));
     }
 }

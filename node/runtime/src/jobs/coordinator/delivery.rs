@@ -1,0 +1,157 @@
+//! Gets events and the answer to those who follow a job, or the answer into the store.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::channel::mpsc::UnboundedSender;
+use shoal_job::{Action, Event};
+use shoal_types::{Error, ErrorClass, Fingerprint, InputPin, Result, StageId};
+
+use super::{CoordinatorMsg, Phase, State};
+use crate::jobs::follower::{FollowerId, Note, Reply, Seat};
+use crate::jobs::stored_answer::StoredAnswer;
+
+/// How long a job waits for its client to come back, before it stores its answer for later.
+const CLIENT_GRACE: Duration = Duration::from_secs(10);
+
+/// How often an answer may be lost while it is read. Bounds a job whose reader cannot reach the holders.
+const LOSSES_MAX: u32 = 64;
+
+/// How often storing an answer is tried, and the pause in between. A detached job does not give up.
+const STORING_TRIES: u32 = 4;
+const STORING_PAUSE: Duration = Duration::from_secs(2);
+
+pub(super) struct Delivery {
+    followers: BTreeMap<FollowerId, UnboundedSender<Note>>,
+    /// The follower that reads an answer which is not stored, and that may cancel.
+    submitter: Option<FollowerId>,
+    alone_since: Duration,
+    /// Whether the answer goes to the store, and not to the submitter.
+    pub(super) is_stored: bool,
+    /// The latest outputs of the last stage.
+    outputs: Option<Vec<InputPin>>,
+    pub(super) fingerprint: Fingerprint,
+    losses: u32,
+}
+
+impl Delivery {
+    pub(super) fn new(is_stored: bool, now: Duration) -> Self {
+        let (followers, fingerprint) = (BTreeMap::new(), Fingerprint::default());
+        Self { followers, submitter: None, alone_since: now, is_stored, outputs: None, fingerprint, losses: 0 }
+    }
+
+    /// Whether a reader may have a part of the answer.
+    pub(super) fn has_begun(&self) -> bool {
+        self.outputs.is_some()
+    }
+
+    pub(super) fn tell_all(&self, note: &Note) {
+        self.followers.keys().for_each(|id| self.tell(*id, note.clone()));
+    }
+
+    fn tell(&self, follower: FollowerId, note: Note) {
+        if let Some(notes) = self.followers.get(&follower) {
+            // A follower that has gone says so by itself.
+            let _ = notes.unbounded_send(note);
+        }
+    }
+}
+
+impl State {
+    /// Takes a follower on, and tells it what has happened so far.
+    pub(super) fn seat(&mut self, Seat { id, is_submitter, notes }: Seat) {
+        let delivery = &mut self.delivery;
+        delivery.followers.insert(id, notes);
+        self.log.iter().for_each(|(at_ms, event)| delivery.tell(id, Note::Event(*at_ms, event.clone())));
+        if let Phase::Ended(ending) = &self.phase {
+            if self.recording.is_announced() {
+                delivery.tell(id, Note::Ended(ending.clone()));
+            }
+        } else if is_submitter && !self.record.options.is_detached {
+            let displaced = delivery.submitter.replace(id);
+            if !delivery.is_stored {
+                displaced.inspect(|other| delivery.tell(*other, Note::Displaced));
+                self.deliver();
+            }
+        }
+    }
+
+    pub(super) fn heard(&mut self, follower: FollowerId, reply: Reply) -> Vec<Action> {
+        let is_submitter = self.delivery.submitter == Some(follower);
+        match reply {
+            Reply::Read(result) if is_submitter => return self.delivered(result.map(|()| None)),
+            Reply::Read(_) => {}
+            Reply::Cancel if is_submitter => return vec![Action::Failed(Error::Cancelled)],
+            Reply::Cancel | Reply::Left => {
+                self.delivery.followers.remove(&follower);
+                if is_submitter {
+                    (self.delivery.submitter, self.delivery.alone_since) = (None, self.jobs.ports.clock.now());
+                }
+            }
+        }
+        Vec::new()
+    }
+
+    /// All tasks of the last stage are done.
+    pub(super) fn answered(&mut self, outputs: Vec<InputPin>) {
+        let last = StageId(self.stages.len().saturating_sub(1) as u32);
+        let reports = self.job.iter().flat_map(|job| job.reports()).filter(|(stage, _)| *stage == last);
+        self.delivery.fingerprint =
+            reports.fold(Fingerprint::default(), |sum, (_, report)| sum.and(report.fingerprint));
+        self.delivery.outputs = Some(outputs);
+        self.deliver();
+    }
+
+    /// The answer has reached the submitter or the store, or could not be read.
+    pub(super) fn delivered(&mut self, result: Result<Option<StoredAnswer>>) -> Vec<Action> {
+        match result {
+            Ok(stored) => {
+                self.succeed(stored);
+                Vec::new()
+            }
+            Err(Error::OutputLost { output, .. }) if self.delivery.losses < LOSSES_MAX => {
+                self.delivery.losses += 1;
+                self.report(Event::AnswerLost { output })
+            }
+            Err(error) => vec![Action::Failed(error)],
+        }
+    }
+
+    /// Stores the answer of a job whose client has not come back.
+    pub(super) fn give_up_on_client(&mut self) -> Vec<Action> {
+        let (delivery, now) = (&mut self.delivery, self.jobs.ports.clock.now());
+        if delivery.is_stored || delivery.submitter.is_some() || now < delivery.alone_since + CLIENT_GRACE {
+            return Vec::new();
+        }
+        if self.recording.writer().is_none() {
+            return vec![Action::Failed(Error::Cancelled)];
+        }
+        delivery.is_stored = true;
+        self.deliver();
+        Vec::new()
+    }
+
+    fn deliver(&mut self) {
+        let Some(outputs) = self.delivery.outputs.clone() else { return };
+        if !self.delivery.is_stored {
+            let note = Note::Answer { outputs, runs_programs: self.runs_programs() };
+            return self.delivery.submitter.into_iter().for_each(|id| self.delivery.tell(id, note.clone()));
+        }
+        let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);
+        let mut tries_left = if self.record.options.is_detached { u32::MAX } else { STORING_TRIES };
+        self.begin_step("store answer", async move {
+            let may_pass =
+                |error: &Error| error.class() == ErrorClass::Retry && !matches!(error, Error::OutputLost { .. });
+            loop {
+                tries_left -= 1;
+                match jobs.store_answer(job, epoch, jobs.answer_frames(outputs.clone())).await {
+                    Err(error) if tries_left > 0 && may_pass(&error) && !matches!(error, Error::DiskFull { .. }) => {
+                        tracing::warn!(%error, %job, "could not store the answer of a job yet");
+                        jobs.ports.clock.sleep(STORING_PAUSE).await;
+                    }
+                    stored => return CoordinatorMsg::Stored(stored),
+                }
+            }
+        });
+    }
+}

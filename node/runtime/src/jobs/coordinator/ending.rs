@@ -1,0 +1,102 @@
+//! Ends a job, or leaves it to the coordinator that has taken it over.
+
+use std::sync::Arc;
+
+use shoal_cluster::common::fault_injection::InjectedBug;
+use shoal_types::{Error, JobEvent, JobState, JobSummary};
+
+use super::{Origin, Phase, State};
+use crate::jobs::follower::Note;
+use crate::jobs::record::{Ending, Progress};
+use crate::jobs::stored_answer::StoredAnswer;
+use crate::jobs::takeover::is_superseded;
+use crate::jobs::worker::WorkerMsg;
+
+impl State {
+    pub(super) fn succeed(&mut self, answer: Option<StoredAnswer>) {
+        self.end(JobState::Done, None, answer);
+    }
+
+    pub(super) fn fail(&mut self, error: Error) {
+        match error {
+            _ if is_superseded(&error) => self.stand_down(),
+            Error::Cancelled => self.end(JobState::Cancelled, Some(error), None),
+            // The planner of the whole query learns from the failure of a part.
+            _ if matches!(self.origin, Origin::Subquery) => {
+                self.end(JobState::Failed(error.clone().for_users()), Some(error), None);
+            }
+            _ => self.end(JobState::Failed(error.clone().for_users()), Some(error.for_users()), None),
+        }
+    }
+
+    fn end(&mut self, state: JobState, failure: Option<Error>, answer: Option<StoredAnswer>) {
+        self.abort_step();
+        let running = std::mem::take(&mut self.running);
+        self.cancel_attempts(running.into_values());
+        self.jobs.leave_queue(self.record.job);
+        let now_ms = self.jobs.ports.clock.wall_ms();
+        let mut details = self.details();
+        details.summary.stages.iter_mut().for_each(|stage| stage.running = 0);
+        details.summary.fingerprint = failure.is_none().then_some(self.delivery.fingerprint);
+        details.summary.events.push((now_ms, JobEvent::Ended { state: state.clone() }));
+        details.summary.events.truncate(JobSummary::EVENTS_MAX);
+        (details.summary.state, details.has_answer, details.waits) = (state, answer.is_some(), Vec::new());
+        let kept_for_ms = self.recording.has_begun().then(|| self.record.options.kept_for_ms());
+        details.kept_until_ms = kept_for_ms.map(|ms| now_ms.saturating_add(ms));
+        let mut report = self.program_reports.total();
+        report.merge(&self.planning_report);
+        let ending = Arc::new(Ending { details, report, failure, answer });
+        (self.record.progress, self.phase) = (Progress::Ended(ending.clone()), Phase::Ended(ending));
+        if !self.recording.has_begun() {
+            return self.close();
+        }
+        // The end of a write counts once it is recorded: until then a successor may still make the write.
+        if !self.delivery.is_stored {
+            self.announce_end();
+        }
+        self.update_record();
+    }
+
+    /// Tells the followers how the job has ended.
+    pub(super) fn announce_end(&mut self) {
+        let Phase::Ended(ending) = &self.phase else { return };
+        if !self.recording.announce() {
+            return;
+        }
+        let summary = &ending.details.summary;
+        self.jobs.meters.job_ended(summary);
+        self.jobs.remember(ending.clone());
+        self.jobs.ended.notify(summary.id);
+        let event = JobEvent::Ended { state: summary.state.clone() };
+        self.delivery.tell_all(&Note::Event(self.jobs.ports.clock.wall_ms(), event));
+        self.delivery.tell_all(&Note::Ended(ending.clone()));
+    }
+
+    /// No successor can come any more: the job's outputs are released everywhere.
+    pub(super) fn close(&mut self) {
+        self.announce_end();
+        let (job, forgets) = (self.record.job, self.jobs.has_injected(InjectedBug::ForgetsToCancel));
+        for peer in std::mem::take(&mut self.involved).into_iter().filter(|_| !forgets) {
+            if peer == self.jobs.me {
+                self.jobs.actor.cast(WorkerMsg::Release(job));
+                continue;
+            }
+            let jobs = self.jobs.clone();
+            self.jobs.spawn("job release", async move { jobs.release_at(peer, job).await });
+        }
+        self.quit();
+    }
+
+    /// Another peer coordinates the job. Tasks and outputs stay for it, and the followers look for it.
+    pub(super) fn stand_down(&mut self) {
+        tracing::info!(job = %self.record.job, "another peer has taken a job over");
+        self.jobs.disown(self.record.job);
+        self.quit();
+    }
+
+    fn quit(&mut self) {
+        self.has_quit = true;
+        self.jobs.remove_coordinator(self.record.job);
+        self.myself.stop(None);
+    }
+}

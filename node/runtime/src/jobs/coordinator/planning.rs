@@ -1,0 +1,276 @@
+//! Gives a job its plan: a new one from the engine, or the recorded one with what is left of its work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use shoal_cluster::common::fault_injection::InjectedBug;
+use shoal_job::{Action, Job, JobConfig};
+use shoal_types::{
+    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Result, Salvage, StandbyNote,
+};
+
+use super::task_placement::TaskPlacement;
+use super::{CoordinatorMsg, Origin, Phase, State};
+use crate::jobs::Jobs;
+use crate::jobs::record::{JobRecord, Progress, RecordWriter, Written};
+use crate::jobs::tables::{KeptCopies, PlannedJob, Tables};
+use crate::jobs::takeover::{Salvaged, superseded};
+
+/// How often one coordinator plans a query whose data refutes the plan. Each plan knows
+/// more: few queries need a third.
+const PLANS_MAX: u32 = 32;
+
+/// More than a task can have attempts under one plan.
+const ATTEMPTS_PER_PLAN: u32 = 1_000;
+
+/// How often a recorded job is planned again after a failure that may pass, and the pause before.
+const PLANNING_RETRIES: u32 = 3;
+const PLANNING_PAUSE: Duration = Duration::from_secs(1);
+
+impl State {
+    pub(super) fn admitted(&mut self) -> Vec<Action> {
+        self.recording.admitted(self.jobs.ports.clock.now());
+        match (&mut self.origin, &self.record.progress) {
+            (Origin::Takeover { verdict: verdict @ Some(_), .. }, _) => {
+                return verdict.take().map(Action::Failed).into_iter().collect();
+            }
+            (Origin::Subquery, Progress::Running { plan, .. }) => {
+                let plan = plan.clone();
+                self.title.clone_from(&plan.title);
+                return self.schedule(&plan, &KeptCopies::new()).map_or_else(fail, |()| self.members(None));
+            }
+            (_, Progress::Running { .. }) if !self.jobs.has_injected(InjectedBug::ReplansOnTakeover) => self.salvage(),
+            _ => {
+                self.plans = 1;
+                self.plan(None);
+            }
+        }
+        Vec::new()
+    }
+
+    /// `failure` is that of the last try at the same plan.
+    fn plan(&mut self, failure: Option<Error>) {
+        let (jobs, query, number) = (self.jobs.clone(), query_of(&self.work), self.plan_number());
+        let is_repeated = self.record.epoch > 0 || failure.is_some();
+        let planned = PlannedJob { id: self.record.job, priority: self.record.options.priority, is_repeated };
+        let is_first_try = self.record.epoch > 0 && failure.is_none();
+        if let (true, Progress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
+            (*tries, *began_ms) = (*tries + 1, jobs.ports.clock.wall_ms());
+        }
+        let (mut record, work, writer) = (self.record.clone(), self.work.clone(), self.recording.writer());
+        let pause = failure.is_some().then(|| jobs.ports.clock.sleep(PLANNING_PAUSE));
+        self.phase = Phase::Planning(failure);
+        let planning = async move {
+            if let Some(pause) = pause {
+                pause.await;
+            }
+            if is_first_try {
+                // If planning kills this peer, the next one must know.
+                jobs.require_written(writer.as_deref(), &record).await?;
+            }
+            let tables = Arc::new(Tables::of(&jobs, query.clone(), planned));
+            let plan = Arc::new(jobs.plan(&work, query, tables.clone()).await?);
+            if record.is_durable {
+                // Every coordinator must run this very plan: it holds the id of the write.
+                record.progress =
+                    Progress::Running { work, plan: plan.clone(), number, version: jobs.info().version.clone() };
+                jobs.require_written(writer.as_deref(), &record).await?;
+            }
+            Ok((plan, tables))
+        };
+        self.begin_step("plan", async move { CoordinatorMsg::Planned(planning.await) });
+    }
+
+    pub(super) fn planned(&mut self, planned: Result<(Arc<JobPlan>, Arc<Tables>)>) -> Vec<Action> {
+        let (plan, tables) = match planned {
+            Ok(planned) => planned,
+            Err(error) if self.may_pass(&error) => {
+                self.planning_failures += 1;
+                self.plan(Some(error));
+                return Vec::new();
+            }
+            Err(error) => return fail(error),
+        };
+        if self.jobs.has_injected(InjectedBug::ReplansOnTakeover)
+            && let Progress::Running { plan: recorded, .. } = &mut self.record.progress
+            && self.record.epoch > 0
+        {
+            *recorded = plan;
+            self.salvage();
+            return Vec::new();
+        }
+        let (work, number, version) = (self.work.clone(), self.plan_number(), self.jobs.info().version.clone());
+        self.record.progress = Progress::Running { work, plan: plan.clone(), number, version };
+        if !self.record.is_durable {
+            self.update_record();
+        }
+        self.planning_report = tables.remote_report();
+        self.schedule(&plan, &tables.kept()).map_or_else(fail, |()| self.members(None))
+    }
+
+    /// Whether planning is tried again after this error. A client that is told can do that itself.
+    fn may_pass(&self, error: &Error) -> bool {
+        let cause = if let Error::Exhausted { cause, .. } = error { cause } else { error };
+        let is_missing = matches!(cause, Error::NoQuorum { .. } | Error::ChunkLost { .. });
+        let is_brief = error.class() == ErrorClass::Retry && !matches!(error, Error::Exhausted { .. });
+        self.record.options.is_detached && is_missing
+            || (self.record.is_durable || self.record.epoch > 0)
+                && is_brief
+                && self.planning_failures < PLANNING_RETRIES
+    }
+
+    /// Plans the query again if its data refuted the plan and the engine can make a
+    /// better one. Returns whether it did.
+    pub(super) fn plan_again(&mut self, failure: &Error) -> bool {
+        let compute = &self.jobs.ports.compute;
+        let learn = || match &*self.work {
+            JobWork::Source { source, .. } => compute.learn_source(source, failure),
+            work => compute.learn(&query_of(work), failure),
+        };
+        if self.delivery.has_begun() || !(1..PLANS_MAX).contains(&self.plans) || !learn() {
+            return false;
+        }
+        tracing::debug!(job = %self.record.job, %failure, "planning the query again");
+        // Tasks on other peers are cancelled, and outputs go with the job.
+        let running = std::mem::take(&mut self.running);
+        self.cancel_attempts(running.into_values());
+        self.jobs.ports.compute.forget(self.record.job);
+        self.job = None;
+        self.workers.clear();
+        self.plans += 1;
+        self.plan(None);
+        true
+    }
+
+    /// Asks all workers what they have of the recorded plan.
+    fn salvage(&mut self) {
+        let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);
+        let (plan, runs_programs) = (self.terms().plan, self.runs_programs());
+        (self.phase, self.plans) = (Phase::Adopting, 1);
+        self.involved.extend(jobs.same_build().into_keys());
+        self.begin_step("adopt", async move {
+            CoordinatorMsg::Salvaged(jobs.salvage(job, epoch, plan, runs_programs).await)
+        });
+    }
+
+    /// Goes on with the recorded plan, from what the workers have.
+    pub(super) fn adopt(&mut self, salvaged: Result<Salvaged>) -> Vec<Action> {
+        let Progress::Running { plan, .. } = self.record.progress.clone() else { return Vec::new() };
+        let mut salvaged = match salvaged.and_then(|found| self.schedule(&plan, &KeptCopies::new()).map(|()| found)) {
+            Ok(salvaged) => salvaged,
+            Err(error) => return fail(error),
+        };
+        salvaged.retain(|_| !self.jobs.has_injected(InjectedBug::AdoptsNothing));
+        let Some(mut job) = self.job.take() else { return Vec::new() };
+        let (mut actions, mut running, mut notes) = (Vec::new(), Vec::new(), Vec::new());
+        for (peer, executor, salvage) in salvaged {
+            // No slots yet: `members` tells the scheduler of them, or of the peer's death.
+            self.workers.insert(peer, executor.without_slots());
+            for found in salvage {
+                match found {
+                    Salvage::Running(output) => running.push((output, peer)),
+                    Salvage::Note(note) => notes.push(note),
+                    Salvage::Finished { output, report, programs } => {
+                        let accepted = job.adopt_finished(output, peer, report);
+                        if !accepted.is_empty() {
+                            self.program_reports.record(output, programs.map(|report| *report).unwrap_or_default());
+                        }
+                        actions.extend(accepted);
+                    }
+                }
+            }
+        }
+        for (output, peer) in running {
+            let accepted = job.adopt_running(output, peer);
+            if !accepted.is_empty() {
+                self.await_task(output, peer);
+            }
+            actions.extend(accepted);
+        }
+        if let Some(StandbyNote { mut suspects, running_here, .. }) =
+            notes.into_iter().max_by_key(|note| (note.epoch, note.sequence))
+        {
+            suspects.extend(running_here.into_iter().filter(|suspect| !self.has_said_goodbye(suspect.peer)));
+            actions.extend(job.inherit_suspects(&suspects));
+        }
+        self.job = Some(job);
+        actions.extend(self.members(None));
+        actions
+    }
+
+    /// Makes the scheduler of a plan. It has no peers yet.
+    fn schedule(&mut self, plan: &JobPlan, kept: &KeptCopies) -> Result<()> {
+        let (jobs, id) = (self.jobs.clone(), self.record.job);
+        let layout = jobs.layout();
+        let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
+        let placement = TaskPlacement { plan, layout: layout.as_deref(), kept, program_peers, coordinator: jobs.me };
+        let config = JobConfig { first_attempt: self.plan_number() * ATTEMPTS_PER_PLAN, ..JobConfig::default() };
+        let job = Job::new(id, plan, config, |stage, partition| placement.preferred_peers(stage, partition));
+        let mut job = job.map_err(|error| Error::bug(format!("a plan that cannot be run: {}", error.0)))?;
+        job.set_time(jobs.ports.clock.now());
+        job.set_patience(self.patience());
+        if !self.runs_programs() || self.record.options.races_programs {
+            job.allow_races();
+        }
+        if matches!(*self.work, JobWork::Source { .. }) {
+            self.title.clone_from(&plan.title);
+        }
+        self.stages =
+            plan.stages.iter().map(|it| (FragmentId::of(&it.fragment), it.fragment.clone(), it.buckets)).collect();
+        jobs.set_fragments(id, self.stages.iter().map(|(id, bytes, _)| (*id, bytes.clone())).collect());
+        let scanned = plan.stages.iter().flat_map(|stage| stage.chunks.iter().flatten().copied());
+        self.holds.push(jobs.gc.holds.hold(scanned.filter(|chunk| !chunk.is_remote_block()).collect()));
+        (self.job, self.phase) = (Some(job), Phase::Running);
+        let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
+        self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
+        Ok(())
+    }
+
+    /// Counts the plans of all coordinators, so no two attempts at a task have the same number.
+    fn plan_number(&self) -> u32 {
+        self.record.epoch * PLANS_MAX + self.plans.saturating_sub(1)
+    }
+
+    /// The peer that stored the files of programs may be gone, and its hold with it.
+    pub(super) fn hold_program_files(&mut self) {
+        if let JobWork::Program { job, .. } = &*self.work {
+            let chunks = job.files.iter().flat_map(|file| &file.content.chunks).map(|chunk| chunk.id);
+            self.holds.push(self.jobs.gc.holds.hold(chunks.collect()));
+        }
+    }
+}
+
+impl Jobs {
+    async fn plan(&self, work: &JobWork, query: Query, tables: Arc<Tables>) -> Result<JobPlan> {
+        let compute = &self.ports.compute;
+        match work {
+            JobWork::Query(_) => compute.plan(query, tables).await,
+            JobWork::Source { source, .. } => {
+                compute.plan_source(source.clone(), query.task_memory_bytes, tables).await
+            }
+            JobWork::Program { job, options } => compute.plan_program_with(job.clone(), options.clone(), tables).await,
+        }
+    }
+
+    async fn require_written(&self, writer: Option<&RecordWriter>, record: &JobRecord) -> Result<()> {
+        match writer {
+            Some(writer) if writer.write(self, record).await? != Written::Stored => Err(superseded(record.job)),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+fn query_of(work: &JobWork) -> Query {
+    match work {
+        JobWork::Query(query) | JobWork::Source { query, .. } => query.clone(),
+        JobWork::Program { job, .. } => {
+            // What is learned of its tables is learned of this query.
+            let sql = if let ProgramInput::Query(sql) = &job.input { sql.clone() } else { String::new() };
+            Query { task_memory_bytes: job.task_memory_bytes, ..Query::new(sql) }
+        }
+    }
+}
+
+fn fail(error: Error) -> Vec<Action> {
+    vec![Action::Failed(error)]
+}

@@ -1,0 +1,169 @@
+//! Keeps a job's record and its standbys up to date.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use shoal_job::Patience;
+use shoal_types::{ErrorClass, PeerId, Result, StandbyNote};
+
+use super::{CoordinatorMsg, Phase, State};
+use crate::jobs::record::{RecordWriter, Written};
+
+/// A query gets a record once it has run so long. A shorter one is cheaper to run again.
+const RECORD_AFTER: Duration = Duration::from_secs(1);
+
+/// The pause before a record is written again after a failure.
+const WRITE_PAUSE: Duration = Duration::from_secs(2);
+
+pub(super) struct Recording {
+    /// `None` for a job that cannot have a record.
+    writer: Option<Arc<RecordWriter>>,
+    /// Whether a record may exist, and with it a successor.
+    has_begun: bool,
+    admitted_at: Option<Duration>,
+    /// The standbys, the first first.
+    standbys: Vec<PeerId>,
+    /// Those of them that have the latest suspects.
+    told: BTreeSet<PeerId>,
+    notes: u64,
+    /// Whether the followers know the job's end.
+    is_announced: bool,
+}
+
+impl Recording {
+    pub(super) fn new(writer: Option<Arc<RecordWriter>>, has_begun: bool) -> Self {
+        let (standbys, told) = (Vec::new(), BTreeSet::new());
+        Self { writer, has_begun, admitted_at: None, standbys, told, notes: 0, is_announced: false }
+    }
+
+    pub(super) fn writer(&self) -> Option<Arc<RecordWriter>> {
+        self.writer.clone()
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.has_begun
+    }
+
+    pub(super) fn admitted(&mut self, now: Duration) {
+        self.admitted_at = Some(now);
+    }
+
+    pub(super) fn note_lost(&mut self, standby: PeerId) {
+        self.told.remove(&standby);
+    }
+
+    pub(super) fn suspects_changed(&mut self) {
+        self.told.clear();
+    }
+
+    pub(super) fn is_announced(&self) -> bool {
+        self.is_announced
+    }
+
+    /// Returns whether the end was not announced before.
+    pub(super) fn announce(&mut self) -> bool {
+        !std::mem::replace(&mut self.is_announced, true)
+    }
+}
+
+impl State {
+    pub(super) fn patience(&self) -> Patience {
+        match (self.record.options.is_detached, self.recording.has_begun) {
+            (true, _) => Patience::Endless,
+            (false, true) => Patience::Brief,
+            (false, false) => Patience::None,
+        }
+    }
+
+    /// Gives a query its record once it has proved long.
+    pub(super) fn record_if_long(&mut self) {
+        let (recording, now) = (&mut self.recording, self.jobs.ports.clock.now());
+        let is_long = recording.admitted_at.is_some_and(|at| now >= at + RECORD_AFTER);
+        if recording.has_begun || recording.writer.is_none() || !is_long {
+            return;
+        }
+        recording.has_begun = true;
+        let patience = self.patience();
+        self.job.iter_mut().for_each(|job| job.set_patience(patience));
+        self.update_record();
+        self.update_standbys();
+    }
+
+    /// Writes the record beside the job, if it has one. The last state is written until that succeeds.
+    pub(super) fn update_record(&self) {
+        let Some(writer) = self.recording.writer().filter(|_| self.recording.has_begun) else { return };
+        let (jobs, record, myself) = (self.jobs.clone(), self.record.clone(), self.myself.clone());
+        self.jobs.spawn("job record", async move {
+            let is_last = record.ending().is_some();
+            loop {
+                let written = writer.write(&jobs, &record).await;
+                let may_pass = written.as_ref().is_err_and(|error| error.class() == ErrorClass::Retry);
+                if myself.cast(CoordinatorMsg::Recorded { written, is_last }).is_err() || !may_pass {
+                    return;
+                }
+                jobs.ports.clock.sleep(WRITE_PAUSE).await;
+            }
+        });
+    }
+
+    pub(super) fn recorded(&mut self, written: Result<Written>, is_last: bool) {
+        match written {
+            Ok(Written::Superseded) => return self.stand_down(),
+            Ok(Written::Stored) => {}
+            Ok(Written::Taken) => (self.recording.writer, self.recording.has_begun) = (None, false),
+            Err(error) => {
+                tracing::warn!(%error, job = %self.record.job, "could not write the record of a job");
+                if is_last && error.class() == ErrorClass::Retry {
+                    // Its followers need not wait for a quorum. Its outputs must: it may have a successor.
+                    return self.announce_end();
+                }
+            }
+        }
+        if is_last && matches!(self.phase, Phase::Ended(_)) {
+            self.close();
+        }
+    }
+
+    /// Appoints the standbys that the present members give.
+    pub(super) fn update_standbys(&mut self) {
+        if self.recording.has_begun {
+            let standbys = self.jobs.standbys_of(self.record.job);
+            self.recording.told.retain(|peer| standbys.contains(peer));
+            self.recording.standbys = standbys;
+            self.update_standbys_if_stale();
+        }
+    }
+
+    pub(super) fn update_standbys_if_stale(&mut self) {
+        let Recording { standbys, told, has_begun, .. } = &mut self.recording;
+        let untold: Vec<PeerId> = standbys.iter().copied().filter(|peer| *has_begun && told.insert(*peer)).collect();
+        for peer in untold {
+            self.involved.insert(peer);
+            let (jobs, note, myself) = (self.jobs.clone(), self.next_note(), self.myself.clone());
+            self.jobs.spawn("standby note", async move {
+                if !jobs.send_note(peer, note).await {
+                    let _ = myself.cast(CoordinatorMsg::NoteLost(peer));
+                }
+            });
+        }
+    }
+
+    /// The first standby, and the note that it needs before a task starts on this peer.
+    pub(super) fn note_for_witness(&mut self) -> Option<(PeerId, StandbyNote)> {
+        let witness = *self.recording.standbys.first().filter(|_| self.recording.has_begun)?;
+        Some((witness, self.next_note()))
+    }
+
+    fn next_note(&mut self) -> StandbyNote {
+        self.recording.notes += 1;
+        StandbyNote {
+            job: self.record.job,
+            epoch: self.record.epoch,
+            sequence: self.recording.notes,
+            incarnation: self.jobs.info().incarnation,
+            suspects: self.job.iter().flat_map(|job| job.suspects()).collect(),
+            running_here: self.job.iter().flat_map(|job| job.running_on(self.jobs.me)).collect(),
+        }
+    }
+}

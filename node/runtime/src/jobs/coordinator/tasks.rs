@@ -1,0 +1,128 @@
+//! Hands tasks to peers, and tells the scheduler how they end and which peers there are.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::channel::oneshot;
+use shoal_job::{Action, Event, Pinned};
+use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, TaskSpec, TaskTerms};
+
+use super::run::{Order, Outcome};
+use super::{CoordinatorMsg, State, permissions};
+use crate::jobs::executors;
+use crate::jobs::record::Progress;
+use crate::jobs::takeover::is_superseded;
+use crate::jobs::worker::TaskResult;
+
+/// How long an unreachable peer gets no tasks, unless it returns as a new incarnation.
+pub(super) const EXCLUDE_FOR: Duration = Duration::from_secs(2);
+
+impl State {
+    /// Updates the peers that can run tasks. No task has reached `unreached`, so none has killed it.
+    pub(super) fn members(&mut self, unreached: Option<PeerId>) -> Vec<Action> {
+        if self.job.is_none() {
+            return vec![];
+        }
+        let (jobs, now) = (self.jobs.clone(), self.jobs.ports.clock.now());
+        let mut present = jobs.same_build();
+        self.excluded.retain(|_, (until, _)| *until > now);
+        present.retain(|peer, worker| self.excluded.get(peer).is_none_or(|(_, bad)| *bad != worker.incarnation));
+        if let Some(permissions) = &mut self.permissions {
+            let known = |peer, incarnation| jobs.program_peers.known(peer, incarnation);
+            for (peer, incarnation) in permissions.keep_allowed(&mut present, known) {
+                jobs.ask_for_permission(peer, incarnation, &self.myself);
+            }
+            // A job that has run programs waits for such a peer to return.
+            if permissions.are_refused() && self.record.epoch == 0 {
+                return vec![Action::Failed(permissions::refused())];
+            }
+        }
+        executors::spare_leaving(&mut present);
+        let is_lost = |peer: &PeerId, incarnation| present.get(peer).is_none_or(|now| now.incarnation != incarnation);
+        let lost: Vec<(PeerId, bool)> = (self.workers.iter())
+            .filter(|(peer, before)| is_lost(peer, before.incarnation))
+            .map(|(peer, before)| (*peer, before.leaves || unreached == Some(*peer) || self.has_said_goodbye(*peer)))
+            .collect();
+        let (Some(job), mut actions) = (&mut self.job, Vec::new()) else { return vec![] };
+        for (peer, is_blameless) in lost {
+            self.workers.remove(&peer);
+            actions.extend(if is_blameless { job.peer_left(peer) } else { job.handle(Event::PeerLost { peer }) });
+            self.recording.suspects_changed();
+        }
+        let new = present.into_iter().filter(|(peer, worker)| self.workers.insert(*peer, *worker) != Some(*worker));
+        let slots: BTreeMap<PeerId, u32> = new.map(|(peer, worker)| (peer, worker.slots)).collect();
+        if !slots.is_empty() {
+            actions.extend(job.handle(Event::PeersUp { slots }));
+        }
+        if !self.excluded.is_empty() {
+            let myself = self.myself.clone();
+            self.jobs.spawn("job distrust", async move {
+                jobs.ports.clock.sleep(EXCLUDE_FOR).await;
+                let _ = myself.cast(CoordinatorMsg::Members);
+            });
+        }
+        actions
+    }
+
+    pub(super) fn has_said_goodbye(&self, peer: PeerId) -> bool {
+        self.jobs.members.look(|table| table.entries.get(&peer).is_some_and(|entry| entry.health == Health::Leaving))
+    }
+
+    pub(super) fn terms(&self) -> TaskTerms {
+        let plan = if let Progress::Running { number, .. } = self.record.progress { number } else { 0 };
+        let (epoch, priority) = (self.record.epoch, self.record.options.priority);
+        TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs() }
+    }
+
+    pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: Pinned) {
+        let Some((fragment, bytes, buckets)) = self.stages.get(output.task.stage.0 as usize).cloned() else { return };
+        let memory_bytes = match &*self.work {
+            JobWork::Query(query) | JobWork::Source { query, .. } => query.task_memory_bytes,
+            JobWork::Program { job, .. } => job.task_memory_bytes,
+        };
+        let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
+        let witness = if peer == self.jobs.me { self.note_for_witness() } else { None };
+        self.give(output, peer, Order::Start { spec, terms: self.terms(), fragment: bytes, witness });
+    }
+
+    /// Waits for a task that an earlier coordinator has started.
+    pub(super) fn await_task(&mut self, output: OutputId, peer: PeerId) {
+        self.give(output, peer, Order::Await { epoch: self.record.epoch });
+    }
+
+    fn give(&mut self, output: OutputId, peer: PeerId, order: Order) {
+        self.involved.insert(peer);
+        let (cancel, cancelled) = oneshot::channel();
+        self.running.insert(output, cancel);
+        let (jobs, myself) = (self.jobs.clone(), self.myself.clone());
+        self.jobs.spawn("task run", async move {
+            if let Some(outcome) = jobs.run_task_at(peer, output, order, cancelled).await {
+                let _ = myself.cast(CoordinatorMsg::Ended { output, peer, outcome });
+            }
+        });
+    }
+
+    pub(super) fn task_ended(&mut self, output: OutputId, peer: PeerId, outcome: Outcome) -> Vec<Action> {
+        self.running.remove(&output);
+        let Outcome { result, has_reached } = outcome;
+        match result {
+            Ok(TaskResult { report, programs }) => {
+                let actions = self.report(Event::Finished { output, peer, report });
+                // The late result of an attempt that was given up is not accepted.
+                if actions.iter().any(|action| matches!(action, Action::Happened(JobEvent::Finished { .. }))) {
+                    self.program_reports.record(output, programs.map(|report| *report).unwrap_or_default());
+                }
+                actions
+            }
+            Err(error) if is_superseded(&error) => vec![Action::Failed(error)],
+            Err(Error::Unreachable { peer: gone, .. }) if gone == peer => {
+                // All that it ran and held is gone with it, unless it has come back since.
+                let is_current = self.job.as_ref().is_some_and(|job| job.runs(output, peer));
+                let Some(worker) = self.workers.get(&peer).filter(|_| is_current) else { return vec![] };
+                self.excluded.insert(peer, (self.jobs.ports.clock.now() + EXCLUDE_FOR, worker.incarnation));
+                self.members((!has_reached).then_some(peer))
+            }
+            Err(error) => self.report(Event::Failed { output, peer, error }),
+        }
+    }
+}

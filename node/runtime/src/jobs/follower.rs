@@ -1,0 +1,246 @@
+//! Follows a job for a client: passes on its events and its answer, whoever coordinates it.
+//!
+//! ```text
+//!   client ◀── Follower ◀── notes ──── coordinator (here, or behind a flow)
+//!                 ▲     ─── replies ─▶
+//!                 └── frames ── holders of the last stage's outputs, or the stored answer
+//! ```
+
+mod link;
+mod resumption;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::channel::mpsc::UnboundedReceiver;
+use futures::future::{Either, select};
+use futures::{StreamExt, TryStreamExt, stream};
+use ractor::ActorRef;
+use shoal_cluster::common::fault_injection::InjectedBug;
+use shoal_ports::FrameStream;
+use shoal_types::{Error, ErrorClass, InputPin, JobId, Result};
+
+use self::link::Link;
+pub(crate) use self::link::{FollowerId, Note, Reply, Seat};
+use self::resumption::Resumption;
+use crate::jobs::Jobs;
+use crate::jobs::answer::{Answer, Update};
+use crate::jobs::coordinator::CoordinatorMsg;
+use crate::jobs::lookup::Located;
+use crate::jobs::record::Ending;
+use crate::jobs::stored_answer::not_kept;
+
+/// How long a follower looks for a coordinator before its client gets the error.
+const SEARCH_FOR: Duration = Duration::from_secs(20);
+
+/// The pause before it looks again.
+const SEARCH_PAUSE: Duration = Duration::from_millis(100);
+
+pub(super) struct Follower {
+    jobs: Arc<Jobs>,
+    job: JobId,
+    /// Whether its client has submitted the job. That one gets the answer, and cancels by leaving.
+    is_submitter: bool,
+    link: Option<Link>,
+    /// The answer, while it is read.
+    frames: Option<FrameStream>,
+    /// Outputs to read once `frames` has failed.
+    outputs: Option<Vec<InputPin>>,
+    resumption: Resumption,
+    runs_programs: bool,
+    has_whole_answer: bool,
+    ending: Option<Arc<Ending>>,
+}
+
+impl Follower {
+    pub(super) fn submitter(jobs: &Arc<Jobs>, job: JobId) -> Self {
+        let mut follower = Self::onlooker(jobs, job);
+        follower.is_submitter = true;
+        follower
+    }
+
+    pub(super) fn onlooker(jobs: &Arc<Jobs>, job: JobId) -> Self {
+        Self {
+            jobs: jobs.clone(),
+            job,
+            is_submitter: false,
+            link: None,
+            frames: None,
+            outputs: None,
+            resumption: Resumption::default(),
+            runs_programs: false,
+            has_whole_answer: false,
+            ending: None,
+        }
+    }
+
+    /// For a coordinator here that has this follower's seat from its start.
+    pub(super) fn link_to(&mut self, actor: &ActorRef<CoordinatorMsg>, id: FollowerId, notes: UnboundedReceiver<Note>) {
+        self.link = Some(Link::to_actor(actor.clone(), id, notes));
+    }
+
+    /// Events and frames as they come, ending with a summary or an error.
+    pub(super) fn into_answer(self) -> Answer {
+        let job = self.job;
+        let updates = stream::unfold(Some(self), |follower| async move {
+            let mut follower = follower?;
+            let update = follower.next_update().await;
+            let goes_on = !matches!(update, Err(_) | Ok(Update::Summary(_)));
+            Some((update, goes_on.then_some(follower)))
+        });
+        Answer { job, updates: updates.boxed() }
+    }
+
+    async fn next_update(&mut self) -> Result<Update> {
+        let (mut has_searched, mut failing_since) = (false, None);
+        loop {
+            if let Some(ending) = self.ending.clone() {
+                return self.next_after(&ending).await;
+            }
+            if self.frames.is_none()
+                && let Some(outputs) = self.outputs.take()
+            {
+                self.begin(self.jobs.answer_frames(outputs));
+            }
+            let Some(link) = &mut self.link else {
+                if std::mem::replace(&mut has_searched, true) && !self.jobs.is_stopping() {
+                    self.jobs.ports.clock.sleep(SEARCH_PAUSE).await;
+                }
+                self.search(&mut failing_since).await?;
+                continue;
+            };
+            let next = match &mut self.frames {
+                Some(frames) => match select(link.notes.next(), frames.next()).await {
+                    Either::Left((note, _)) => Either::Left(note),
+                    Either::Right((frame, _)) => Either::Right(frame),
+                },
+                None => Either::Left(link.notes.next().await),
+            };
+            let update = match next {
+                Either::Left(note) => self.take_note(note)?,
+                Either::Right(frame) => self.take_frame(frame).map(Update::Frame),
+            };
+            if let Some(update) = update {
+                return Ok(update);
+            }
+        }
+    }
+
+    fn take_note(&mut self, note: Option<Note>) -> Result<Option<Update>> {
+        match note {
+            Some(Note::Event(at_ms, event)) => return Ok(Some(Update::Event(at_ms, event))),
+            Some(Note::Answer { .. }) if self.has_whole_answer => self.reply(Reply::Read(Ok(()))),
+            Some(Note::Answer { outputs, runs_programs }) => {
+                (self.outputs, self.runs_programs) = (Some(outputs), runs_programs);
+            }
+            Some(Note::Displaced) => {
+                let what = format!("another client has sent the same request, and gets the answer of job {}", self.job);
+                return Err(Error::invalid(what, "give each request an id of its own"));
+            }
+            Some(Note::Ended(ending)) => self.end(ending),
+            None => (self.link, self.frames, self.outputs) = (None, None, None),
+        }
+        Ok(None)
+    }
+
+    /// Returns a frame that the client does not have yet. The coordinator hears how the reading ends.
+    fn take_frame(&mut self, frame: Option<Result<Bytes>>) -> Option<Bytes> {
+        let outcome = match frame.transpose().and_then(|frame| self.resume(frame)) {
+            Ok(frame) if !self.has_whole_answer => return frame,
+            Ok(_) => Ok(()),
+            Err(error) => Err(error),
+        };
+        self.frames = None;
+        self.outputs.take_if(|_| self.has_whole_answer);
+        self.reply(Reply::Read(outcome));
+        None
+    }
+
+    /// The rest of the stored answer, then the summary.
+    async fn next_after(&mut self, ending: &Ending) -> Result<Update> {
+        if let Some(failure) = &ending.failure {
+            return Err(failure.clone());
+        }
+        while !self.has_whole_answer {
+            let Some(frames) = &mut self.frames else {
+                let answer = ending.answer.as_ref().ok_or_else(|| not_kept(self.job))?;
+                let frames = self.jobs.read_answer(self.job, answer).await?;
+                self.begin(frames);
+                continue;
+            };
+            let frame = frames.try_next().await?;
+            if let Some(frame) = self.resume(frame)? {
+                return Ok(Update::Frame(frame));
+            }
+        }
+        Ok(Update::Summary(Box::new(ending.details.summary.clone())))
+    }
+
+    /// Begins to read the answer from its first frame.
+    fn begin(&mut self, frames: FrameStream) {
+        if self.jobs.has_injected(InjectedBug::AnswerMixesAttempts) {
+            self.resumption = Resumption::default();
+        }
+        self.resumption.rewind();
+        self.frames = Some(frames);
+    }
+
+    /// Takes the next frame or the end, and returns the frame if it is new to the client.
+    fn resume(&mut self, frame: Option<Bytes>) -> Result<Option<Bytes>> {
+        let is_new = match &frame {
+            Some(frame) => self.resumption.is_new(frame),
+            None => self.resumption.is_caught_up().then_some(false),
+        };
+        let what = "the answer was lost in the middle, and the same stage gave other bytes when run again";
+        let is_new = is_new.ok_or_else(|| match self.runs_programs {
+            true => Error::invalid(what, "a program gives another output each time: store it with --output"),
+            false => Error::bug(what),
+        })?;
+        self.has_whole_answer = frame.is_none();
+        Ok(frame.filter(|_| is_new))
+    }
+
+    fn end(&mut self, ending: Arc<Ending>) {
+        self.runs_programs = ending.details.runs_programs;
+        (self.link, self.frames, self.ending) = (None, None, Some(ending));
+    }
+
+    fn reply(&self, reply: Reply) {
+        if let Some(link) = &self.link {
+            (link.reply)(reply);
+        }
+    }
+
+    /// Finds the job's coordinator or its end, once. A dead coordinator is replaced on the way.
+    async fn search(&mut self, failing_since: &mut Option<Duration>) -> Result<()> {
+        let jobs = self.jobs.clone();
+        let gone = || jobs.not_ready("the job's coordinator has stopped");
+        if jobs.is_stopping() {
+            return Err(gone());
+        }
+        let until = *failing_since.get_or_insert(jobs.ports.clock.now()) + SEARCH_FOR;
+        let found = match jobs.locate(self.job).await {
+            Ok(Located::Ended(ending)) => {
+                self.end(ending);
+                return Ok(());
+            }
+            Ok(Located::Running(peer)) => jobs.link_to(peer, self.job, self.is_submitter).await,
+            Err(error) => Err(error),
+        };
+        match found {
+            Ok(link) => (self.link, *failing_since) = (Some(link), None),
+            Err(Error::NotFound { .. }) if self.is_submitter => return Err(gone()),
+            Err(error) if error.class() == ErrorClass::Retry && jobs.ports.clock.now() < until => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        // A peer that stops drops its clients, and they go on elsewhere.
+        self.reply(if self.is_submitter && !self.jobs.is_stopping() { Reply::Cancel } else { Reply::Left });
+    }
+}

@@ -1,0 +1,62 @@
+//! Continues an answer that is read again from its start.
+
+/// A number of frames, and their hash.
+#[derive(Default)]
+struct Prefix {
+    frames: u64,
+    hash: Box<blake3::Hasher>,
+}
+
+/// Tells new frames from those that the client has. If a holder dies in the middle, the stage
+/// runs again and gives the same bits: the hash is compared, and the client gets the rest.
+#[derive(Default)]
+pub(super) struct Resumption {
+    sent: Prefix,
+    /// What was read again so far; `None` once that has reached `sent`.
+    again: Option<Prefix>,
+}
+
+impl Resumption {
+    /// The next frame is the answer's first.
+    pub(super) fn rewind(&mut self) {
+        self.again = (self.sent.frames > 0).then(Prefix::default);
+    }
+
+    /// `None` if the answer differs from what the client has.
+    pub(super) fn is_new(&mut self, frame: &[u8]) -> Option<bool> {
+        let prefix = self.again.as_mut().unwrap_or(&mut self.sent);
+        prefix.frames += 1;
+        prefix.hash.update(frame);
+        let Some(again) = &self.again else { return Some(true) };
+        if again.frames == self.sent.frames {
+            let is_same = again.hash.finalize() == self.sent.hash.finalize();
+            self.again = None;
+            return is_same.then_some(false);
+        }
+        Some(false)
+    }
+
+    /// Whether all that the client has was read again.
+    pub(super) fn is_caught_up(&self) -> bool {
+        self.again.is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frames_that_the_client_has_are_skipped_if_they_are_the_same() {
+        let mut resumption = Resumption::default();
+        let mut read = |frames: &[&str]| {
+            resumption.rewind();
+            let news: Vec<_> = frames.iter().map(|frame| resumption.is_new(frame.as_bytes())).collect();
+            (news, resumption.is_caught_up())
+        };
+        assert_eq!(read(&["a", "b"]), (vec![Some(true); 2], true));
+        assert_eq!(read(&["a"]), (vec![Some(false)], false));
+        assert_eq!(read(&["a", "b", "c"]), (vec![Some(false), Some(false), Some(true)], true));
+        assert_eq!(read(&["a", "x", "c"]).0, [Some(false), Some(false), None]);
+    }
+}

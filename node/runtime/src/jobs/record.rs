@@ -1,0 +1,169 @@
+//! The record of a job: what another peer needs to take it over, or to tell how it ended.
+//!
+//! It is an object in the mesh's own bucket, and changes by compare-and-set alone. So each epoch has
+//! one coordinator, and each job one end. See `docs/design/takeover.md`.
+
+mod writer;
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use futures::TryStreamExt;
+use serde::{Deserialize, Serialize};
+use shoal_types::{
+    Error, Etag, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Manifest, ObjectName,
+    PeerId, ProgramReport, Result, wire,
+};
+
+pub(crate) use self::writer::{RecordWriter, Written};
+use crate::jobs::Jobs;
+use crate::jobs::stored_answer::StoredAnswer;
+
+/// The folder of the records.
+pub(super) const RECORDS: &str = "jobs/";
+
+/// The bytes of a job's id that name its record. They follow from the request's id.
+pub(super) const KEY_BYTES: usize = 7;
+
+/// The ETag of an ended job's record ends in this and its expiry, so a listing tells both.
+const UNTIL: &str = "-until-";
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct JobRecord {
+    pub(crate) job: JobId,
+    pub(crate) options: JobOptions,
+    /// Tells a repeated request from another one with the same id.
+    pub(crate) digest: [u8; 32],
+    pub(crate) submitted_ms: u64,
+    /// Whether it is a write or detached. Then it is recorded before it begins, and its answer is stored.
+    pub(crate) is_durable: bool,
+    pub(crate) coordinator: PeerId,
+    /// The number of coordinators before this one.
+    pub(crate) epoch: u32,
+    pub(crate) progress: Progress,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Progress {
+    /// `tries` successors have begun to plan it, the last one at `began_ms`.
+    Planning {
+        work: Arc<JobWork>,
+        tries: u32,
+        began_ms: u64,
+    },
+    /// `version` is that of the peers that can run the plan.
+    Running {
+        work: Arc<JobWork>,
+        plan: Arc<JobPlan>,
+        number: u32,
+        version: String,
+    },
+    Ended(Arc<Ending>),
+}
+
+/// How a job has ended.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Ending {
+    pub(crate) details: JobDetails,
+    pub(crate) report: ProgramReport,
+    /// The error for its followers; `None` if it is done.
+    pub(crate) failure: Option<Error>,
+    pub(crate) answer: Option<StoredAnswer>,
+}
+
+impl JobRecord {
+    pub(crate) fn work(&self) -> Option<&Arc<JobWork>> {
+        match &self.progress {
+            Progress::Planning { work, .. } | Progress::Running { work, .. } => Some(work),
+            Progress::Ended(_) => None,
+        }
+    }
+
+    pub(crate) fn ending(&self) -> Option<&Arc<Ending>> {
+        match &self.progress {
+            Progress::Ended(ending) => Some(ending),
+            Progress::Planning { .. } | Progress::Running { .. } => None,
+        }
+    }
+
+    pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
+        self.ending().is_some_and(|ending| is_expired(&ending.details, now_ms))
+    }
+
+    /// The job as far as its record tells: without the progress that only a coordinator knows.
+    pub(crate) fn details(&self, now_ms: u64) -> JobDetails {
+        let (work, state) = match &self.progress {
+            Progress::Ended(ending) => return ending.details.clone(),
+            Progress::Planning { work, .. } => (work, JobState::Planning),
+            Progress::Running { work, .. } => (work, JobState::Running),
+        };
+        let summary = JobSummary {
+            id: self.job,
+            coordinator: self.coordinator,
+            title: title_of(work),
+            state,
+            submitted_ms: self.submitted_ms,
+            elapsed_ms: now_ms.saturating_sub(self.submitted_ms),
+            stages: Vec::new(),
+            fingerprint: None,
+            scanned_local_bytes: 0,
+            scanned_remote_bytes: 0,
+            fetched_bytes: 0,
+            events: Vec::new(),
+        };
+        JobDetails {
+            summary,
+            options: self.options,
+            takeovers: self.epoch,
+            runs_programs: matches!(**work, JobWork::Program { .. }),
+            has_answer: false,
+            kept_until_ms: None,
+            waits: vec![JobWait::Takeover { coordinator: self.coordinator }],
+        }
+    }
+}
+
+pub(super) fn title_of(work: &JobWork) -> String {
+    match work {
+        JobWork::Query(query) | JobWork::Source { query, .. } => query.sql.clone(),
+        JobWork::Program { job, .. } => job.title(),
+    }
+}
+
+pub(super) fn is_expired(job: &JobDetails, now_ms: u64) -> bool {
+    job.kept_until_ms.is_some_and(|until| until <= now_ms)
+}
+
+/// The name of a job's record within [`RECORDS`].
+pub(super) fn key_of(job: JobId) -> String {
+    job.as_bytes()[..KEY_BYTES].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn name_of(job: JobId) -> Result<ObjectName> {
+    ObjectName::system(&format!("{RECORDS}{}", key_of(job)))
+}
+
+/// Until when a listed record is kept; `None` while its job runs.
+pub(super) fn listed_expiry(manifest: &Manifest) -> Option<u64> {
+    manifest.etag.0.rsplit_once(UNTIL)?.1.parse().ok()
+}
+
+impl Jobs {
+    /// Whether jobs have records here: not where one process is all there is.
+    pub(super) fn keeps_records(&self) -> bool {
+        self.ports.files.is_none()
+    }
+
+    /// The record of a job's request, and its version. It may be that of another run of the same request.
+    pub(super) async fn read_record(&self, job: JobId) -> Result<Option<(JobRecord, Etag)>> {
+        if !self.keeps_records() {
+            return Ok(None);
+        }
+        let Some(manifest) = self.metadata.read(&name_of(job)?).await? else { return Ok(None) };
+        Ok(Some((self.decode_record(&manifest).await?, manifest.etag)))
+    }
+
+    pub(super) async fn decode_record(&self, manifest: &Manifest) -> Result<JobRecord> {
+        wire::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)
+    }
+}

@@ -1,0 +1,152 @@
+//! Takes a job from a client: starts it, or finds the job that the same request has started before.
+
+use std::sync::Arc;
+
+use futures::{StreamExt, stream};
+use shoal_cluster::common::fault_injection::InjectedBug;
+use shoal_objects::objects::unnamed::Unnamed;
+use shoal_types::{
+    Error, ErrorClass, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
+};
+
+use crate::jobs::Jobs;
+use crate::jobs::answer::Answer;
+use crate::jobs::coordinator::{Origin, Start};
+use crate::jobs::follower::Follower;
+use crate::jobs::record::{JobRecord, KEY_BYTES, Progress, RecordWriter, Written};
+
+impl Jobs {
+    /// Starts a job here, unless its request has one. `files` are kept for as long as it runs here.
+    pub(crate) async fn submit(
+        self: &Arc<Self>,
+        work: JobWork,
+        mut options: JobOptions,
+        files: Vec<Unnamed>,
+    ) -> Result<Answer> {
+        if options.is_detached && !self.keeps_records() {
+            let what = "a detached job needs a mesh: here the job would end with this process";
+            return Err(Error::invalid(what, "start a peer with: shoal up"));
+        }
+        if self.has_injected(InjectedBug::IgnoresRequestId) {
+            options.request_id = None;
+        }
+        let record = self.new_record(work, options)?;
+        if !record.is_durable
+            && options.is_resent
+            && let Ok(Some((earlier, _))) = self.read_record(record.job).await
+            && earlier.digest == record.digest
+            && self.can_answer(&earlier)
+        {
+            return Ok(Follower::submitter(self, earlier.job).into_answer());
+        }
+        self.check_room()?;
+        let writer = self.keeps_records().then(Arc::<RecordWriter>::default);
+        let _starting = self.mark_starting(record.job);
+        if let Some(writer) = writer.as_ref().filter(|_| record.is_durable) {
+            if writer.write(self, &record).await? != Written::Stored {
+                return self.join_earlier(&record).await;
+            }
+            if options.is_detached {
+                self.appoint_standbys(record.job).await;
+            }
+        }
+        self.start_followed(Start { jobs: self.clone(), record, writer, origin: Origin::Client, files })
+    }
+
+    /// Runs a part of a query, whose plan is given. It has no record, and does not wait in the queue.
+    pub(crate) fn submit_subquery(self: &Arc<Self>, plan: JobPlan, query: Query, priority: i32) -> Result<Answer> {
+        let work = Arc::new(JobWork::Query(query));
+        let record = JobRecord {
+            job: self.new_job_id(None),
+            options: JobOptions { priority, ..JobOptions::default() },
+            digest: [0; 32],
+            submitted_ms: self.ports.clock.wall_ms(),
+            is_durable: false,
+            coordinator: self.me,
+            epoch: 0,
+            progress: Progress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
+        };
+        let origin = Origin::Subquery;
+        self.start_followed(Start { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
+    }
+
+    fn start_followed(self: &Arc<Self>, start: Start) -> Result<Answer> {
+        let job = start.record.job;
+        if start.record.options.is_detached {
+            self.start(start, None)?;
+            return Ok(detached(job));
+        }
+        let mut follower = Follower::submitter(self, job);
+        let (id, seat, notes) = self.new_seat(true);
+        follower.link_to(&self.start(start, Some(seat))?, id, notes);
+        Ok(follower.into_answer())
+    }
+
+    fn new_record(&self, work: JobWork, options: JobOptions) -> Result<JobRecord> {
+        let is_write = || match &work {
+            JobWork::Query(query) => self.ports.compute.is_write(&QuerySource::sql(&query.sql)),
+            JobWork::Source { source, .. } => self.ports.compute.is_write(source),
+            JobWork::Program { job, .. } => job.output.is_some(),
+        };
+        let submitted_ms = self.ports.clock.wall_ms();
+        Ok(JobRecord {
+            job: self.new_job_id(options.request_id),
+            options,
+            digest: options.request_id.map(|_| digest(&work)).transpose()?.unwrap_or_default(),
+            submitted_ms,
+            is_durable: self.keeps_records() && (options.is_detached || is_write()),
+            coordinator: self.me,
+            epoch: 0,
+            progress: Progress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
+        })
+    }
+
+    /// Runs of one request share the name of their record, and differ in the rest of their id: a
+    /// worker never takes the tasks of one for those of another.
+    fn new_job_id(&self, request: Option<RequestId>) -> JobId {
+        let mut id = [0; 10];
+        self.ports.rng.fill(&mut id);
+        if let Some(request) = request {
+            id[..KEY_BYTES].copy_from_slice(&blake3::hash(request.as_bytes()).as_bytes()[..KEY_BYTES]);
+        }
+        JobId::from_bytes(id)
+    }
+
+    /// Whether a query that is sent again gets its answer from an earlier run.
+    fn can_answer(&self, earlier: &JobRecord) -> bool {
+        let is_final = |error: &Error| error.class() != ErrorClass::Retry && *error != Error::Cancelled;
+        !earlier.is_expired(self.ports.clock.wall_ms())
+            && earlier.ending().is_none_or(|it| it.answer.is_some() || it.failure.as_ref().is_some_and(is_final))
+    }
+
+    /// Follows the job that has the record which this request wanted.
+    async fn join_earlier(self: &Arc<Self>, record: &JobRecord) -> Result<Answer> {
+        let found = self.read_record(record.job).await?;
+        let (earlier, _) = found.ok_or_else(|| self.not_ready("the record of the request has just expired"))?;
+        if earlier.digest != record.digest {
+            let what = format!("this request id was used for other work, by job {}", earlier.job);
+            return Err(Error::invalid(what, "give each request an id of its own"));
+        }
+        Ok(match record.options.is_detached {
+            true => detached(earlier.job),
+            false => Follower::submitter(self, earlier.job).into_answer(),
+        })
+    }
+}
+
+fn detached(job: JobId) -> Answer {
+    Answer { job, updates: stream::empty().boxed() }
+}
+
+/// The hash of what a request asks for. Files count by their content, not by when they were sent.
+fn digest(work: &JobWork) -> Result<[u8; 32]> {
+    let bytes = match work {
+        JobWork::Query(query) => wire::encode(&(&query.sql, &query.tables))?,
+        JobWork::Source { source, query } => wire::encode(&(source, &query.tables))?,
+        JobWork::Program { job, options } => {
+            let files: Vec<_> = job.files.iter().map(|file| (&file.path, &file.content.etag)).collect();
+            wire::encode(&(&job.input, &job.map, &job.combine, &job.reduce, &job.output, files, options))?
+        }
+    };
+    Ok(*blake3::hash(&bytes).as_bytes())
+}

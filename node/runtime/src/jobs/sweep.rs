@@ -1,0 +1,139 @@
+//! Goes through all records now and then: deletes the expired ones, and finds jobs that lost
+//! their coordinator and their standbys at once, as in a restart of the whole mesh.
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::select;
+use futures::{StreamExt, stream};
+use shoal_objects::metadata::terms::PutCondition;
+use shoal_types::{Error, JobStanding, ObjectEntry, Result};
+
+use crate::jobs::Jobs;
+use crate::jobs::record::{JobRecord, RECORDS, listed_expiry};
+use crate::jobs::stored_answer::ANSWERS;
+
+/// The interval of sweeps. Each lists all records.
+const SWEEP_EVERY: Duration = Duration::from_secs(300);
+
+/// A peer sweeps once it has been the sweeper for so long, and again so long after a failure.
+const SETTLE: Duration = Duration::from_secs(2);
+
+/// How long the client of an orphaned job has to come back before the job is ended.
+const CLIENT_GRACE: Duration = Duration::from_secs(30);
+
+/// Records that are listed in one page.
+const PAGE: u32 = 200;
+
+/// Records that are handled at the same time.
+const SWEPT_AT_ONCE: usize = 16;
+
+impl Jobs {
+    /// Sweeps for as long as this peer has the lowest id among the live peers of its build.
+    pub(crate) async fn run_sweeps(self: Arc<Self>) {
+        let (mut due, mut orphans) = (None, BTreeSet::new());
+        while self.keeps_records() {
+            let (seen, now) = (self.members.version(), self.ports.clock.now());
+            due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));
+            if due.is_some_and(|due| due <= now) {
+                let pause = match self.sweep(&mut orphans).await {
+                    Ok(()) if orphans.is_empty() => SWEEP_EVERY,
+                    Ok(()) => CLIENT_GRACE,
+                    Err(error) => {
+                        tracing::debug!(%error, "the records of jobs could not be swept");
+                        SETTLE
+                    }
+                };
+                due = Some(self.ports.clock.now() + pause);
+                continue;
+            }
+            let pause = due.map_or(SWEEP_EVERY, |due| due - now);
+            select(pin!(self.members.after(seen)), self.ports.clock.sleep(pause)).await;
+        }
+    }
+
+    /// All objects in a folder of the mesh's own bucket.
+    pub(super) async fn list_system(&self, folder: &str) -> Result<Vec<ObjectEntry>> {
+        let (mut all, mut more) = (Vec::<ObjectEntry>::new(), self.keeps_records());
+        while more {
+            let after = all.last().map(|entry| entry.name.to_string());
+            let (page, has_more) = self.metadata.list_system(folder, after.as_deref(), PAGE).await?;
+            more = has_more && !page.is_empty();
+            all.extend(page);
+        }
+        Ok(all)
+    }
+
+    fn is_sweeper(&self) -> bool {
+        let version = &self.config.info.version;
+        self.members.look(|table| {
+            let mut lower = table.live().take_while(|(peer, _)| *peer < self.me);
+            !lower.any(|(_, entry)| entry.info.as_ref().is_some_and(|info| info.version == *version))
+        })
+    }
+
+    /// `orphans` are the versions of records whose client was waited for since the last sweep.
+    async fn sweep(self: &Arc<Self>, orphans: &mut BTreeSet<String>) -> Result<()> {
+        self.require_layout()?;
+        // An answer is stored after its record, so it is listed before.
+        let answers = self.list_system(ANSWERS).await?;
+        let now_ms = self.ports.clock.wall_ms();
+        let is_expired = |entry: &ObjectEntry| listed_expiry(&entry.manifest).is_some_and(|until| until <= now_ms);
+        let (mut expired, mut kept): (Vec<_>, Vec<_>) =
+            self.list_system(RECORDS).await?.into_iter().partition(is_expired);
+        let keys: BTreeSet<&str> = kept.iter().filter_map(key_in).collect();
+        expired.extend(answers.into_iter().filter(|answer| key_in(answer).is_none_or(|key| !keys.contains(key))));
+        kept.retain(|entry| listed_expiry(&entry.manifest).is_none());
+        let revivals: Vec<_> = kept.iter().map(|entry| self.revive(entry, orphans)).collect();
+        let revived: Vec<_> = stream::iter(revivals).buffer_unordered(SWEPT_AT_ONCE).collect().await;
+        let removals: Vec<_> = expired.iter().map(|entry| self.remove_listed(entry)).collect();
+        let removed: Vec<_> = stream::iter(removals).buffer_unordered(SWEPT_AT_ONCE).collect().await;
+        *orphans = revived.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?;
+        removed.into_iter().collect()
+    }
+
+    /// Gives an unfinished job a coordinator if it has none. Returns the version of its record
+    /// if its client is waited for first.
+    async fn revive(self: &Arc<Self>, entry: &ObjectEntry, orphans: &BTreeSet<String>) -> Result<Option<String>> {
+        let (record, etag) = match self.decode_record(&entry.manifest).await {
+            Ok(record) => (record, entry.manifest.etag.clone()),
+            Err(error) => {
+                tracing::warn!(%error, record = %entry.name, "the record of a job cannot be read");
+                return Ok(None);
+            }
+        };
+        if self.standing_at(record.coordinator, record.job).await? == JobStanding::Runs {
+            return Ok(None);
+        }
+        // Nobody expects an attached job to go on long after its client got an error.
+        let verdict = match record.options.is_detached {
+            true => None,
+            false if orphans.contains(&etag.0) => Some(abandoned(&record)),
+            false => return Ok(Some(etag.0)),
+        };
+        self.take_over(record, etag, verdict).await.map(|()| None)
+    }
+
+    async fn remove_listed(&self, entry: &ObjectEntry) -> Result<()> {
+        match self.metadata.remove(&entry.name, &PutCondition::IfMatch(entry.manifest.etag.clone()).into(), true).await
+        {
+            Ok(_) | Err(Error::Conflict { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The key of the record that a record or an answer belongs to.
+fn key_in(entry: &ObjectEntry) -> Option<&str> {
+    entry.name.key().split('/').nth(1)
+}
+
+fn abandoned(record: &JobRecord) -> Error {
+    if !record.is_durable {
+        return Error::Cancelled;
+    }
+    let what = format!("{}: the job's peers stopped, and its client did not come back", Error::IN_DOUBT);
+    Error::invalid(what, "look whether it has written; then submit it again")
+}

@@ -1,0 +1,165 @@
+//! Takes a job over from a coordinator that is gone: see `docs/design/takeover.md`.
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+use ractor::call;
+use shoal_ports::{Flow, FlowWriter};
+use shoal_types::{Error, Etag, FlowHeader, JobId, JobStanding, PeerId, Request, Response, Result, Salvage, wire};
+
+use crate::jobs::coordinator::{Origin, Start};
+use crate::jobs::executors::Executor;
+use crate::jobs::record::{JobRecord, Progress, RecordWriter, Written};
+use crate::jobs::worker::WorkerMsg;
+use crate::jobs::{Jobs, messages};
+
+/// The most coordinators that a job may lose. It also bounds the numbers of attempts.
+const TAKEOVERS_MAX: u32 = 10_000;
+
+/// The most successors that may die while they plan a job.
+const PLANNING_TRIES_MAX: u32 = 3;
+
+/// A successor that dies so soon after it began to plan was most likely killed by the statement.
+const FATAL_PLANNING_MS: u64 = 5_000;
+
+const SUPERSEDED: &str = "another coordinator has taken it over";
+
+/// What the workers have of a job, by peer.
+pub(crate) type Salvaged = Vec<(PeerId, Executor, Vec<Salvage>)>;
+
+/// A worker's answer to a coordinator of an earlier epoch.
+pub(super) fn superseded(job: JobId) -> Error {
+    Error::Conflict { name: format!("job {job}"), found: SUPERSEDED.into() }
+}
+
+pub(super) fn is_superseded(error: &Error) -> bool {
+    matches!(error, Error::Conflict { found, .. } if found == SUPERSEDED)
+}
+
+impl Jobs {
+    /// Returns the coordinator of an unfinished job: the recorded one if it still runs the job, or else this peer.
+    pub(super) async fn ensure_coordinator(self: &Arc<Self>, record: JobRecord, etag: Etag) -> Result<PeerId> {
+        if self.standing_at(record.coordinator, record.job).await? == JobStanding::Runs {
+            return Ok(record.coordinator);
+        }
+        self.take_over(record, etag, None).await.map(|()| self.me)
+    }
+
+    /// Asks a peer about a job. One that is gone knows nothing; one that is only slow is an error.
+    pub(super) async fn standing_at(&self, peer: PeerId, job: JobId) -> Result<JobStanding> {
+        if !self.is_live(peer) {
+            return Ok(JobStanding::Unknown);
+        }
+        match self.call(peer, Request::JobStanding { job }).await {
+            Ok(Response::JobStanding(standing)) => Ok(standing),
+            Err(error @ (Error::Timeout { .. } | Error::Busy { .. })) if self.is_live(peer) => Err(error),
+            Ok(_) | Err(_) => Ok(JobStanding::Unknown),
+        }
+    }
+
+    /// Becomes the coordinator of the next epoch. With a `verdict`, it only ends the job with that.
+    ///
+    /// # Errors
+    /// [`Error::NotReady`] if another was faster.
+    pub(super) async fn take_over(
+        self: &Arc<Self>,
+        mut record: JobRecord,
+        etag: Etag,
+        verdict: Option<Error>,
+    ) -> Result<()> {
+        let starting = self.mark_starting(record.job).filter(|_| !self.is_stopping());
+        let _starting = starting.ok_or_else(|| self.not_ready("it is taking the job over already, or stopping"))?;
+        let verdict = verdict.or_else(|| self.verdict(&record));
+        if let Progress::Running { work, version, .. } = &record.progress
+            && *version != self.info().version
+            && verdict.is_none()
+        {
+            record.progress = Progress::Planning { work: work.clone(), tries: 0, began_ms: 0 };
+        }
+        let predecessor = std::mem::replace(&mut record.coordinator, self.me);
+        record.epoch += 1;
+        let writer = Arc::new(RecordWriter::after(etag));
+        if writer.write(self, &record).await? != Written::Stored {
+            return Err(self.not_ready("another peer has taken the job over"));
+        }
+        tracing::info!(job = %record.job, from = %predecessor.short(), epoch = record.epoch, "took a job over");
+        let origin = Origin::Takeover { predecessor, verdict };
+        self.start(Start { jobs: self.clone(), record, writer: Some(writer), origin, files: Vec::new() }, None)
+            .map(drop)
+    }
+
+    /// Why a job must not go on.
+    fn verdict(&self, record: &JobRecord) -> Option<Error> {
+        let since = |began_ms: u64| self.ports.clock.wall_ms().saturating_sub(began_ms);
+        match &record.progress {
+            _ if record.epoch >= TAKEOVERS_MAX => {
+                Some(Error::invalid(format!("the job has lost {TAKEOVERS_MAX} coordinators"), "see: shoal doctor"))
+            }
+            Progress::Planning { tries, began_ms, .. }
+                if *tries >= PLANNING_TRIES_MAX || *tries > 0 && since(*began_ms) < FATAL_PLANNING_MS =>
+            {
+                Some(Error::invalid("the statement takes down the peers that plan it", "their logs tell why"))
+            }
+            // Another plan of a write could repeat what this one has committed.
+            Progress::Running { version, .. } if record.is_durable && *version != self.info().version => {
+                Some(Error::invalid(
+                    format!("the job was planned by version {version}, and no such peer has taken it over"),
+                    "if it writes, look whether it has; then submit it again",
+                ))
+            }
+            Progress::Planning { .. } | Progress::Running { .. } | Progress::Ended(_) => None,
+        }
+    }
+
+    /// Announces a new epoch to all workers, and collects what they have of a plan. What a
+    /// peer does not tell in time is made again.
+    ///
+    /// # Errors
+    /// If a worker knows a later epoch.
+    pub(super) async fn salvage(&self, job: JobId, epoch: u32, plan: u32, runs_programs: bool) -> Result<Salvaged> {
+        let ask = |(peer, executor): (PeerId, Executor)| async move {
+            let asked = async {
+                if runs_programs {
+                    // The coordinator counts a peer as lost until it knows this.
+                    self.runs_programs(peer, executor.incarnation).await?;
+                }
+                self.salvage_at(peer, job, epoch, plan).await
+            };
+            self.timeout("adopting a job", self.config.timing.call, asked).await.map(|found| (peer, executor, found))
+        };
+        let mut answers = join_all(self.same_build().into_iter().map(ask)).await;
+        answers.retain(|answer| answer.as_ref().err().is_none_or(is_superseded));
+        answers.into_iter().collect()
+    }
+
+    async fn salvage_at(&self, peer: PeerId, job: JobId, epoch: u32, plan: u32) -> Result<Vec<Salvage>> {
+        if peer == self.me {
+            return self.salvage_here(peer, job, epoch, plan).await;
+        }
+        let header = wire::encode(&FlowHeader::JobAdopt { job, epoch, plan })?;
+        let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
+        writer.finish().await?;
+        let answer = messages::receive::<Result<Vec<Salvage>>>(&mut reader).await?;
+        answer.ok_or_else(|| self.unexpected("adopting a job"))?
+    }
+
+    /// Tells a new coordinator what this peer has of its job.
+    pub(crate) async fn serve_salvage(
+        &self,
+        from: PeerId,
+        (job, epoch, plan): (JobId, u32, u32),
+        mut writer: Box<dyn FlowWriter>,
+    ) -> Result<()> {
+        let salvage = self.salvage_here(from, job, epoch, plan).await;
+        messages::send(&mut writer, &salvage).await?;
+        writer.finish().await
+    }
+
+    async fn salvage_here(&self, coordinator: PeerId, job: JobId, epoch: u32, plan: u32) -> Result<Vec<Salvage>> {
+        let worker = self.actor.require(self)?;
+        let found = call!(worker, |reply| WorkerMsg::Adopt { job, coordinator, epoch, plan, reply });
+        let mut found = found.map_err(|_| self.not_ready("its worker has stopped"))??;
+        found.extend(self.standbys.note_before(job, epoch, self.ports.clock.now()).map(Salvage::Note));
+        Ok(found)
+    }
+}

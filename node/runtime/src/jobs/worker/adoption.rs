@@ -1,0 +1,104 @@
+//! What a worker keeps for the next coordinator of a job: finished tasks, and tasks that nobody waits for.
+
+use shoal_types::{Error, JobId, OutputId, PeerId, Result, Salvage, TaskReport};
+
+use super::{Report, State, TaskResult};
+use crate::jobs::takeover::superseded;
+
+/// What a worker knows of a job beyond its unfinished tasks.
+#[derive(Default)]
+pub(super) struct History {
+    /// The latest coordinator's. Lower ones are refused.
+    pub(super) epoch: u32,
+    /// Each with the number of its plan.
+    finished: Vec<(u32, OutputId, TaskResult)>,
+}
+
+impl History {
+    pub(super) fn add(&mut self, plan: u32, output: OutputId, TaskResult { report, programs }: &TaskResult) {
+        // A coordinator needs only the sums over the buckets.
+        let sum = |counts: &[u64]| vec![counts.iter().fold(0u64, |sum, count| sum.saturating_add(*count))];
+        let report = TaskReport { rows: sum(&report.rows), bytes: sum(&report.bytes), ..*report };
+        self.finished.push((plan, output, TaskResult { report, programs: programs.clone() }));
+    }
+}
+
+impl State {
+    /// A new coordinator has announced itself. Returns what is here of its plan.
+    pub(super) fn adopt(&mut self, job: JobId, coordinator: PeerId, epoch: u32, plan: u32) -> Result<Vec<Salvage>> {
+        if self.released.contains(&job) {
+            return Ok(Vec::new());
+        }
+        self.raise_epoch(job, epoch)?;
+        self.kept.adopted(job, coordinator, self.jobs.ports.clock.now());
+        let mut salvage = Vec::new();
+        for (output, task) in self.running.iter_mut().filter(|(output, _)| output.task.job == job) {
+            task.cancel.take_if(|_| task.terms.plan != plan);
+            salvage.extend(task.cancel.is_some().then_some(Salvage::Running(*output)));
+        }
+        let finished = self.histories.get(&job).into_iter().flat_map(|history| &history.finished);
+        salvage.extend(finished.filter(|(of, ..)| *of == plan).map(|(_, output, result)| Salvage::Finished {
+            output: *output,
+            report: result.report.clone(),
+            programs: result.programs.clone(),
+        }));
+        Ok(salvage)
+    }
+
+    /// Refuses an earlier epoch than the latest. A later one deposes the coordinator that waits for tasks here.
+    pub(super) fn raise_epoch(&mut self, job: JobId, epoch: u32) -> Result<()> {
+        let history = self.histories.entry(job).or_default();
+        if epoch <= history.epoch {
+            return if epoch < history.epoch { Err(superseded(job)) } else { Ok(()) };
+        }
+        history.epoch = epoch;
+        let mut reports: Vec<Report> = self.slots.remove(job, |_| true).into_iter().map(|task| task.report).collect();
+        let running = self.running.iter_mut().filter(|(output, _)| output.task.job == job);
+        reports.extend(running.filter_map(|(_, task)| task.report.take()));
+        for report in reports {
+            self.answer(job, report, Err(superseded(job)));
+        }
+        Ok(())
+    }
+
+    /// A new coordinator waits for a task that an earlier one has started.
+    pub(super) fn attach(&mut self, output: OutputId, epoch: u32, report: Report) {
+        let job = output.task.job;
+        let lost = Error::OutputLost { output, holder: self.jobs.me };
+        let result = match (self.histories.get(&job), self.running.get_mut(&output)) {
+            (Some(history), _) if epoch < history.epoch => Err(superseded(job)),
+            (Some(_), Some(task)) if task.cancel.is_some() && task.report.is_none() => {
+                (task.report, task.terms.epoch) = (Some(report), epoch);
+                return self.kept.attached(job);
+            }
+            (Some(history), _) => {
+                history.finished.iter().rfind(|(_, other, _)| *other == output).map(|(.., it)| it.clone()).ok_or(lost)
+            }
+            (None, _) => Err(lost),
+        };
+        // The coordinator may be gone again.
+        let _ = report.send(result);
+    }
+
+    /// The coordinator has stopped waiting for a task. Unless it has cancelled it, a running task goes on.
+    pub(super) fn abandon(&mut self, output: OutputId, is_cancelled: bool) {
+        let (job, now) = (output.task.job, self.jobs.ports.clock.now());
+        for _ in self.slots.remove(job, |task| task.spec.output == output && task.report.is_canceled()) {
+            self.kept.ended(job, now);
+        }
+        // Another coordinator may wait for it by now.
+        if let Some(task) = self.running.get_mut(&output)
+            && task.report.take_if(|report| report.is_canceled()).is_some()
+        {
+            task.cancel.take_if(|_| is_cancelled);
+            self.kept.ended(job, now);
+        }
+    }
+
+    /// Stops the tasks that nobody waits for: those of one epoch, or all.
+    pub(super) fn stop_orphans(&mut self, job: JobId, epoch: Option<u32>) {
+        for (_, task) in self.running.iter_mut().filter(|(output, _)| output.task.job == job) {
+            task.cancel.take_if(|_| task.report.is_none() && epoch.is_none_or(|epoch| epoch == task.terms.epoch));
+        }
+    }
+}
