@@ -8,6 +8,8 @@ import { bytes, count, el, fill, keep, meter, moment, plural, put, say, span } f
 const WATCHED_MAX = 8;
 /** Attempts that are listed for their time or their failure. */
 const LISTED_MAX = 8;
+/** Waits that are listed. */
+const WAITS_MAX = 3;
 
 export const runs = (job) => job.state === "running" || job.state === "planning";
 
@@ -101,6 +103,9 @@ export function drawJob(panel, job, state, instead) {
     runs(job) ? `${count(done)} of ${plural(all, "task")}` : plural(all, "task"),
     runs(job) && running && `${count(running)} running`,
     again && `${again} run again`,
+    job.takeovers && plural(job.takeovers, "takeover"),
+    job.detached && "detached",
+    job.priority && `priority ${job.priority}`,
     span(job.elapsed_ms / 1000),
     remaining !== undefined && `about ${span(remaining)} left`,
     job.rows !== null && plural(job.rows, "row"),
@@ -111,6 +116,7 @@ export function drawJob(panel, job, state, instead) {
   const error = get("error");
   error.hidden = !job.error;
   if (job.error) say(error, [job.error.message, job.error.hint].filter(Boolean).join(". "));
+  drawWaits(get("waits"), job.waits ?? []);
   const now = job.submitted_ms + job.elapsed_ms;
   say(get("shown"), tasks.draw(panel.querySelector("canvas"), job, state.status.members, now));
   keep(get("stages"), job.stages.map((stage, at) => ({ ...stage, at })), (stage) => stage.at, makeStage, updateStage);
@@ -127,10 +133,18 @@ function build(panel, job) {
       el("button", { "data-part": "cancel", onclick: cancel }, "Cancel")),
     el("p", { class: "quiet", "data-part": "facts" }),
     el("p", { class: "notice bad", "data-part": "error" }),
+    el("ul", { class: "told", "data-part": "waits", "aria-label": "What the job waits for" }),
     el("canvas", { class: "tasks", role: "img", "aria-label": "Tasks over time, a row for each slot of a peer" }),
     el("p", { class: "quiet small", "data-part": "shown" }),
     el("ul", { class: "stages", "data-part": "stages", "aria-label": "Stages" }),
     el("ul", { class: "told", "data-part": "told", "aria-label": "What was slow or went wrong" }));
+}
+
+/** What a job waits for, the gravest first. Rows are kept by their place, as their words change with time. */
+function drawWaits(list, waits) {
+  const shown = waits.slice(0, WAITS_MAX).map((wait, at) => ({ ...wait, at }));
+  const words = ({ message, hint }) => `waits for ${message}${hint ? ` (${hint})` : ""}`;
+  keep(list, shown, (wait) => wait.at, () => el("li"), (item, wait) => say(item, words(wait)));
 }
 
 function makeStage(stage) {

@@ -65,7 +65,7 @@ async function look() {
 /** Looks at the jobs, unless that is under way. */
 function lookAtJobs() {
   const look = async () => {
-    state.jobs = await ask("/v1/jobs");
+    state.jobs = await ask("/v1/jobs?recent=true");
     state.details = await jobs.details(state, route());
   };
   jobsAsked ??= look().then(draw, () => {}).finally(() => (jobsAsked = undefined));

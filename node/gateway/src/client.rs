@@ -13,7 +13,7 @@ mod watched;
 use std::time::Duration;
 
 use reqwest::{Method, Url};
-use shoal_types::{Query, RoleChange};
+use shoal_types::{JobOptions, Query, RoleChange};
 
 use attending::Patience;
 pub use error::ClientError;
@@ -21,9 +21,9 @@ pub use objects::{Download, ListPage};
 pub use rows::{Rows, SqlUpdate};
 pub use watched::{Step, Watched};
 
-use crate::JOB_HEADER;
+use crate::job_options::with_options;
 use crate::routes::SqlRequest;
-use crate::view::{ExaminationView, JobView, LogView, StatusView};
+use crate::view::{ExaminationView, JobDetailsView, JobView, LogView, StatusView};
 
 pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 
@@ -106,6 +106,17 @@ impl Client {
         self.fetch(Method::GET, self.url(&["jobs", id])).await
     }
 
+    /// A job with its options, and what it waits for.
+    pub async fn job_details(&self, id: &str) -> Result<JobDetailsView> {
+        self.fetch(Method::GET, self.url(&["jobs", id])).await
+    }
+
+    /// Follows a job to its end, then gives its stored answer. Dropping the rows cancels nothing.
+    pub async fn job_result(&self, id: &str) -> Result<Rows> {
+        let response = self.send(self.request(Method::GET, self.url(&["jobs", id, "result"]))).await?;
+        Ok(Rows::new(self.clone(), response))
+    }
+
     /// What the programs of a job wrote to their standard error.
     pub async fn logs(&self, id: &str) -> Result<Vec<LogView>> {
         self.fetch(Method::GET, self.url(&["jobs", id, "logs"])).await
@@ -118,15 +129,23 @@ impl Client {
 
     /// Starts a query. Dropping the rows cancels it.
     pub async fn sql(&self, query: &Query) -> Result<Rows> {
+        self.submit_sql(query, &JobOptions::default()).await
+    }
+
+    /// Like [`Client::sql`], with options. The rows of a detached job have only its id.
+    ///
+    /// # Errors
+    /// An older peer [refuses](ClientError::refuses_job_options) all options but the default ones.
+    pub async fn submit_sql(&self, query: &Query, options: &JobOptions) -> Result<Rows> {
         let body = SqlRequest {
             sql: query.sql.clone(),
             params: None,
             task_memory: Some(query.task_memory_bytes),
             tables: query.tables.clone(),
         };
-        let response = self.send(self.request(Method::POST, self.url(&["sql"])).json(&body)).await?;
-        let job = response.headers().get(JOB_HEADER).and_then(|value| value.to_str().ok()).unwrap_or("").to_owned();
-        Ok(Rows::new(self.clone(), job, response))
+        let url = with_options(self.url(&["sql"]), options);
+        let response = self.send(self.request(Method::POST, url).json(&body)).await?;
+        Ok(Rows::new(self.clone(), response))
     }
 }
 

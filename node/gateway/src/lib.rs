@@ -20,7 +20,9 @@
 //!   GET    /v1/examinations             what each member finds of itself and the others
 //!   POST   /v1/members/WHO/role         its zone and weight, and whether it leaves
 //!   POST   /v1/secret/rotate
-//!   GET    /v1/jobs, /v1/jobs/ID        what runs and ran
+//!   GET    /v1/jobs?recent=             what runs and ran
+//!   GET    /v1/jobs/ID                  one job, and what it waits for
+//!   GET    /v1/jobs/ID/result           waits for its end -> its stored answer, as /v1/sql
 //!   GET    /v1/jobs/ID/logs             what its programs wrote to their standard error
 //!   GET    /v1/jobs/ID/report           their counters, failed items and dropped files
 //!   DELETE /v1/jobs/ID                  cancels
@@ -28,6 +30,7 @@
 //!   POST   /v1/recover                  {lost?, confirm?} -> lines
 //!   POST   /v1/scrub                    {who, bytes_per_second?} -> lines
 //!   POST   /v1/sql                      {sql, task_memory?, tables?} -> a stream of records, or of Arrow (Accept)
+//!                                       ?request_id=&resent=&detach=&priority=&timeout_s=&keep_s=&speculate=
 //!   POST   /v1/sql/tables               {sql} -> the tables that it reads
 //!   POST   /v1/run                      a job of programs, then the bytes of their files -> as /v1/sql
 //! ```
@@ -53,6 +56,7 @@ mod client;
 mod condition;
 mod exposition;
 mod guard;
+mod job_options;
 mod lines;
 mod listener;
 mod private;
@@ -66,6 +70,7 @@ mod server;
 pub mod view;
 
 pub use client::{Client, ClientError, Download, ListPage, Rows, SqlUpdate, Step, Watched};
+pub use job_options::{parse_priority, parse_request_id};
 pub use private::PrivateGateway;
 pub use record::{RECORD_BYTES_MAX, Record, RecordDecoder};
 pub use server::{Gateway, Serving};

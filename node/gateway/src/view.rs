@@ -5,6 +5,7 @@ mod error;
 mod examination;
 mod health;
 mod job;
+mod job_details;
 mod moving;
 mod object;
 mod recovery;
@@ -20,6 +21,7 @@ pub use error::{ErrorView, kind};
 pub use examination::ExaminationView;
 pub use health::{ConditionView, DiskView, HealthProgressView, HealthView, LastScrubView, MemberHealthView};
 pub use job::{EventView, JobStateView, JobView, TimedEvent};
+pub use job_details::{JobDetailsView, WaitView};
 pub use moving::{MeshMovingView, MovingView};
 
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};

@@ -72,6 +72,12 @@ impl ClientError {
         }
     }
 
+    /// Whether the peer is older than the options of jobs, and has started nothing.
+    pub fn refuses_job_options(&self) -> bool {
+        matches!(self, Self::Shoal(Error::Invalid { what, .. })
+            if what.starts_with("POST /v1/") && what.contains(" takes no parameter '"))
+    }
+
     pub(super) fn from_http(address: &str, error: &reqwest::Error) -> Self {
         let address = address.to_owned();
         let why = root(error);

@@ -1,9 +1,10 @@
 //! A query's answer, as it comes.
 
 use bytes::Bytes;
-use reqwest::Response;
+use reqwest::{Response, StatusCode};
 
 use super::{Client, ClientError, Result};
+use crate::JOB_HEADER;
 use crate::record::{Record, RecordDecoder};
 use crate::view::{JobView, TimedEvent};
 
@@ -29,8 +30,11 @@ pub struct Rows {
 }
 
 impl Rows {
-    pub(super) fn new(client: Client, job: String, response: Response) -> Self {
-        Self { client, job, response, decoder: RecordDecoder::default(), ended: false }
+    pub(super) fn new(client: Client, response: Response) -> Self {
+        let job = response.headers().get(JOB_HEADER).and_then(|value| value.to_str().ok()).unwrap_or("").to_owned();
+        // A detached job sends no updates.
+        let ended = response.status() == StatusCode::ACCEPTED;
+        Self { client, job, response, decoder: RecordDecoder::default(), ended }
     }
 
     /// The job's id.

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use reqwest::{Body, Method};
-use shoal_types::Error;
+use shoal_types::{Error, JobOptions};
 
 use super::{Client, Result, Rows};
-use crate::JOB_HEADER;
+use crate::job_options::with_options;
 use crate::view::{RunOptions, RunReport, RunRequest};
 
 impl Client {
@@ -30,6 +30,17 @@ impl Client {
         options: &RunOptions,
         files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
     ) -> Result<Rows> {
+        self.submit_run(request, options, &JobOptions::default(), files).await
+    }
+
+    /// Like [`Client::run_with`], with the options of [`Client::submit_sql`].
+    pub async fn submit_run(
+        &self,
+        request: &RunRequest,
+        options: &RunOptions,
+        job_options: &JobOptions,
+        files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
+    ) -> Result<Rows> {
         let mut line = options.line_with_request(request).map_err(|error| self.strange(format!("no JSON: {error}")))?;
         line.push(b'\n');
         let taken = Arc::new(AtomicU64::new(0));
@@ -37,10 +48,10 @@ impl Client {
         let body = stream::iter([Ok(Bytes::from(line))]).chain(files).inspect(move |_| {
             count.fetch_add(1, Ordering::Relaxed);
         });
-        let sent = self.request(Method::POST, self.url(&["run"])).body(Body::wrap_stream(body));
+        let url = with_options(self.url(&["run"]), job_options);
+        let sent = self.request(Method::POST, url).body(Body::wrap_stream(body));
         let response = self.send_while(sent, || taken.load(Ordering::Relaxed)).await?;
-        let job = response.headers().get(JOB_HEADER).and_then(|value| value.to_str().ok()).unwrap_or("").to_owned();
-        Ok(Rows::new(self.clone(), job, response))
+        Ok(Rows::new(self.clone(), response))
     }
 
     /// What the programs of a finished job have reported.

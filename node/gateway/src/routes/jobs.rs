@@ -1,16 +1,34 @@
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde::Deserialize;
 use shoal_runtime::Peer;
-use shoal_types::{Error, JobId, ProgramLog};
+use shoal_types::{Error, JobId, PeerId, ProgramLog};
 
-use crate::query::{Asked, Nothing};
+use super::sql;
+use crate::query::{Asked, Nothing, Parameters};
 use crate::reply::Failure;
-use crate::view::{JobView, LogView, RunReport};
+use crate::view::{JobDetailsView, JobView, LogView, RunReport, StatusView};
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Listing {
+    /// Only the jobs that peers have in memory, which is cheap enough to poll.
+    #[serde(default)]
+    recent: bool,
+}
+
+impl Parameters for Listing {
+    const USAGE: &'static [&'static str] = &["recent=true"];
+}
 
 /// `GET /v1/jobs`: newest first, without their events.
-pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<Vec<JobView>>, Failure> {
-    Ok(Json(peer.jobs().await?.iter().map(JobView::brief).collect()))
+pub(crate) async fn list(
+    Asked(asked): Asked<Listing>,
+    State(peer): State<Peer>,
+) -> Result<Json<Vec<JobView>>, Failure> {
+    let jobs = if asked.recent { peer.recent_jobs().await? } else { peer.jobs().await? };
+    Ok(Json(jobs.iter().map(JobView::brief).collect()))
 }
 
 /// `GET /v1/jobs/ID`.
@@ -18,8 +36,27 @@ pub(crate) async fn show(
     _: Asked<Nothing>,
     State(peer): State<Peer>,
     Path(id): Path<String>,
-) -> Result<Json<JobView>, Failure> {
-    Ok(Json(JobView::from(&peer.job(parse(&id)?).await?)))
+) -> Result<Json<JobDetailsView>, Failure> {
+    let details = peer.job_details(parse(&id)?).await?;
+    let members = match details.waits.is_empty() {
+        true => Vec::new(),
+        false => StatusView::of(&peer.status().await?, None).members,
+    };
+    let name = |peer: PeerId| {
+        let id = peer.to_string();
+        members.iter().find(|member| member.id == id).map_or_else(|| peer.short(), |member| member.name.clone())
+    };
+    Ok(Json(JobDetailsView::new(&details, name)))
+}
+
+/// `GET /v1/jobs/ID/result`: its events, and after its end the stored answer. Closing the connection cancels nothing.
+pub(crate) async fn result(
+    _: Asked<Nothing>,
+    State(peer): State<Peer>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, Failure> {
+    sql::respond(&headers, peer.job_result(parse(&id)?).await?).await
 }
 
 /// `GET /v1/jobs/ID/logs`: what its programs wrote to their standard error.

@@ -1,6 +1,8 @@
 //! `POST /v1/run`: a job of programs. The body is a line of JSON
 //! ([`RunRequest`](crate::view::RunRequest) and [`RunOptions`]), and the bytes of the files and of the table that it names.
 
+use std::sync::Arc;
+
 use axum::body::{Body, BodyDataStream};
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -9,11 +11,12 @@ use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
 use futures::stream;
 use shoal_runtime::{Peer, Unnamed};
-use shoal_types::{Error, ProgramFile, Result};
+use shoal_types::{Error, JobWork, ProgramFile, Result};
 use tokio::sync::mpsc;
 
 use super::stored_files;
-use crate::query::{Asked, Nothing};
+use crate::job_options::JobParameters;
+use crate::query::Asked;
 use crate::reply::Failure;
 use crate::routes::sql;
 use crate::view::RunOptions;
@@ -28,11 +31,12 @@ const TABLE_BYTES_MAX: u64 = 32 << 20;
 const PIECES_AHEAD: usize = 4;
 
 pub(crate) async fn run(
-    _: Asked<Nothing>,
+    Asked(parameters): Asked<JobParameters>,
     State(peer): State<Peer>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Failure> {
+    let job_options = parameters.into_options(&headers)?;
     let mut parts = Parts { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;
     let (request, options) = RunOptions::parse_with_request(&line).map_err(|error| {
@@ -53,8 +57,8 @@ pub(crate) async fn run(
     files.extend(stored_files);
     let table = parts.table(request.table_bytes.unwrap_or(0)).await?;
     parts.end().await?;
-    let job = request.job(files, table)?;
-    sql::respond(&headers, peer.run_with(job, options.into(), stored).await?).await
+    let work = JobWork::Program { job: Arc::new(request.job(files, table)?), options: options.into() };
+    sql::submit(&peer, &headers, work, job_options, stored).await
 }
 
 /// A body that is read part by part.

@@ -16,11 +16,12 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use shoal_runtime::{Answer, Peer, Update};
-use shoal_types::{Error, Query, QuerySource, Result};
+use shoal_runtime::{Answer, Peer, Unnamed, Update};
+use shoal_types::{Error, JobOptions, JobWork, Query, QuerySource, Result};
 
 use self::accept::{AnswerForm, RECORDS_TYPE};
 use crate::JOB_HEADER;
+use crate::job_options::JobParameters;
 use crate::query::{Asked, Nothing};
 use crate::record::Record;
 use crate::reply::Failure;
@@ -66,22 +67,40 @@ pub(crate) async fn tables(
 /// first rows as JSON, where the client asks for that. A client that closes the
 /// connection drops the stream, and so cancels the query.
 pub(crate) async fn sql(
-    _: Asked<Nothing>,
+    Asked(parameters): Asked<JobParameters>,
     State(peer): State<Peer>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, Failure> {
+    let options = parameters.into_options(&headers)?;
     let request = parse(body)?;
     let source = request.params.as_ref().map(|_| source_with_parameters(&request)).transpose()?;
     let mut query = Query { tables: request.tables, ..Query::new(request.sql) };
     if let Some(bytes) = request.task_memory {
         query.task_memory_bytes = bytes;
     }
-    let answer = match source {
-        Some(source) => peer.query_source_with(source, query).await?,
-        None => peer.query(query).await?,
+    let work = match source {
+        Some(source) => JobWork::Source { source, query },
+        None => JobWork::Query(query),
     };
-    respond(&headers, answer).await
+    submit(&peer, &headers, work, options, Vec::new()).await
+}
+
+/// Starts a job, and responds with its answer; or with its id, if it is detached.
+pub(super) async fn submit(
+    peer: &Peer,
+    headers: &HeaderMap,
+    work: JobWork,
+    options: JobOptions,
+    files: Vec<Unnamed>,
+) -> Result<Response, Failure> {
+    let answer = peer.submit(work, options, files).await?;
+    if !options.is_detached {
+        return respond(headers, answer).await;
+    }
+    let id = answer.job.to_string();
+    let headers = [(JOB_HEADER, id.clone()), ("location", format!("/v1/jobs/{id}"))];
+    Ok((StatusCode::ACCEPTED, headers, Json(serde_json::json!({ "id": id }))).into_response())
 }
 
 fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {
