@@ -33,7 +33,7 @@ pub use self::append::CsvOptionsParser;
 pub use self::credentials::CredentialsArgs;
 pub use self::dev::DevArgs;
 pub use self::down::DownArgs;
-pub use self::job::JobArgs;
+pub use self::job::JobCommand;
 pub use self::secret::SecretArgs;
 use crate::CommandFuture;
 

@@ -4,13 +4,13 @@ use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
-use shoal_cli::commands::{CredentialsArgs, DevArgs, DownArgs, JobArgs, MeshCommand, ObjectCommand, SecretArgs};
+use shoal_cli::commands::{CredentialsArgs, DevArgs, DownArgs, MeshCommand, ObjectCommand, SecretArgs};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 
 #[cfg(feature = "bench")]
 use crate::commands::demo;
-use crate::commands::{completions, man, run, serve, sql, up};
+use crate::commands::{completions, job, man, run, serve, sql, up};
 
 /// A leaderless data-processing mesh: SQL over the data of many machines,
 /// with no machine that must not fail.
@@ -54,7 +54,7 @@ pub(crate) enum Command {
     Run(run::RunArgs),
     #[command(flatten)]
     Object(ObjectCommand),
-    Job(JobArgs),
+    Job(job::JobArgs),
     #[cfg(feature = "bench")]
     Bench(shoal_bench::BenchArgs),
     #[cfg(feature = "sim")]

@@ -3,6 +3,7 @@
 pub(crate) mod completions;
 #[cfg(feature = "bench")]
 pub(crate) mod demo;
+pub(crate) mod job;
 pub(crate) mod man;
 pub(crate) mod run;
 pub(crate) mod serve;

@@ -1,4 +1,4 @@
-mod kill_peer;
+mod query_run;
 mod steps;
 
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use shoal_bench::generate::parse_scale;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
 
-/// Start a mesh on this machine, run a query on it, and kill a peer in the middle.
+/// Start a mesh on this machine, run a query on it, and kill the peer that took it.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal demo

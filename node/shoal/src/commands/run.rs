@@ -4,29 +4,30 @@ mod files;
 mod output;
 
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use clap::Args;
-use shoal_cli::answer::Progress;
+use futures::StreamExt;
+use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
-use shoal_cli::program_report::{logs_text, report_text, tell};
+use shoal_cli::submission::{JobFlags, JobRequest, Submission, Trouble, parse_duration_ms};
 use shoal_cli::target::Target;
 use shoal_cli::units;
-use shoal_engine::AnswerReader;
-use shoal_gateway::view::{JobStateView, JobView, RunFeed, RunOptions, RunReport, RunRequest};
-use shoal_gateway::{Client, ClientError, SqlUpdate};
+use shoal_gateway::ClientError;
+use shoal_gateway::view::{JobView, RunFeed, RunOptions, RunRequest};
 use shoal_host::Embedded;
 use shoal_runtime::Peer;
-use shoal_types::{Error, ErrorClass, ProgramFile, ProgramJob, ProgramOptions};
+use shoal_types::{Error, JobOptions, JobWork, ProgramFile, ProgramJob, ProgramOptions};
 
 use self::each::EachLines;
 use self::ended_job::EndedJob;
 use self::files::LocalFile;
 use self::output::Output;
+use super::job::print_detached;
 use super::sql::origin::Origin;
-use super::sql::source::{Others, Source, Trouble};
+use super::sql::source::Source;
 
 /// Run any program over data, where the data is. Where a peer runs, the mesh does it, over its objects; elsewhere
 /// this machine does, over local files.
@@ -38,6 +39,7 @@ use super::sql::source::{Others, Source, Trouble};
   shoal run --each seeds.txt --output runs/ 'python3 simulate.py {}'             one for each line
   shoal run --input events/ --file lib --file model.bin 'python3 score.py'       files that go along
   shoal run --each urls.txt --output pages/ --keep-going --retries 2 --resume 'curl -f {}'
+  shoal run --detach --input logs/ --output errors/ 'grep ERROR'                 prints a job id
 
 What comes before the first tab of a line that --map prints is its key. --reduce reads the lines sorted, those of \
 one key together.
@@ -136,6 +138,17 @@ pub(crate) struct RunArgs {
     json: bool,
 
     #[command(flatten)]
+    job: JobFlags,
+
+    /// Fail the whole job if it has not ended after this time, for example 90s or 2h.
+    #[arg(long, value_name = "TIME", value_parser = parse_duration_ms, help_heading = "Job")]
+    job_timeout: Option<u64>,
+
+    /// Start a slow task again on another peer, and take the first that ends. The program must bear running twice.
+    #[arg(long, help_heading = "Job")]
+    speculate: bool,
+
+    #[command(flatten)]
     target: Target,
 }
 
@@ -147,21 +160,21 @@ impl RunArgs {
         let (request, options) = self.request(&files)?;
         let client = if self.local { None } else { self.target.client_if_any()? };
         let Some(client) = client else {
+            JobFlags::check_local(&self.job_options())?;
             let embedded = Embedded::start().await?;
             let outcome = interruptible(self.here(&embedded.running.peer, request, options, files), async || {}).await;
             // Waits until what a job has not finished is removed.
             embedded.running.peer.stop().await;
             return outcome;
         };
-        let current = Mutex::new(None);
-        interruptible(self.on_mesh(client, &request, options, files, &current), async || {
-            let job: Option<(Client, String)> = current.lock().unwrap_or_else(PoisonError::into_inner).take();
-            if let Some((client, job)) = job {
-                // The closed connection cancels it too.
-                let _ = client.cancel(&job).await;
-            }
-        })
-        .await
+        let failover = Failover::new(client);
+        let files = Box::new(move || files::contents(files.clone()).boxed());
+        let request = JobRequest::Run { request: Box::new(request), options, files };
+        interruptible(self.on_mesh(&failover, request), async || failover.cancel_job().await).await
+    }
+
+    fn job_options(&self) -> JobOptions {
+        JobOptions { races_programs: self.speculate, ..self.job.options(self.job_timeout) }
     }
 
     fn request(&self, files: &[LocalFile]) -> Result<(RunRequest, RunOptions), Failure> {
@@ -194,60 +207,23 @@ impl RunArgs {
         Ok((request, options))
     }
 
-    /// Runs the job on a peer. If that is lost, another one on this machine runs the job again, once.
-    async fn on_mesh(
-        &self,
-        client: Client,
-        request: &RunRequest,
-        mut options: RunOptions,
-        files: Vec<LocalFile>,
-        current: &Mutex<Option<(Client, String)>>,
-    ) -> Result<(), Failure> {
-        let (others, mut output) = (Others::of(&client), Output::default());
-        let address = client.address().to_owned();
-        let error = match self.ask(client, request, &options, files.clone(), &mut output, current).await {
-            Err(Trouble::Peer(error)) if error.is_peer_lost() => error,
-            Err(Trouble::Peer(error @ ClientError::Shoal(Error::NotFound { .. }))) => {
-                let origin = Origin { tables: self.input.clone(), peer: Some(address), has_mesh: true };
-                return Err(origin.hinted(error.into(), None).await);
+    async fn on_mesh(&self, failover: &Failover, request: JobRequest) -> Result<(), Failure> {
+        let outcome = async {
+            let mut submission = Submission::start(failover.clone(), request, self.job_options()).await?;
+            if self.job.detach {
+                return print_detached(submission.job(), self.json).map_err(Trouble::from);
             }
-            outcome => return outcome.map_err(Failure::from),
+            let mut output = Output::default();
+            let received = Source::Peer(&mut submission).receive(&mut output).await;
+            self.conclude(received, &EndedJob::Mesh(failover, submission.job()), &output).await
         };
-        if output.has_printed() {
-            eprintln!("what was printed so far is not the whole output");
-            return Err(Failure::from(error).hinting("run it again; with --output, all of it appears or nothing"));
-        }
-        let Some(other) = others.pick(&address).await else { return Err(error.into()) };
-        let has_begun = current.lock().unwrap_or_else(PoisonError::into_inner).is_some();
-        if has_begun && self.can_resume() {
-            options.resume = true;
-        } else if let Some(folder) = self.output.as_ref().filter(|_| has_begun && !self.overwrite) {
-            let inside = format!("{}/", folder.trim_end_matches('/'));
-            if !other.list(&inside, None).await?.objects.is_empty() {
-                let hint =
-                    "if it was empty before, the job is done, and this is all of its output; see it with: shoal ls";
-                return Err(Failure::mesh(format!("{error}, and there is something in '{inside}'"), hint));
+        match outcome.await {
+            Err(Trouble::Peer(error @ ClientError::Shoal(Error::NotFound { .. }))) => {
+                let peer = Some(failover.client().address().to_owned());
+                Err(Origin { tables: self.input.clone(), peer, has_mesh: true }.hinted(error.into(), None).await)
             }
+            outcome => outcome.map_err(Failure::from),
         }
-        eprintln!("{error}; asking the one at {}", other.address());
-        let outcome = self.ask(other, request, &options, files, &mut Output::default(), current).await;
-        outcome.map_err(|trouble| trouble.after(&error).into())
-    }
-
-    async fn ask(
-        &self,
-        client: Client,
-        request: &RunRequest,
-        options: &RunOptions,
-        files: Vec<LocalFile>,
-        output: &mut Output,
-        current: &Mutex<Option<(Client, String)>>,
-    ) -> Result<(), Trouble> {
-        let rows = client.run_with(request, options, files::contents(files)).await?;
-        let job = rows.job().to_owned();
-        *current.lock().unwrap_or_else(PoisonError::into_inner) = Some((client.clone(), job.clone()));
-        let received = self.receive(Source::Peer(Box::new(rows)), output).await;
-        self.conclude(received, &EndedJob::Mesh(&client, &job), output).await
     }
 
     async fn here(
@@ -264,75 +240,30 @@ impl RunArgs {
             along.push(ProgramFile { path, is_executable, is_replaceable: false, content: content.content.clone() });
             stored.push(content);
         }
-        let answer = peer.run_with(request.job(along, Bytes::new())?, options.into(), stored).await?;
+        let work = JobWork::Program { job: Arc::new(request.job(along, Bytes::new())?), options: options.into() };
+        let answer = peer.submit(work, self.job_options(), stored).await?;
         let mut output = Output::default();
-        let received = self.receive(Source::Here(answer.updates), &mut output).await;
+        let received = Source::Here(answer.updates).receive(&mut output).await;
         self.conclude(received, &EndedJob::Here(peer, answer.job), &output).await.map_err(Failure::from)
-    }
-
-    async fn receive(&self, mut source: Source, output: &mut Output) -> Result<Box<JobView>, Trouble> {
-        let (mut reader, mut progress) = (AnswerReader::new(), Progress::new());
-        while let Some(update) = progress.while_waiting(source.next()).await? {
-            match update {
-                SqlUpdate::Event(event) => progress.event(&event.event),
-                SqlUpdate::Frame(frame) => {
-                    progress.clear();
-                    if let Some(batch) = reader.push(frame)? {
-                        output.take(&batch, self.output.is_some())?;
-                    }
-                }
-                SqlUpdate::Summary(job) => {
-                    progress.clear();
-                    succeeded(&job)?;
-                    return Ok(job);
-                }
-            }
-        }
-        Err(Error::bug("a job without a summary").into())
     }
 
     /// Tells what the programs wrote to their standard error and reported, and what was written.
     async fn conclude(
         &self,
-        received: Result<Box<JobView>, Trouble>,
+        received: Result<JobView, Trouble>,
         ended: &EndedJob<'_>,
         output: &Output,
     ) -> Result<(), Trouble> {
-        let job = match received {
-            Err(Trouble::Peer(ClientError::Shoal(error))) if error.class() == ErrorClass::User => {
-                // The error has the log of the process that failed.
-                let (message, mut logs) = (error.to_string(), ended.logs().await);
-                logs.retain(|log| !message.starts_with(&format!("{} ended", log.program)));
-                tell(&logs_text(&logs, 0));
-                return Err(self.with_better_hint(error).into());
-            }
+        let job = match ended.tell_logs_of_failure(received).await {
+            Err(Trouble::Peer(ClientError::Shoal(error))) => return Err(self.with_better_hint(error).into()),
             received => received?,
         };
-        let report = match ended.report().await {
-            Ok(report) => report,
-            Err(error) if self.keep_going => {
-                let what = format!("the job has ended, but it is not known whether items failed: {error}");
-                return Err(Failure::mesh(what, "run it again, with --resume if it has an --output").into());
-            }
-            // A peer of version 0.2 has logs, but no reports.
-            Err(_) => {
-                tell(&logs_text(&ended.logs().await, 0));
-                RunReport::default()
-            }
-        };
-        if report.logs > 0 {
-            tell(&logs_text(&ended.logs().await, report.logs));
-        }
-        tell(&report_text(&report));
+        let report = ended.tell_report(self.keep_going).await?;
         if let Some(folder) = &self.output {
             output.tell(folder, &job, &report, self.json)?;
         }
-        if report.failed == 0 {
-            return Ok(());
-        }
         let hint = if self.output.is_some() && self.reduce.is_none() { "--resume runs only those again" } else { "" };
-        let failed = units::counted(report.failed, "item", "items");
-        Err(Failure::request(format!("{failed} failed, whose output is missing"), hint).into())
+        Ok(ended_job::check_items(&report, hint)?)
     }
 
     /// Gives the error of a failed process the hints that only this side knows.
@@ -354,17 +285,21 @@ impl RunArgs {
             other => other,
         }
     }
-
-    /// Whether outputs are kept one by one, so that another run can go on from them.
-    fn can_resume(&self) -> bool {
-        self.output.is_some() && !self.overwrite && self.reduce.is_none() && (self.resume || self.keep_going)
-    }
 }
 
-fn succeeded(job: &JobView) -> Result<(), ClientError> {
-    match (job.state, job.error.clone()) {
-        (JobStateView::Failed, Some(error)) => Err(error.into_error().into()),
-        (JobStateView::Cancelled, _) => Err(Error::Cancelled.into()),
-        _ => Ok(()),
+/// Prints the stored answer of a job of programs, as `shoal run` does that of its own.
+pub(super) async fn print_result(
+    failover: &Failover,
+    mut submission: Submission,
+    is_json: bool,
+) -> Result<(), Failure> {
+    let mut output = Output::default();
+    let received = Source::Peer(&mut submission).receive(&mut output).await;
+    let ended = EndedJob::Mesh(failover, submission.job());
+    let job = ended.tell_logs_of_failure(received).await?;
+    let report = ended.tell_report(true).await?;
+    if let Some(folder) = output.folder() {
+        output.tell(folder, &job, &report, is_json)?;
     }
+    ended_job::check_items(&report, "")
 }

@@ -15,6 +15,7 @@ use clap::Args;
 use shoal_cli::answer::{OutputFormat, RowFormat};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
+use shoal_cli::submission::{JobFlags, parse_duration_ms};
 use shoal_cli::target::Target;
 use shoal_cli::{stdout, units};
 use shoal_engine::{NamedQueries, ScriptStatement};
@@ -22,6 +23,7 @@ use shoal_engine::{NamedQueries, ScriptStatement};
 use self::answer::AnswerSummary;
 use self::pipes::PipeFormat;
 use self::session::Session;
+use super::job::print_detached;
 
 /// Run SQL. Where a peer runs, the mesh answers, and tables are its objects; elsewhere this process answers by
 /// itself, and tables are local files.
@@ -34,6 +36,7 @@ use self::session::Session;
   cat trips.csv | shoal sql \"SELECT count(*) FROM stdin\"
   shoal sql                                             a prompt, with history and completion
   shoal sql -f report.sql                               several statements, with semicolons between
+  shoal sql --detach -f load.sql                        prints a job id; later: shoal job result ID
   shoal sql --local \"SELECT * FROM '/var/log/app.jsonl' LIMIT 5\"")]
 pub(crate) struct SqlArgs {
     /// The statements; by default they are asked for on a terminal, and read from stdin elsewhere.
@@ -73,11 +76,21 @@ pub(crate) struct SqlArgs {
     stdin_format: Option<PipeFormat>,
 
     #[command(flatten)]
+    job: JobFlags,
+
+    /// Fail a statement that has not ended after this time, for example 90s or 2h.
+    #[arg(long, alias = "job-timeout", value_name = "TIME", value_parser = parse_duration_ms, help_heading = "Job")]
+    timeout: Option<u64>,
+
+    #[command(flatten)]
     target: Target,
 }
 
 impl SqlArgs {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        if self.job.detach {
+            return self.detach().await;
+        }
         self.output.take_if(|output| output.as_os_str() == "-");
         if self.output.as_deref().and_then(|path| path.to_str()).is_some_and(shoal_types::is_remote_url) {
             let hint = "write to a URL with: COPY (SELECT …) TO 's3://bucket/answer.parquet'";
@@ -89,6 +102,9 @@ impl SqlArgs {
         }
         let is_typed = self.query.is_none() && self.file.is_none() && self.output.is_none();
         if is_typed && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
+            if self.job.options(None).request_id.is_some() {
+                return Err(Failure::usage("--request-id names statements that are given", "give them, or -f FILE"));
+            }
             let session = self.session(false)?;
             return prompt::run(&session, shape.format, self.stats).await;
         }
@@ -125,6 +141,32 @@ impl SqlArgs {
         interruptible(work, async || session.cancel().await).await
     }
 
+    /// Hands one statement to the mesh, with the queries that are named before it.
+    async fn detach(mut self) -> Result<(), Failure> {
+        let later = "a detached job stores its answer; later: shoal job result ID -o FILE";
+        if self.output.is_some() || self.format.is_some() || self.escape_formulas || self.stats {
+            return Err(Failure::usage("--detach prints a job id, and no rows or statistics", later));
+        }
+        let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
+        let statements = shoal_engine::statements(&text);
+        let one = |(last, before): &(&ScriptStatement, &[ScriptStatement])| {
+            !last.names_query() && before.iter().all(ScriptStatement::names_query)
+        };
+        let Some((last, before)) = statements.split_last().filter(one) else {
+            let hint = "detach statements one by one, and wait with: shoal job watch ID; a stored table is SCHEMA.NAME";
+            return Err(Failure::usage("--detach takes one statement that answers or writes", hint));
+        };
+        if last.export()?.is_some() || last.analyzed().is_some() {
+            return Err(Failure::usage("this statement needs its client, so it cannot be detached", later));
+        }
+        let (session, mut named) = (self.session(is_stdin_taken)?, NamedQueries::default());
+        for statement in before {
+            named.take(statement)?;
+        }
+        named.take(last)?;
+        print_detached(&session.detach(&named.within(last)).await?, false)
+    }
+
     /// Opens a session on the peer that is named or runs here, or else in this process.
     fn session(&self, is_stdin_taken: bool) -> Result<Session, Failure> {
         // With --local the peer only serves hints on where a table is, so its errors do not matter.
@@ -133,7 +175,7 @@ impl SqlArgs {
             false => self.target.client_if_any()?,
         };
         let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
-        Ok(session.escaping_formulas(self.escape_formulas))
+        Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout)))
     }
 
     /// Runs one statement, and writes its answer.

@@ -306,6 +306,8 @@ impl UpArgs {
         };
         home.remove_peer_file();
         let stop = async {
+            // Before the connections go: a job whose reader is dropped would be cancelled.
+            running.peer.hand_over_jobs();
             serving.stop(REQUESTS_TIME_MAX).await;
             running.stop().await;
         };

@@ -14,12 +14,12 @@ use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::{stdout, units};
 use shoal_gateway::Client;
-use shoal_gateway::view::{EventView, JobView};
+use shoal_gateway::view::JobView;
 use shoal_runtime::PutCondition;
-use shoal_types::ObjectName;
+use shoal_types::{JobOptions, ObjectName, Query};
 
 use super::DemoArgs;
-use super::kill_peer::{QueryRun, VictimPicker, query};
+use super::query_run::QueryRun;
 
 /// A join of four tables: orders and revenue by nation.
 const JOIN: &str = "
@@ -39,6 +39,9 @@ const TEXT_BYTES: usize = 48 << 20;
 
 /// The most attempts to kill a peer before the query ends.
 const KILLS_MAX: usize = 3;
+
+/// The interval between looks at the query that is to lose its coordinator.
+const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// Pauses with `--open`: for the page to load, and for the user to see the effect of the kill.
 const LOADING: Duration = Duration::from_secs(2);
@@ -73,21 +76,21 @@ async fn run_steps(args: &DemoArgs, mesh: &mut LocalMesh) -> Result<(), Failure>
     load_data(args, mesh, &client).await?;
 
     say("\n3. A join of four tables, planned into stages, run where the chunks are.")?;
-    let calm = query(&client, JOIN, |_| {}).await?;
+    let calm = QueryRun::of(&client, JOIN).await?;
     show(&calm)?;
 
     say("\n4. Word count over the text, the same way.")?;
-    let words = query(&client, WORDS, |_| {}).await?;
+    let words = QueryRun::of(&client, WORDS).await?;
     show(&words)?;
 
     pause(args, LOADING).await;
-    say("\n5. The join again. In the middle of it one of the peers that run it dies: kill -9.")?;
+    say("\n5. The join again, detached. In the middle of it the peer that took it dies: kill -9.")?;
     query_with_kill(mesh, &client, &names, &calm).await?;
     pause(args, LOOKING).await;
 
     say("\n6. Nothing is lost: what the dead peer held is read from the other holders.")?;
     let peer = mesh.living_client()?;
-    let again = query(&peer, WORDS, |_| {}).await?;
+    let again = QueryRun::of(&peer, WORDS).await?;
     check_same_answer(&words, &again)?;
     if args.open {
         say("\nThe mesh stays until you press Enter: its page has all that ran, under Jobs.")?;
@@ -211,59 +214,38 @@ async fn query_with_kill(
 ) -> Result<(), Failure> {
     let called = |id: &str| names.get(id).cloned().unwrap_or_else(|| id.chars().take(8).collect());
     for _ in 0..KILLS_MAX {
-        let status = client.status().await?;
-        let own = status.this().map(|member| member.id.clone()).unwrap_or_default();
-        let mut ambush = VictimPicker::default();
-        let mut killed: Option<String> = None;
-        let told = query(client, JOIN, |event| {
-            if killed.is_none()
-                && let Some(peer) = ambush.target(event, &own)
-                && let Some(name) = names.get(&peer)
-                && mesh.kill(name)
-            {
-                killed = Some(name.clone());
-            }
-        })
-        .await?;
-        let lost = told.events.iter().find_map(|event| match event {
-            EventView::PeerLost { peer, running, outputs } => Some((peer.clone(), running.clone(), outputs.clone())),
-            _ => None,
-        });
-        let Some((peer, running, outputs)) = lost else {
-            say("   (the query was over before the loss mattered; once more)")?;
+        let started = Instant::now();
+        let detached = JobOptions { is_detached: true, ..JobOptions::default() };
+        let id = client.submit_sql(&Query::new(JOIN), &detached).await?.job().to_owned();
+        let job = await_finished_tasks(client, &id).await?;
+        let victim = called(&job.coordinator);
+        if job.state.is_final() || !mesh.kill(&victim) {
+            say("   (the query was over before the kill; once more)")?;
             continue;
-        };
-        say(format!("   {} was killed.", called(&peer)))?;
-        say(format!("   It ran {}, and held the outputs {}.", list(&running), list(&outputs)))?;
-        say(format!("   Run again: {}", describe_reruns(&told.events, &called)))?;
+        }
+        say(format!("   {victim} was killed, with {} of {} tasks done.", job.tasks_done(), job.tasks()))?;
+        let other = mesh.living_client()?;
+        let told = QueryRun::read(other.job_result(&id).await?, started).await?;
+        if told.job.coordinator == job.coordinator {
+            say("   It had just stored the answer, and another peer gave it.")?;
+        } else {
+            say(format!("   {} took job {id} over, from the outputs that were left.", called(&told.job.coordinator)))?;
+        }
         say(format!("   {}", line(&told.job, told.ms)))?;
         return check_same_answer(calm, &told);
     }
     Err(Failure::mesh("no kill came in the middle of the query", "try more data: --sf 1"))
 }
 
-fn list(attempts: &[String]) -> String {
-    /// Further attempts are only counted.
-    const SHOWN: usize = 8;
-    match attempts.len() {
-        0 => "nothing".into(),
-        count if count <= SHOWN => attempts.join(", "),
-        count => format!("{} and {} more", attempts[..SHOWN].join(", "), count - SHOWN),
+/// Waits until a quarter of a job's tasks are done, or it has ended.
+async fn await_finished_tasks(client: &Client, id: &str) -> Result<JobView, Failure> {
+    loop {
+        let job = client.job(id).await?;
+        if job.state.is_final() || job.tasks_done() > job.tasks() / 4 {
+            return Ok(job);
+        }
+        tokio::time::sleep(POLL_EVERY).await;
     }
-}
-
-/// Lists the attempts that were reruns, with their peers.
-fn describe_reruns(events: &[EventView], called: &impl Fn(&str) -> String) -> String {
-    let reruns: Vec<String> = events
-        .iter()
-        .filter_map(|event| match event {
-            EventView::Started { attempt, peer } if !attempt.ends_with("#0") => {
-                Some(format!("{attempt} on {}", called(peer)))
-            }
-            _ => None,
-        })
-        .collect();
-    list(&reruns)
 }
 
 fn check_same_answer(before: &QueryRun, after: &QueryRun) -> Result<(), Failure> {

@@ -1,17 +1,21 @@
 //! Prints the output of a job, or says what was written.
 
 use arrow::array::{AsArray, RecordBatch};
-use arrow::datatypes::Int64Type;
+use arrow::datatypes::{DataType, Int64Type, SchemaRef};
 use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::{stdout, units};
 use shoal_gateway::view::{JobView, RunReport};
 use shoal_types::Error;
 
+use crate::commands::sql::source::Receiver;
+
 /// The objects or files that were written.
 #[derive(Debug, Default)]
 pub(super) struct Output {
     objects: Vec<Written>,
+    /// Whether the answer lists what was written, and is not the output itself.
+    is_written: bool,
     has_printed: bool,
 }
 
@@ -31,14 +35,18 @@ struct OutputJson<'a> {
     report: &'a RunReport,
 }
 
-impl Output {
-    /// Takes rows of the answer: what was written if `is_written`, or else what is to be printed.
-    pub(super) fn take(&mut self, rows: &RecordBatch, is_written: bool) -> Result<(), Failure> {
+impl Receiver for Output {
+    fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
+        self.is_written = schema.fields().last().is_some_and(|field| field.data_type() == &DataType::Int64);
+        Ok(())
+    }
+
+    fn write(&mut self, rows: &RecordBatch) -> Result<(), Failure> {
         let strange = || Failure::from(Error::BadFrame { what: "an answer with other columns than it has".into() });
         let (Some(names), true) = (rows.column(0).as_string_opt::<i32>(), rows.num_columns() == 2) else {
             return Err(strange());
         };
-        if !is_written {
+        if !self.is_written {
             let data = rows.column(1).as_binary_opt::<i32>().ok_or_else(strange)?;
             self.has_printed |= rows.num_rows() > 0;
             return data.iter().flatten().try_for_each(stdout::bytes);
@@ -50,9 +58,19 @@ impl Output {
         Ok(())
     }
 
-    /// Whether some output was printed, which cannot be taken back.
-    pub(super) fn has_printed(&self) -> bool {
-        self.has_printed
+    fn restart(&mut self) -> bool {
+        self.objects.clear();
+        !self.has_printed
+    }
+}
+
+impl Output {
+    /// The folder that holds all that was written; `None` if the output was printed.
+    pub(super) fn folder(&self) -> Option<&str> {
+        let first = self.objects.first().map_or("", |object| object.name.as_str());
+        let mut folders = first.rmatch_indices('/').map(|(at, _)| &first[..=at]);
+        let holds_all = |folder: &&str| self.objects.iter().all(|object| object.name.starts_with(*folder));
+        self.is_written.then(|| folders.find(holds_all).unwrap_or_default())
     }
 
     /// Says what was written.
@@ -62,7 +80,8 @@ impl Output {
             return stdout::json(&OutputJson { output: folder, bytes, objects: &self.objects, job, report });
         }
         let count = units::counted(self.objects.len() as u64, "file", "files");
-        eprintln!("{count}, {} in {folder}", units::bytes(bytes.unsigned_abs()));
+        let place = if folder.is_empty() { String::new() } else { format!(" in {folder}") };
+        eprintln!("{count}, {}{place}", units::bytes(bytes.unsigned_abs()));
         Ok(())
     }
 }

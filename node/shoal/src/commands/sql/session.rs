@@ -1,20 +1,23 @@
 //! Runs statements on a peer or in this process.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use shoal_cli::answer::{Progress, Sink};
+use shoal_cli::answer::Sink;
+use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
-use shoal_engine::{AnswerReader, ScriptStatement};
-use shoal_gateway::view::{EventView, JobStateView, JobView, RunReport};
-use shoal_gateway::{Client, ClientError, SqlUpdate};
+use shoal_cli::submission::{JobFlags, JobRequest, Submission, Trouble};
+use shoal_engine::ScriptStatement;
+use shoal_gateway::view::{EventView, JobView, RunReport};
+use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
-use shoal_types::{Error, Query};
+use shoal_types::{Error, JobOptions, JobWork, Query};
 use tokio::sync::OnceCell;
 
 use super::origin::Origin;
 use super::pipes::{PipeFormat, Pipes};
-use super::source::{Others, Source, Trouble};
+use super::source::{Events, Receiver, Source};
 
 /// Answers statements, one at a time.
 pub(super) struct Session {
@@ -30,14 +33,17 @@ pub(super) struct Session {
     pipes: Arc<Pipes>,
     /// The embedded peer, started on first use.
     here: OnceCell<Embedded>,
-    /// The job that an interrupt cancels.
-    current: Mutex<Option<(Client, String)>>,
+    /// The peer that is asked now, from the first statement on the mesh on.
+    failover: OnceLock<Failover>,
+    options: JobOptions,
+    /// How many jobs were submitted.
+    jobs: AtomicU64,
 }
 
 /// A finished statement's summary and events.
 pub(super) struct JobRun {
     pub(super) job: JobView,
-    /// All events of the job. The summary keeps only the first ones.
+    /// The events of a job whose rows were discarded.
     pub(super) events: Vec<EventView>,
 }
 
@@ -59,13 +65,19 @@ impl Session {
             escapes_formulas: false,
             pipes,
             here: OnceCell::new(),
-            current: Mutex::default(),
+            failover: OnceLock::new(),
+            options: JobOptions::default(),
+            jobs: AtomicU64::new(0),
         }
     }
 
     /// Sets whether the session runs only one statement.
     pub(super) fn single(self, is_single: bool) -> Self {
         Self { is_single, ..self }
+    }
+
+    pub(super) fn with_options(self, options: JobOptions) -> Self {
+        Self { options, ..self }
     }
 
     pub(super) fn escaping_formulas(self, escapes_formulas: bool) -> Self {
@@ -106,15 +118,13 @@ impl Session {
 
     /// Runs a statement. Its rows go to `sink`, or are discarded if there is none.
     pub(super) async fn answer(&self, statement: &ScriptStatement, sink: Option<&mut Sink>) -> Result<JobRun, Failure> {
-        let query = Query { task_memory_bytes: self.task_memory, ..Query::new(&statement.sql) };
-        let mut receiver = Receiver { sink, events: Vec::new() };
-        let job = match self.peer_for(statement) {
-            Some(client) if statement.only_reads() => self.on_mesh(client, &query, &mut receiver).await,
-            Some(client) => self.ask(client.clone(), &query, &mut receiver).await.map_err(Trouble::of_write),
-            None => self.here(query, &mut receiver).await,
+        let mut events = Events::default();
+        let job = match sink {
+            Some(sink) => self.receive(statement, sink).await,
+            None => self.receive(statement, &mut events).await,
         };
         match job {
-            Ok(job) => Ok(JobRun { job, events: receiver.events }),
+            Ok(job) => Ok(JobRun { events: events.of(&job), job }),
             Err(Trouble::Here(failure)) => Err(failure),
             Err(Trouble::Peer(error)) => {
                 let is_missing = matches!(&error, ClientError::Shoal(Error::NotFound { .. }));
@@ -129,105 +139,65 @@ impl Session {
 
     /// The counters of a finished job's requests to other stores. Empty if there were none, or its peer does not say.
     pub(super) async fn remote_traffic(&self, statement: &ScriptStatement, job: &str) -> BTreeMap<String, i64> {
-        let report = match (self.peer_for(statement), self.here.get(), job.parse()) {
-            (Some(client), ..) => client.run_report(job).await.ok(),
+        let report = match (self.peer_for(statement).and(self.failover.get()), self.here.get(), job.parse()) {
+            (Some(failover), ..) => failover.client().run_report(job).await.ok(),
             (None, Some(here), Ok(job)) => here.running.peer.program_report(job).await.ok().map(RunReport::from),
             (None, ..) => None,
         };
         report.and_then(|mut report| report.counters.remove("remote")).unwrap_or_default()
     }
 
+    /// Hands a statement to the mesh, and returns its job's id.
+    pub(super) async fn detach(&self, statement: &ScriptStatement) -> Result<String, Failure> {
+        let options = JobOptions { is_detached: true, ..self.next_options()? };
+        let client = self.peer_for(statement).ok_or_else(|| JobFlags::needs_mesh("--detach"))?;
+        Ok(self.submit(client, statement, options).await?.job().to_owned())
+    }
+
     /// Cancels the running job.
     pub(super) async fn cancel(&self) {
-        let job = self.current.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some((client, job)) = job {
-            // Ignore errors: the answer's connection is already closed, which cancels the job too.
-            let _ = client.cancel(&job).await;
+        if let Some(failover) = self.failover.get() {
+            failover.cancel_job().await;
         }
     }
 
-    /// Runs the query on a peer. If that peer is lost, retries once on another that it knew.
-    async fn on_mesh(&self, client: &Client, query: &Query, receiver: &mut Receiver<'_>) -> Result<JobView, Trouble> {
-        let others = Others::of(client);
-        let error = match self.ask(client.clone(), query, receiver).await {
-            Err(Trouble::Peer(error)) if error.is_peer_lost() => error,
-            outcome => return outcome,
-        };
-        // Rows already written to a pipe cannot be retracted.
-        if receiver.sink.as_mut().is_some_and(|sink| !sink.restart()) {
-            eprintln!("the rows written so far are not the whole answer");
-            return Err(error.into());
+    async fn receive(&self, statement: &ScriptStatement, receiver: &mut impl Receiver) -> Result<JobView, Trouble> {
+        let options = self.next_options()?;
+        if let Some(client) = self.peer_for(statement) {
+            return Source::Peer(&mut self.submit(client, statement, options).await?).receive(receiver).await;
         }
-        let Some(other) = others.pick(client.address()).await else { return Err(error.into()) };
-        eprintln!("{error}; asking the one at {}", other.address());
-        receiver.events.clear();
-        self.ask(other, query, receiver).await.map_err(|trouble| trouble.after(&error))
-    }
-
-    async fn ask(&self, client: Client, query: &Query, receiver: &mut Receiver<'_>) -> Result<JobView, Trouble> {
-        let rows = client.sql(query).await?;
-        let job = rows.job().to_owned();
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some((client, job));
-        receiver.receive(Source::Peer(Box::new(rows))).await
-    }
-
-    /// Answers in this process.
-    async fn here(&self, query: Query, receiver: &mut Receiver<'_>) -> Result<JobView, Trouble> {
+        JobFlags::check_local(&options)?;
         let start = async || match self.is_single {
             true => Embedded::for_one_query(Arc::clone(&self.pipes) as _).await,
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
         };
         let embedded = self.here.get_or_try_init(start).await?;
-        let answer = embedded.running.peer.query(query).await?;
-        receiver.receive(Source::Here(answer.updates)).await
+        let answer = embedded.running.peer.submit(JobWork::Query(self.query(statement)), options, Vec::new()).await?;
+        Source::Here(answer.updates).receive(receiver).await
     }
-}
 
-/// Receives the events and rows of a running query.
-struct Receiver<'a> {
-    sink: Option<&'a mut Sink>,
-    events: Vec<EventView>,
-}
+    async fn submit(
+        &self,
+        client: &Client,
+        statement: &ScriptStatement,
+        options: JobOptions,
+    ) -> Result<Submission, Trouble> {
+        let failover = self.failover.get_or_init(|| Failover::new(client.clone()));
+        let request = JobRequest::Sql { query: self.query(statement), only_reads: statement.only_reads() };
+        Submission::start(failover.clone(), request, options).await
+    }
 
-impl Receiver<'_> {
-    async fn receive(&mut self, mut source: Source) -> Result<JobView, Trouble> {
-        let mut reader = AnswerReader::new();
-        let mut progress = Progress::new();
-        let mut has_begun = false;
-        while let Some(update) = progress.while_waiting(source.next()).await? {
-            match update {
-                SqlUpdate::Event(event) => {
-                    progress.event(&event.event);
-                    // Only callers that discard the rows, such as EXPLAIN ANALYZE, need the events.
-                    if self.sink.is_none() {
-                        self.events.push(event.event);
-                    }
-                }
-                SqlUpdate::Frame(frame) => {
-                    progress.clear();
-                    let batch = reader.push(frame)?;
-                    let Some(sink) = &mut self.sink else { continue };
-                    if let (false, Some(schema)) = (has_begun, reader.schema()) {
-                        sink.begin(&schema)?;
-                        has_begun = true;
-                    }
-                    if let Some(batch) = batch {
-                        sink.write(&batch)?;
-                    }
-                }
-                SqlUpdate::Summary(job) => {
-                    progress.clear();
-                    return match (job.state, job.error.clone()) {
-                        (JobStateView::Failed, Some(error)) => Err(error.into_error().into()),
-                        (JobStateView::Cancelled, _) => Err(Error::Cancelled.into()),
-                        _ => {
-                            reader.finish()?;
-                            Ok(*job)
-                        }
-                    };
-                }
-            }
-        }
-        Err(Error::bug("an answer without a summary").into())
+    fn query(&self, statement: &ScriptStatement) -> Query {
+        Query { task_memory_bytes: self.task_memory, ..Query::new(&statement.sql) }
+    }
+
+    /// The options of the next job, attached. Each job of a script has a request id of its own, which follows
+    /// from the user's: a script that is repeated makes each of its writes once.
+    fn next_options(&self) -> Result<JobOptions, Error> {
+        let request_id = match (self.options.request_id, self.jobs.fetch_add(1, Ordering::Relaxed)) {
+            (Some(id), number @ 1..) => Some(parse_request_id(&format!("{id}/{number}"))?),
+            (id, _) => id,
+        };
+        Ok(JobOptions { request_id, is_detached: false, ..self.options })
     }
 }

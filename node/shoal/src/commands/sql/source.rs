@@ -1,127 +1,152 @@
-use std::time::Duration;
+//! Reads the updates of a job, from a mesh or from the peer in this process.
 
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use shoal_cli::answer::{Progress, Sink};
 use shoal_cli::failure::Failure;
-use shoal_gateway::view::{EventView, JobView, MemberView, StatusView, TimedEvent};
-use shoal_gateway::{Client, ClientError, Rows, SqlUpdate};
+use shoal_cli::interrupt::say;
+use shoal_cli::submission::{Arrival, Submission, Trouble};
+use shoal_engine::AnswerReader;
+use shoal_gateway::SqlUpdate;
+use shoal_gateway::view::{EventView, JobStateView, JobView, TimedEvent};
 use shoal_runtime::Update;
-use shoal_types::{Error, Health, Result};
-use tokio::task::JoinHandle;
+use shoal_types::Error;
 
-/// The time limit for a lost peer's last status.
-const STATUS_TIME_MAX: Duration = Duration::from_secs(1);
-
-/// The time limit for another peer to show that it is there.
-const PROBE_TIME_MAX: Duration = Duration::from_secs(10);
-
-/// Where the updates of a query come from.
-pub(crate) enum Source {
-    Peer(Box<Rows>),
-    Here(BoxStream<'static, Result<Update>>),
+/// Where the updates of a job come from.
+pub(crate) enum Source<'a> {
+    Peer(&'a mut Submission),
+    Here(BoxStream<'static, shoal_types::Result<Update>>),
 }
 
-impl Source {
-    pub(crate) async fn next(&mut self) -> Result<Option<SqlUpdate>, ClientError> {
-        match self {
-            Self::Peer(rows) => rows.next().await,
-            Self::Here(updates) => match updates.next().await.transpose()? {
-                None => Ok(None),
-                Some(Update::Event(at_ms, event)) => {
-                    Ok(Some(SqlUpdate::Event(TimedEvent { at_ms, event: EventView::from(&event) })))
+/// Takes the events and rows of a job.
+pub(crate) trait Receiver {
+    fn event(&mut self, _event: EventView) {}
+
+    fn begin(&mut self, _schema: &SchemaRef) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn write(&mut self, rows: &RecordBatch) -> Result<(), Failure>;
+
+    /// Discards what it has taken if that is possible, and returns whether it was.
+    fn restart(&mut self) -> bool;
+}
+
+impl Source<'_> {
+    /// Passes the answer to `receiver` and shows progress. Returns the summary of a job that is done.
+    pub(crate) async fn receive(mut self, receiver: &mut impl Receiver) -> Result<JobView, Trouble> {
+        let received = self.pass_on(receiver).await;
+        let is_cut = match &received {
+            Err(Trouble::Here(failure)) => failure.is_mesh_error(),
+            Err(Trouble::Peer(error)) => error.is_peer_lost(),
+            Ok(_) => false,
+        };
+        if is_cut && matches!(&self, Self::Peer(submission) if submission.has_rows()) && !receiver.restart() {
+            say("the rows written so far are not the whole answer");
+        }
+        received
+    }
+
+    async fn pass_on(&mut self, receiver: &mut impl Receiver) -> Result<JobView, Trouble> {
+        let (mut reader, mut progress, mut has_begun) = (AnswerReader::new(), Progress::new(), false);
+        while let Some(arrival) = progress.while_waiting(self.next()).await? {
+            match arrival {
+                Arrival::Update(SqlUpdate::Event(event)) => {
+                    progress.event(&event.event);
+                    receiver.event(event.event);
                 }
-                Some(Update::Frame(frame)) => Ok(Some(SqlUpdate::Frame(frame))),
-                Some(Update::Summary(job)) => Ok(Some(SqlUpdate::Summary(Box::new(JobView::from(&*job))))),
-            },
-        }
-    }
-}
-
-/// A query's error: from the peer that ran it, or from this process's output.
-pub(crate) enum Trouble {
-    Peer(ClientError),
-    Here(Failure),
-}
-
-impl Trouble {
-    /// Explains the trouble of a statement that writes. It is never sent twice.
-    pub(crate) fn of_write(self) -> Self {
-        match self {
-            Self::Peer(error) if may_have_arrived(&error) => Self::Here(Failure::mesh(
-                format!("the outcome of the statement is unknown: {error}"),
-                "it was not sent again; before you repeat it, see whether it took effect with: DESCRIBE HISTORY 'TABLE'",
-            )),
-            other => other,
-        }
-    }
-
-    /// Explains the trouble of a second try, after `first` has ended the first one. There is no third.
-    pub(crate) fn after(self, first: &ClientError) -> Self {
-        match self {
-            Self::Peer(error) if may_have_arrived(&error) => Self::Here(Failure::mesh(
-                format!("two peers were lost under this request, so no other is asked: {first}; {error}"),
-                "the request may be what ends them: read their logs before you repeat it",
-            )),
-            other => other,
-        }
-    }
-}
-
-/// Whether a peer was lost that may have got the request. One that refused the connection has not.
-fn may_have_arrived(error: &ClientError) -> bool {
-    error.is_peer_lost() && !matches!(error, ClientError::NoPeer { .. })
-}
-
-impl From<ClientError> for Trouble {
-    fn from(error: ClientError) -> Self {
-        Self::Peer(error)
-    }
-}
-
-impl From<Error> for Trouble {
-    fn from(error: Error) -> Self {
-        Self::Peer(error.into())
-    }
-}
-
-impl From<Failure> for Trouble {
-    fn from(failure: Failure) -> Self {
-        Self::Here(failure)
-    }
-}
-
-impl From<Trouble> for Failure {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Peer(error) => error.into(),
-            Trouble::Here(failure) => failure,
-        }
-    }
-}
-
-/// The peers to fall back on. They are requested up front, while the first peer still answers.
-pub(crate) struct Others {
-    status: JoinHandle<Result<StatusView, ClientError>>,
-}
-
-impl Others {
-    pub(crate) fn of(client: &Client) -> Self {
-        let client = client.clone();
-        Self { status: tokio::spawn(async move { client.status().await }) }
-    }
-
-    /// Picks another peer on this machine that answers. Gateways on other machines are unreachable.
-    pub(crate) async fn pick(self, lost: &str) -> Option<Client> {
-        let status = tokio::time::timeout(STATUS_TIME_MAX, self.status).await.ok()?.ok()?.ok()?;
-        let near = |member: &&MemberView| member.state == Health::Alive && !member.is_self && member.pid.is_some();
-        for member in status.members.iter().filter(near) {
-            let gateway = member.gateway.as_deref().filter(|gateway| *gateway != lost);
-            if let Some(Ok(client)) = gateway.map(Client::new)
-                && let Ok(Ok(_)) = tokio::time::timeout(PROBE_TIME_MAX, client.status()).await
-            {
-                return Some(client);
+                Arrival::Update(SqlUpdate::Frame(frame)) => {
+                    progress.clear();
+                    let batch = reader.push(frame)?;
+                    if !has_begun && let Some(schema) = reader.schema() {
+                        receiver.begin(&schema)?;
+                        has_begun = true;
+                    }
+                    if let Some(batch) = batch {
+                        receiver.write(&batch)?;
+                    }
+                }
+                Arrival::Update(SqlUpdate::Summary(job)) => {
+                    progress.clear();
+                    return match (job.state, job.error.clone()) {
+                        (JobStateView::Failed, Some(error)) => Err(error.into_error().into()),
+                        (JobStateView::Cancelled, _) => Err(Error::Cancelled.into()),
+                        _ => {
+                            reader.finish()?;
+                            Ok(*job)
+                        }
+                    };
+                }
+                // Starting over also works for an answer that differs from run to run.
+                Arrival::Moved => {
+                    if let Self::Peer(submission) = self
+                        && receiver.restart()
+                    {
+                        submission.rewind();
+                        (reader, has_begun) = (AnswerReader::new(), false);
+                    }
+                }
             }
         }
-        None
+        Err(Error::bug("an answer without a summary").into())
+    }
+
+    async fn next(&mut self) -> Result<Option<Arrival>, Trouble> {
+        let updates = match self {
+            Self::Peer(submission) => return submission.next().await,
+            Self::Here(updates) => updates,
+        };
+        Ok(updates.next().await.transpose()?.map(|update| {
+            Arrival::Update(match update {
+                Update::Event(at_ms, event) => SqlUpdate::Event(TimedEvent { at_ms, event: EventView::from(&event) }),
+                Update::Frame(frame) => SqlUpdate::Frame(frame),
+                Update::Summary(job) => SqlUpdate::Summary(Box::new(JobView::from(&*job))),
+            })
+        }))
+    }
+}
+
+impl Receiver for Sink {
+    fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
+        Sink::begin(self, schema)
+    }
+
+    fn write(&mut self, rows: &RecordBatch) -> Result<(), Failure> {
+        Sink::write(self, rows)
+    }
+
+    fn restart(&mut self) -> bool {
+        Sink::restart(self)
+    }
+}
+
+/// Keeps the events of a job, and discards its rows.
+#[derive(Default)]
+pub(super) struct Events {
+    events: Vec<EventView>,
+    has_restarted: bool,
+}
+
+impl Events {
+    /// The summary keeps only the first events. It stands in where the peer that sent them was lost.
+    pub(super) fn of(self, job: &JobView) -> Vec<EventView> {
+        if self.has_restarted { job.events.iter().map(|timed| timed.event.clone()).collect() } else { self.events }
+    }
+}
+
+impl Receiver for Events {
+    fn event(&mut self, event: EventView) {
+        self.events.push(event);
+    }
+
+    fn write(&mut self, _rows: &RecordBatch) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn restart(&mut self) -> bool {
+        self.has_restarted = true;
+        true
     }
 }

@@ -1,0 +1,144 @@
+//! The peer that a client asks, and the other peers of this machine that can take its place.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use shoal_gateway::view::StatusView;
+use shoal_gateway::{Client, ClientError};
+use shoal_types::Health;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::interrupt::say;
+
+/// The interval between requests for the members. Peers come and go during a long job.
+const REFRESH_EVERY: Duration = Duration::from_secs(2);
+
+/// The time limit for a lost peer's first status.
+const STATUS_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The time limit for a peer to show that it is there.
+const PROBE_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// How long a request is repeated while the mesh recovers from a death, and the pause between tries.
+pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
+pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+/// A client that can go on at another peer. Clones go on together.
+#[derive(Clone)]
+pub struct Failover(Arc<Shared>);
+
+struct Shared {
+    client: Mutex<Client>,
+    /// `None` until the first status has come or failed.
+    known: watch::Sender<Option<KnownPeers>>,
+    /// The attached job that an interrupt cancels.
+    job: Mutex<Option<String>>,
+}
+
+/// The mesh's gateways on this machine, those of living peers first. Gateways elsewhere are unreachable.
+#[derive(Clone, Default)]
+struct KnownPeers {
+    mesh: Option<String>,
+    gateways: Vec<String>,
+}
+
+impl Failover {
+    /// Asks for the members in the background, while the peer still answers.
+    pub fn new(client: Client) -> Self {
+        let shared = Arc::new(Shared { client: client.into(), known: watch::Sender::new(None), job: Mutex::default() });
+        tokio::spawn(refresh(Arc::downgrade(&shared)));
+        Self(shared)
+    }
+
+    /// The peer to ask now.
+    pub fn client(&self) -> Client {
+        lock(&self.0.client).clone()
+    }
+
+    /// Sends a request that may be repeated, at other peers if need be.
+    pub async fn ask<T>(&self, request: impl AsyncFn(Client) -> Result<T, ClientError>) -> Result<T, ClientError> {
+        let (deadline, mut has_moved) = (Instant::now() + RECOVERY_TIME_MAX, false);
+        loop {
+            let error = match request(self.client()).await {
+                Err(error) => error,
+                answer => return answer,
+            };
+            if error.is_peer_lost() && (!has_moved || Instant::now() < deadline) && self.switch().await {
+                self.announce(&error);
+                has_moved = true;
+            } else if has_moved && error.may_pass() && !error.is_peer_lost() && Instant::now() < deadline {
+                sleep(RETRY_AFTER).await;
+            } else {
+                return Err(error);
+            }
+        }
+    }
+
+    /// Cancels the attached job, if there is one.
+    pub async fn cancel_job(&self) {
+        let job = lock(&self.0.job).take();
+        if let Some(job) = job {
+            // Ignore errors: the answer's connection is already closed, which cancels the job too.
+            let _ = self.client().cancel(&job).await;
+        }
+    }
+
+    pub(crate) fn set_job(&self, job: Option<&str>) {
+        *lock(&self.0.job) = job.map(str::to_owned);
+    }
+
+    /// Turns to another peer of the same mesh that answers, and returns whether there is one.
+    pub(crate) async fn switch(&self) -> bool {
+        let mut first = self.0.known.subscribe();
+        let _ = timeout(STATUS_TIME_MAX, async { first.wait_for(Option::is_some).await.is_ok() }).await;
+        let (known, lost) = (self.0.known.borrow().clone().unwrap_or_default(), self.client());
+        for gateway in known.gateways.iter().filter(|gateway| *gateway != lost.address()) {
+            if let Ok(client) = Client::new(gateway)
+                && let Some(status) = probe(&client).await
+                && status.mesh == known.mesh
+            {
+                *lock(&self.0.client) = client;
+                self.0.learn(Some(status));
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Tells the user of a switch.
+    pub(crate) fn announce(&self, cause: &ClientError) {
+        say(format_args!("{cause}; asking the one at {}", self.client().address()));
+    }
+}
+
+impl Shared {
+    fn learn(&self, status: Option<StatusView>) {
+        self.known.send_modify(|known| {
+            let known = known.get_or_insert_default();
+            let Some(mut status) = status.filter(|status| known.mesh.is_none() || known.mesh == status.mesh) else {
+                return;
+            };
+            status.members.sort_by_key(|member| member.state != Health::Alive);
+            let near = status.members.into_iter().filter(|member| member.pid.is_some());
+            *known = KnownPeers { mesh: status.mesh, gateways: near.filter_map(|member| member.gateway).collect() };
+        });
+    }
+}
+
+async fn refresh(shared: Weak<Shared>) {
+    while let Some(shared) = shared.upgrade() {
+        let client = lock(&shared.client).clone();
+        shared.learn(probe(&client).await);
+        drop(shared);
+        sleep(REFRESH_EVERY).await;
+    }
+}
+
+async fn probe(client: &Client) -> Option<StatusView> {
+    timeout(PROBE_TIME_MAX, client.status()).await.ok()?.ok()
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,52 @@
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use shoal_gateway::view::{RunOptions, RunRequest};
+use shoal_gateway::{Client, ClientError, Rows};
+use shoal_types::{Error, JobOptions, Query};
+
+/// Reads the files that go along with programs, each time from their start.
+pub type Files = Box<dyn Fn() -> BoxStream<'static, Result<Bytes, Error>> + Send + Sync>;
+
+/// A request that is answered with the updates of a job.
+pub enum JobRequest {
+    Sql {
+        query: Query,
+        only_reads: bool,
+    },
+    Run {
+        request: Box<RunRequest>,
+        options: RunOptions,
+        files: Files,
+    },
+    /// The stored answer of a job that was submitted before.
+    Result {
+        job: String,
+    },
+}
+
+impl JobRequest {
+    pub(super) async fn send(&self, client: &Client, job_options: &JobOptions) -> Result<Rows, ClientError> {
+        match self {
+            Self::Sql { query, .. } => client.submit_sql(query, job_options).await,
+            Self::Run { request, options, files } => client.submit_run(request, options, job_options, files()).await,
+            Self::Result { job } => client.job_result(job).await,
+        }
+    }
+
+    /// Asks for the peer's version before an upload, because a refusal may get lost behind a large body.
+    pub(super) async fn is_known_to_refuse_options(&self, client: &Client) -> bool {
+        if !matches!(self, Self::Run { request, .. } if !request.files.is_empty() || request.each.is_some()) {
+            return false;
+        }
+        let Ok(status) = client.status().await else { return false };
+        status.this().is_some_and(|peer| peer.version.starts_with("0.1.") || peer.version.starts_with("0.2."))
+    }
+
+    pub(super) fn is_write(&self) -> bool {
+        match self {
+            Self::Sql { only_reads, .. } => !only_reads,
+            Self::Run { request, .. } => request.output.is_some(),
+            Self::Result { .. } => false,
+        }
+    }
+}
