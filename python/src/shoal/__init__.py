@@ -27,6 +27,7 @@ from ._answer import Answer
 from ._connect import connect
 from ._error import Error
 from ._folder import Folder
+from ._job import JobHandle
 from ._listing import Job, Listing, Member, Object, Status
 from ._mesh import Mesh
 from ._params import Params
@@ -36,6 +37,7 @@ __all__ = [
     "Error",
     "Folder",
     "Job",
+    "JobHandle",
     "Listing",
     "Member",
     "Mesh",
@@ -47,7 +49,7 @@ __all__ = [
 ]
 
 # Tracebacks and help name them as programs do.
-for _public in (Answer, Error, Folder, Job, Listing, Member, Mesh, Object, Status):
+for _public in (Answer, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status):
     _public.__module__ = __name__
 
 

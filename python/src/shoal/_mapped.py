@@ -8,7 +8,7 @@ import tempfile
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import IO, TYPE_CHECKING, Any, Callable, overload
+from typing import IO, TYPE_CHECKING, Any, Callable, Literal, overload
 
 import pyarrow as pa
 
@@ -19,11 +19,13 @@ from ._frames import to_arrow
 from ._function import Function, pack
 from ._futures import with_inputs
 from ._http import Gateway
+from ._job import JobHandle
 from ._listing import Listing, Object
 from ._printed import Printed
 from ._raised import exception_of, explained, refusal_of
 from ._records import Batches, Records
-from ._run import Work, run, stream_of, tables_of
+from ._run import Work, detach_work, run, stream_of, tables_of
+from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target
 from ._worker.tables import Columns
 
@@ -46,15 +48,22 @@ class Mapped(Answer):
 
     _session: Session
 
-    def __init__(self, session: Session, function: Function, head: dict[str, Any], table: bytes = b"") -> None:
+    def __init__(
+        self, session: Session, function: Function, options: JobOptions, head: dict[str, Any], table: bytes = b""
+    ) -> None:
         self._function = function
         blobs: dict[Blob, None] = {}
         file = Blob(pickle.dumps(function.packed.wire(blobs), pickle.HIGHEST_PROTOCOL))
-        self._work = Work("tables", head, [*blobs, file], table, {"name": function.name, "function": file.id})
+        self._work = Work("tables", head, [*blobs, file], table, {"name": function.name, "function": file.id}, options)
         super().__init__(lambda: self._ask(self._work, MappedBatches), is_lazy=True, session=session)
 
     @overload  # type: ignore[override]
     def save(self, folder: str, *, overwrite: bool = False) -> Listing[Object]: ...
+
+    @overload
+    def save(
+        self, folder: str, *, overwrite: bool = False, detach: Literal[True], keep: Duration | None = None
+    ) -> JobHandle: ...
 
     @overload
     def save(
@@ -69,10 +78,13 @@ class Mapped(Answer):
         table: str | os.PathLike[str] | None = None,
         mode: Mode = "create",
         partition_by: str | Sequence[str] = (),
-    ) -> Listing[Object] | Answer:
+        detach: bool = False,
+        keep: Duration | None = None,
+    ) -> Listing[Object] | Answer | JobHandle:
         """Stores the rows below ``folder`` as Parquet, a file a task, which appear once all are there.
 
         A folder that has something is refused, unless ``overwrite`` says to replace that.
+        ``detach`` and ``keep`` are those of :meth:`Mesh.sql`.
 
         With ``table``, the rows go through this program into a Delta table; see :meth:`Answer.save`.
         """
@@ -80,6 +92,8 @@ class Mapped(Answer):
         if isinstance(target, Target):
             if overwrite:
                 raise Error("overwrite applies only to a folder", "say mode='replace'")
+            if detach or keep is not None:
+                raise Error("rows go into a table through this program, so it cannot detach", "save to a folder")
             return self._save_table(target)
         folder = target if target.endswith("/") else f"{target}/"
 
@@ -90,7 +104,11 @@ class Mapped(Answer):
             printed.end()
 
         head = {**self._work.head, "output": folder, "overwrite": overwrite}
-        self._ask(replace(self._work, kind="stored", head=head), store)
+        options = replace(self._work.options, detach=detach, keep=keep)
+        work = replace(self._work, kind="stored", head=head, options=options)
+        if detach:
+            return detach_work(self._session, work)
+        self._ask(work, store)
         return self._session.ls(folder)
 
     def _ask(self, work: Work, read: Callable[[Records, Printed], Any]) -> Any:
@@ -102,7 +120,7 @@ class Mapped(Answer):
 
         printed = Printed()
         try:
-            return self._session._with_failover(ask)
+            return self._session._with_failover(ask, is_repeatable="output" not in work.head)
         except Error as error:
             printed.read_log()
             raised = refusal_of(error) or exception_of(error, self._function)
@@ -166,19 +184,19 @@ def _misfit(error: Exception) -> Error:
     return Error(f"the function gives tables that do not fit together: {error}", hint)
 
 
-def map_over(session: Session, function: Any, source: Any, sql: str | None) -> Mapped:
+def map_over(session: Session, function: Any, source: Any, sql: str | None, options: JobOptions) -> Mapped:
     """See :meth:`shoal.Mesh.map`."""
     if (source is None) == (sql is None):
         raise Error("a function is mapped over one thing", "map(function, 'events/'), or map(function, sql='SELECT …')")
     packed = pack(function)
     packed = Function(packed.name, with_inputs(packed.packed))
     if sql is not None:
-        return Mapped(session, packed, {"title": f"{packed.name} over {sql}", "sql": sql})
+        return Mapped(session, packed, options, {"title": f"{packed.name} over {sql}", "sql": sql})
     if isinstance(source, str):
-        return Mapped(session, packed, {"title": f"{packed.name} over {source}", "input": source})
+        return Mapped(session, packed, options, {"title": f"{packed.name} over {source}", "input": source})
     if isinstance(source, (list, tuple, range)) and not (source and isinstance(source[0], dict)):
         raise Error(f"a {type(source).__name__} is no table", "for a call each: [mesh.submit(function, x) for x in …]")
     table = to_arrow(source).combine_chunks()
     rows = max(FRAME_TASK_ROWS_MIN, -(-table.num_rows // FRAME_TASKS_MAX))
     batches = table.to_batches(max_chunksize=rows) or [pa.RecordBatch.from_pylist([], table.schema)]
-    return Mapped(session, packed, {"title": f"{packed.name} over a frame"}, stream_of(batches))
+    return Mapped(session, packed, options, {"title": f"{packed.name} over a frame"}, stream_of(batches))

@@ -10,7 +10,7 @@ import threading
 import time
 import uuid
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import IO, Any
 
 import pyarrow as pa
@@ -27,6 +27,8 @@ from ._session import Session
 FRAMES_BUCKET = "shoal-frames"
 #: A frame that a program has left behind goes after so many seconds.
 FRAME_SECONDS_MAX = 24 * 3600
+#: While a job is waited for, the members are asked for again after so many seconds.
+REFRESH_SECONDS = 2.0
 _PIECE = 1 << 20
 
 
@@ -36,11 +38,15 @@ class Mesh(Session):
     Made by :func:`shoal.connect`. It may be used by several threads.
     """
 
+    _is_mesh = True
+
     def __init__(self, address: str, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
         self._peer = Gateway(address)
         self._python = Python(python or "python3", memory, threads)
         self._failover_turn = threading.Lock()
         self._others: list[str] = []
+        self._refresher: threading.Thread | None = None
+        self._refresh_at = time.monotonic() + REFRESH_SECONDS
         self._has_removed_stale = False
 
     def __repr__(self) -> str:
@@ -87,7 +93,7 @@ class Mesh(Session):
         self._json("DELETE", object_path(_name_of(name)))
 
     def jobs(self) -> Listing[Job]:
-        """The queries that run and ran, from all peers, newest first."""
+        """The queries that run and ran, from all peers, newest first. :meth:`job` gives a handle of one."""
         return Listing(job_of(view) for view in self._json("GET", "jobs"))
 
     def cancel(self, job: str | Job) -> None:
@@ -105,6 +111,17 @@ class Mesh(Session):
         self._others = [its["gateway"] for its in near if its["gateway"] != peer.address]
         return status
 
+    def _refresh_peers(self) -> None:
+        def refresh() -> None:
+            # What is wrong is told by the job's own request.
+            with suppress(Error):
+                self._status_of(self._peer)
+
+        if time.monotonic() > self._refresh_at and not (self._refresher and self._refresher.is_alive()):
+            self._refresh_at = time.monotonic() + REFRESH_SECONDS
+            self._refresher = threading.Thread(target=refresh, name="shoal-members", daemon=True)
+            self._refresher.start()
+
     def _gateway(self, before: Gateway | None = None) -> Gateway:
         return self._peer
 
@@ -113,9 +130,9 @@ class Mesh(Session):
             if self._peer.address != lost.address:
                 # Another thread was faster.
                 return self._peer
-            while self._others:
+            for address in self._others:
                 try:
-                    other = Gateway(self._others.pop(0))
+                    other = Gateway(address)
                     self._status_of(other)
                 except PeerLost:
                     continue

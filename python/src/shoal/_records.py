@@ -6,6 +6,7 @@ import http.client
 import io
 import json
 import struct
+import zlib
 from collections.abc import Iterator
 from contextlib import ExitStack
 from typing import Any
@@ -13,8 +14,9 @@ from typing import Any
 import pyarrow as pa
 
 from ._error import Error, error_of
-from ._http import Gateway
+from ._http import PeerLost
 from ._progress import Progress
+from ._submission import Submission
 
 _HEAD = struct.Struct("<BI")
 _EVENT, _FRAME, _SUMMARY, _ERROR = 1, 2, 3, 4
@@ -25,19 +27,20 @@ class Records(io.RawIOBase):
 
     It ends only where the job is done. An answer that fails or breaks off
     raises, where pyarrow by itself would take it for a shorter table.
+    If the peer is lost, another one sends the answer again, and the bytes that
+    were read are skipped.
     """
 
     def __init__(
         self,
-        gateway: Gateway,
-        path: str,
-        body: bytes,
+        submission: Submission,
         cleanup: ExitStack,
         *,
         query: str | None = None,
         progress: Progress | None = None,
     ) -> None:
-        self._gateway = gateway
+        self._submission = submission
+        self._received = _Received()
         self._query = query
         self._cleanup = cleanup
         self._progress = progress or Progress()
@@ -46,9 +49,7 @@ class Records(io.RawIOBase):
         self.job: dict[str, Any] | None = None
         try:
             with self._progress:
-                self._response = gateway.ask("POST", path, body=body, tick=self._progress.tick)
-                cleanup.enter_context(self._response)
-                self._progress.begin(gateway, self._response.headers.get("x-shoal-job", ""))
+                self._connect()
                 # What is wrong with a query is told here, and not where its rows are taken.
                 self._rest = self._next_frame()
         except Error as error:
@@ -88,20 +89,42 @@ class Records(io.RawIOBase):
             self._cleanup.close()
         super().close()
 
+    def _connect(self) -> None:
+        self._response = self._cleanup.enter_context(self._submission.connect(self._progress.tick))
+        self._progress.begin(self._submission.gateway, self._submission.job)
+
     def _next_frame(self) -> memoryview:
         """The next bytes of the stream; none at its end."""
         while self.job is None:
-            kind, length = _HEAD.unpack(self._read_exactly(_HEAD.size))
-            payload = self._read_exactly(length)
-            if kind == _FRAME and length:
-                return memoryview(payload)
-            if kind == _EVENT:
-                self._progress.take(json.loads(payload))
-            elif kind == _SUMMARY:
-                self._end(json.loads(payload))
-            elif kind == _ERROR:
-                raise error_of(json.loads(payload), self._query)
+            try:
+                frame = self._next_record()
+            except Error as error:
+                if not isinstance(error, PeerLost) and error.kind != "not_ready":
+                    raise
+                self._response.close()
+                self._submission.move_on(error)
+                self._connect()
+                self._received.expect_repeat()
+                continue
+            if frame is not None and (new := self._received.skip_repeated(frame)):
+                return new
+        self._received.finish()
         return memoryview(b"")
+
+    def _next_record(self) -> memoryview | None:
+        """Reads a record, and returns it if it is a frame."""
+        kind, length = _HEAD.unpack(self._read_exactly(_HEAD.size))
+        payload = self._read_exactly(length)
+        if kind == _FRAME:
+            return memoryview(payload)
+        if kind == _EVENT:
+            self._submission._session._refresh_peers()
+            self._progress.take(json.loads(payload))
+        elif kind == _SUMMARY:
+            self._end(json.loads(payload))
+        elif kind == _ERROR:
+            raise error_of(json.loads(payload), self._query)
+        return None
 
     def _end(self, job: dict[str, Any]) -> None:
         if job["state"] == "failed":
@@ -115,10 +138,39 @@ class Records(io.RawIOBase):
         try:
             data = self._response.read(size)
         except (http.client.HTTPException, OSError) as error:
-            raise self._gateway.lost(error) from error
+            raise self._submission.gateway.lost(error) from error
         if len(data) < size:
-            raise self._gateway.lost(EOFError("the answer broke off"))
+            raise self._submission.gateway.lost(EOFError("the answer broke off"))
         return data
+
+
+class _Received:
+    """The length and checksum of the bytes that were read, and of those that have come again."""
+
+    def __init__(self) -> None:
+        self._passed = self._repeated = (0, 0)
+
+    def expect_repeat(self) -> None:
+        self._repeated = (0, 0)
+
+    def skip_repeated(self, frame: memoryview) -> memoryview:
+        """The part of a frame that is new."""
+        missing = self._passed[0] - self._repeated[0]
+        self._repeated = _extended(self._repeated, frame[:missing])
+        if len(frame) >= missing:
+            self.finish()
+            self._passed = self._repeated = _extended(self._passed, frame[missing:])
+        return frame[missing:]
+
+    def finish(self) -> None:
+        if self._repeated != self._passed:
+            # As a loss: a caller that has given out nothing asks again.
+            what = "a peer was lost in the middle of the answer, and the answer of the next one begins differently"
+            raise PeerLost(what, "its tables have changed, or it is random; ask again, or detach it", "unreachable")
+
+
+def _extended(summed: tuple[int, int], data: memoryview) -> tuple[int, int]:
+    return summed[0] + len(data), zlib.crc32(data, summed[1])
 
 
 class Batches:

@@ -22,8 +22,10 @@ import pyarrow as pa
 from ._blobs import Blob, BlobStore
 from ._error import Error
 from ._http import Gateway
+from ._job import JobHandle, send_detached
 from ._printed import Printed
 from ._records import Records
+from ._submission import DEFAULT_OPTIONS, JobOptions, Submission
 from ._worker.control import REQUEST_FILE
 
 if TYPE_CHECKING:
@@ -55,26 +57,39 @@ class Work:
     table: bytes = b""
     #: What the worker is told besides.
     told: Mapping[str, Any] = field(default_factory=dict)
+    options: JobOptions = DEFAULT_OPTIONS
 
 
 def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Records:
     """Starts a job of the worker."""
     store = session._blob_store()
     store.remove_unwanted()
+
+    def start() -> Records:
+        body = _body_of(work, session._python, store)
+        submission = Submission(session, gateway, "run", body, work.options, is_write="output" in work.head)
+        return Records(submission, ExitStack(), progress=printed)
+
     # Each blob may have to be stored once more, or to go along.
     for _ in work.blobs:
         try:
-            return Records(gateway, "run", _body_of(work, session._python, store), ExitStack(), progress=printed)
+            return start()
         except Error as error:
             if "unknown field `stored_files`" in error.message:
                 store.is_usable = False
             elif error.kind != "not_found" or not store.forget(error.message):
                 raise
-    return Records(gateway, "run", _body_of(work, session._python, store), ExitStack(), progress=printed)
+    return start()
 
 
-def _body_of(work: Work, python: Python, store: BlobStore) -> bytes:
-    names = {blob: store.name_of(blob) for blob in work.blobs if blob.is_stored and store.is_usable}
+def detach_work(session: Session, work: Work) -> JobHandle:
+    """Hands a job of the worker to the mesh. Its blobs go along: stored ones are removed when this program ends."""
+    body = _body_of(work, session._python, None)
+    return send_detached(Submission(session, session._gateway(), "run", body, work.options))
+
+
+def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
+    names = {its: store.name_of(its) for its in work.blobs if its.is_stored} if store and store.is_usable else {}
     # Without a mesh, the worker reads them where they are.
     paths = {blob.id: name for blob, name in names.items() if os.path.isabs(name)}
     # The largest has the last file, whatever comes beside it: a process that has it there keeps it.

@@ -9,8 +9,9 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
+from dataclasses import replace
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Callable, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Callable, Literal, TypeVar, overload
 
 import pyarrow as pa
 
@@ -20,11 +21,13 @@ from ._error import Error
 from ._files import target_of
 from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost, PeersLost
-from ._listing import Listing, Object, Status
+from ._job import JobHandle, send_detached
+from ._listing import Job, Listing, Object, Status
 from ._params import Params, encode_params
 from ._python import Python
 from ._read_only import is_plain_query, only_reads
 from ._records import Batches, Records
+from ._submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority, Submission
 from ._tables import Mode, Target, choose_target
 
 if TYPE_CHECKING:
@@ -43,8 +46,40 @@ class Session(ABC):
 
     #: The Python that runs functions.
     _python: Python
+    #: Whether jobs outlive the process that takes them.
+    _is_mesh = False
     _calls: Calls | None = None
     _blobs: BlobStore | None = None
+
+    @overload
+    def sql(
+        self,
+        query: str,
+        *,
+        params: Params | None = None,
+        tables: Mapping[str, Any] | None = None,
+        task_memory: int | None = None,
+        detach: Literal[False] = False,
+        priority: Priority | None = None,
+        timeout: Duration | None = None,
+        keep: Duration | None = None,
+        request_id: str | None = None,
+    ) -> Answer: ...
+
+    @overload
+    def sql(
+        self,
+        query: str,
+        *,
+        params: Params | None = None,
+        tables: Mapping[str, Any] | None = None,
+        task_memory: int | None = None,
+        detach: Literal[True],
+        priority: Priority | None = None,
+        timeout: Duration | None = None,
+        keep: Duration | None = None,
+        request_id: str | None = None,
+    ) -> JobHandle: ...
 
     def sql(
         self,
@@ -53,19 +88,39 @@ class Session(ABC):
         params: Params | None = None,
         tables: Mapping[str, Any] | None = None,
         task_memory: int | None = None,
-    ) -> Answer:
+        detach: bool = False,
+        priority: Priority | None = None,
+        timeout: Duration | None = None,
+        keep: Duration | None = None,
+        request_id: str | None = None,
+    ) -> Answer | JobHandle:
         """Runs a query.
 
         ``$name`` in the query stands for ``params["name"]``, and ``$1`` for the
         first of a list. A frame of pandas, polars or pyarrow can be named like
         a table: a variable of the caller, or one of ``tables``. ``task_memory``
         is how many bytes one task may use. Ctrl-C cancels the query.
+
+        With ``detach`` it returns a :class:`JobHandle` at once; the mesh runs the
+        job, and keeps its answer for ``keep`` seconds, by default a day. Jobs with
+        a higher ``priority`` get slots first: ``"low"``, ``"normal"``, ``"high"``
+        or a number. The job fails after ``timeout`` seconds. A write or a detached
+        job that is repeated under one ``request_id`` is made once.
         """
+        options = JobOptions(detach, priority, timeout, keep, request_id)
         try:
-            return self._ask(query, sys._getframe(1), params, tables, task_memory)
+            if detach:
+                return self._detach(query, sys._getframe(1), params, tables, task_memory, options)
+            return self._ask(query, sys._getframe(1), params, tables, task_memory, options)
         except (Error, KeyboardInterrupt) as error:
             # How the package asked is of no use to who reads the traceback.
             raise error.with_traceback(None)
+
+    def job(self, job: str | Job) -> JobHandle:
+        """A job by its id, whichever peer took it: to wait for it, fetch its result, or cancel it."""
+        handle = JobHandle(self, job.id if isinstance(job, Job) else job)
+        handle.status()
+        return handle
 
     def submit(self, function: Callable[..., _Result], /, *args: Any, **kwargs: Any) -> Future[_Result]:
         """Calls a function on one of the peers. Its result is there in time: ``submit(f, 1).result()``.
@@ -99,7 +154,16 @@ class Session(ABC):
 
         return Executor(self)
 
-    def map(self, function: Callable[[pa.RecordBatch], Any], source: Any = None, *, sql: str | None = None) -> Mapped:
+    def map(
+        self,
+        function: Callable[[pa.RecordBatch], Any],
+        source: Any = None,
+        *,
+        sql: str | None = None,
+        priority: Priority | None = None,
+        timeout: Duration | None = None,
+        speculate: bool = False,
+    ) -> Mapped:
         """Gives each batch of a table to a function, on the peers that have it.
 
         ``source`` is a table as a query names it (``"events/"``), or a frame;
@@ -107,10 +171,15 @@ class Session(ABC):
         ``pyarrow.RecordBatch``, and gives one, a table, a frame of pandas or
         polars, a dict of columns, or ``None``. Nothing runs before the rows are
         asked for, or stored with ``save``.
+
+        ``priority`` and ``timeout`` are those of :meth:`sql`. With ``speculate`` a
+        slow task is started again on another peer, and the first to end counts.
         """
         from ._mapped import map_over
 
-        return map_over(self, function, source, sql)
+        return map_over(
+            self, function, source, sql, JobOptions(priority=priority, timeout=timeout, speculate=speculate)
+        )
 
     @overload
     def put(self, source: Any, name: str) -> Object: ...
@@ -165,6 +234,9 @@ class Session(ABC):
     def _failover(self, _lost: Gateway) -> Gateway | None:
         """Whom to ask when that one is lost."""
         return None
+
+    def _refresh_peers(self) -> None:
+        """Learns, now and then, whom else to ask: peers come and go during a long job."""
 
     def _with_failover(
         self,
@@ -229,12 +301,42 @@ class Session(ABC):
         params: Params | None,
         tables: Mapping[str, Any] | None,
         task_memory: int | None,
+        options: JobOptions = DEFAULT_OPTIONS,
     ) -> Answer:
-        values = encode_params(params)
+        values, gateway = encode_params(params), self._gateway()
+        frames = self._frames_of(query, caller, values, tables, gateway)
+        return self._run(query, values, frames, task_memory, gateway, options)
+
+    def _detach(
+        self,
+        query: str,
+        caller: FrameType | None,
+        params: Params | None,
+        tables: Mapping[str, Any] | None,
+        task_memory: int | None,
+        options: JobOptions,
+    ) -> JobHandle:
+        values, gateway = encode_params(params), self._gateway()
+        frames = self._frames_of(query, caller, values, tables, gateway)
+        with ExitStack() as cleanup:
+            body = self._body_of(query, values, frames, task_memory, gateway, cleanup)
+            submission = Submission(self, gateway, "sql", body, options)
+            # The job reads its frames after this program has ended. They go with a later sweep.
+            cleanup.pop_all()
+        return send_detached(submission)
+
+    def _frames_of(
+        self,
+        query: str,
+        caller: FrameType | None,
+        values: Mapping[str, Any],
+        tables: Mapping[str, Any] | None,
+        gateway: Gateway,
+    ) -> dict[str, pa.Table]:
+        """The frames that a query names."""
         # A text may name a table, and so a frame.
         texts = {f"${name}": value for name, value in values.items() if isinstance(value, str)}
         words = " ".join([query, *texts.values()])
-        gateway = self._gateway()
         given = dict(tables or {})
         seen = visible_frames(caller, words)
 
@@ -244,8 +346,7 @@ class Session(ABC):
 
         found = referenced_frames(words, seen, tables_read, self._exists)
         # Taken as they are now: the program may change them before the query runs again.
-        frames = {name: to_arrow(frame, name) for name, frame in {**found, **given}.items()}
-        return self._run(query, values, frames, task_memory, gateway)
+        return {name: to_arrow(frame, name) for name, frame in {**found, **given}.items()}
 
     def _run(
         self,
@@ -254,51 +355,52 @@ class Session(ABC):
         frames: Mapping[str, pa.Table],
         task_memory: int | None,
         gateway: Gateway,
+        options: JobOptions = DEFAULT_OPTIONS,
     ) -> Answer:
         """Runs a statement with encoded parameters, and with frames under the names that it has for them."""
+        is_write = not only_reads(query)
 
         def write(target: Target) -> Answer:
-            return target.write_query(query, lambda sql: self._run(sql, values, frames, task_memory, gateway))
+            # The request id names the query, and not the statements that store its rows.
+            unnamed = replace(options, request_id=None)
+            return target.write_query(query, lambda sql: self._run(sql, values, frames, task_memory, gateway, unnamed))
 
-        def ask(now: Gateway) -> Batches:
-            cleanup = ExitStack()
-            try:
-                request: dict[str, Any] = {"sql": query}
-                if values:
-                    request["params"] = values
-                if task_memory is not None:
-                    request["task_memory"] = task_memory
-                if frames:
-                    uploaded = {name: self._upload_frame(now, its, cleanup) for name, its in frames.items()}
-                    request["tables"] = uploaded
-            except BaseException:
-                cleanup.close()
-                raise
-            return _start(now, request, cleanup)
+        def ask() -> Batches:
+            with ExitStack() as cleanup:
+                body = self._body_of(query, values, frames, task_memory, self._gateway(gateway), cleanup)
+                submission = Submission(self, self._gateway(gateway), "sql", body, options, is_write=is_write)
+                return _start(submission, query, cleanup.pop_all())
 
-        if only_reads(query):
-            # No row has been given out yet, so another peer can answer instead.
-            return Answer(
-                lambda: self._with_failover(ask, gateway), session=self, write=write if is_plain_query(query) else None
-            )
-        try:
-            answer = Answer(lambda: self._with_failover(ask, gateway, is_repeatable=False), session=self)
+        answer = Answer(ask, session=self, write=write if not is_write and is_plain_query(query) else None)
+        if is_write:
             # An answer that keeps its rows never runs its statement again.
             answer.arrow()
-        except PeerLost as lost:
-            if lost.was_refused:
-                raise
-            what = f"the outcome of the statement is unknown: {lost.message}"
-            hint = "it was not sent again; before you repeat it, see whether it took effect: DESCRIBE HISTORY 'TABLE'"
-            raise Error(what, hint, lost.kind, query) from None
         return answer
 
+    def _body_of(
+        self,
+        query: str,
+        values: Mapping[str, Any],
+        frames: Mapping[str, pa.Table],
+        task_memory: int | None,
+        gateway: Gateway,
+        cleanup: ExitStack,
+    ) -> bytes:
+        """The request for a statement. Its frames are uploaded, and stay until the cleanup."""
+        request: dict[str, Any] = {"sql": query}
+        if values:
+            request["params"] = values
+        if task_memory is not None:
+            request["task_memory"] = task_memory
+        if frames:
+            request["tables"] = {name: self._upload_frame(gateway, its, cleanup) for name, its in frames.items()}
+        return json.dumps(request, separators=(",", ":")).encode()
 
-def _start(gateway: Gateway, request: Mapping[str, Any], cleanup: ExitStack) -> Batches:
+
+def _start(submission: Submission, query: str, cleanup: ExitStack) -> Batches:
     """Sends a query, and waits for its columns."""
-    body = json.dumps(request, separators=(",", ":")).encode()
     try:
-        return Batches(Records(gateway, "sql", body, cleanup, query=request["sql"]))
+        return Batches(Records(submission, cleanup, query=query))
     except Error as error:
         if "unknown field `params`" not in error.message:
             raise
