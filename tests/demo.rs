@@ -4,7 +4,7 @@
 use crate::mesh::{alone, said};
 
 #[test]
-fn the_demo_kills_a_peer_in_the_middle_and_the_answer_is_the_same() {
+fn the_demo_kills_the_peer_that_took_the_query_and_the_answer_is_the_same() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("a.txt"), "the shoal turns as one\n".repeat(50)).unwrap();
     let args = ["demo", "--sf", "0.02", "--text", dir.path().to_str().unwrap()];

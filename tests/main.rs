@@ -25,6 +25,7 @@ mod embedded;
 mod floats;
 mod http;
 mod interrupted;
+mod jobs;
 mod layering;
 mod log;
 mod machines;

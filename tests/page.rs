@@ -195,6 +195,7 @@ fn retries_deaths_and_stragglers_of_a_job_are_told_in_words() {
         "id": "j", "title": "SELECT 1", "state": "running", "submitted_ms": 1000, "elapsed_ms": 9000, "rows": null,
         "stages": [{ "title": "scan", "tasks": 4, "running": 1, "done": 3, "reruns": 2 }], "events": events,
         "scanned_local_bytes": 0, "scanned_remote_bytes": 0, "fetched_bytes": 0,
+        "waits": [{ "kind": "slot", "message": "a slot on <i>peer-3</i>", "hint": "" }],
     });
     let told = browser.value(&format!(
         "import('/page/jobs.js').then((jobs) => {{
@@ -207,6 +208,7 @@ fn retries_deaths_and_stragglers_of_a_job_are_told_in_words() {
     let told = told.as_str().unwrap();
     for words in [
         "3 of 4 tasks · 1 running · 2 run again · 9.0 s · about 3.0 s left",
+        "waits for a slot on <i>peer-3</i>",
         "peer-2 was gone after 1.5 s: what 1 task did there was lost",
         "task 0.1#0 on peer-1 failed and was run again: <b>no room</b>",
         "task 0.3#0 on peer-3 has taken 9.0 s, most others of its stage 1.0 s",

@@ -36,7 +36,7 @@ struct Writers {
 }
 
 impl Writers {
-    /// Inserts through one peer after the other, and repeats nothing. Returns the errors.
+    /// Inserts through one peer after the other, and repeats nothing. Returns what the commands complained of.
     fn write(&self, writer: usize) -> Vec<String> {
         let mut errors = Vec::new();
         for insert in 0.. {
@@ -49,9 +49,9 @@ impl Writers {
             if output.status.success() {
                 self.acknowledged.lock().unwrap().insert(format!("{writer},{insert}"));
             } else {
-                errors.push(stderr(&output));
                 thread::sleep(Duration::from_millis(100));
             }
+            errors.extend(Some(stderr(&output)).filter(|told| !told.is_empty()));
         }
         errors
     }
@@ -94,7 +94,7 @@ fn every_acknowledged_insert_is_there_once_though_peers_are_killed() {
         drop(end);
         running.into_iter().flat_map(|writer| writer.join().unwrap()).collect()
     });
-    assert!(errors.iter().any(|error| error.contains("unknown")), "no peer died under an insert: {errors:#?}");
+    assert!(errors.iter().any(|error| error.contains("asking the one")), "no peer died under an insert: {errors:#?}");
     assert!(!errors.iter().any(|error| error.contains("conflict")), "inserts never conflict: {errors:#?}");
 
     let acknowledged = writers.acknowledged.lock().unwrap();
