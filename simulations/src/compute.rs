@@ -14,11 +14,16 @@
 //!   was left out, read twice, or merged out of order.
 //! - Two attempts at a task have the same rows in other bytes: another order,
 //!   cut into other frames. Whoever mixes two attempts gets wrong rows.
+//! - Two plans of one job differ, as real ones do in `now()` and in their
+//!   transaction's id. Outputs of two plans together give wrong rows.
+//! - A job with an `output` stores the gathered rows as files, and a fourth
+//!   stage commits them to a table's log.
 //! - Work takes virtual time: so much per byte, times how slow the peer is.
 //!
 //! [`expected`] computes the answer without any of it.
 
 mod attempt;
+mod commit;
 mod cost;
 mod cutter;
 mod engine;
@@ -33,10 +38,12 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use commit::{LogEntry, log_folder, log_name, write_answer};
 pub use cost::Slowness;
 pub use engine::{ComputeConfig, SimCompute};
 pub use frames::decode_answer;
+pub(crate) use frames::decode_file;
 pub use oracle::expected;
 pub use rows::{Row, fingerprint};
-pub use spec::{JobSpec, MapSpec, ReduceSpec};
+pub use spec::{ClientKind, JobSpec, MapSpec, ReduceSpec};
 pub use tally::ComputeCounters;

@@ -6,13 +6,14 @@
 //!
 //! | the network | the peers | the disks |
 //! |---|---|---|
-//! | [`Latency`], [`Loss`], [`Duplicate`], [`Reorder`], [`Bandwidth`] | [`Crash`], [`Pause`], [`Clock`], [`SlowPeer`] | [`DiskFull`], [`DiskSlow`] |
+//! | [`Latency`], [`Loss`], [`Duplicate`], [`Reorder`], [`Bandwidth`] | [`Crash`], [`CrashCoordinator`], [`Pause`], [`Clock`], [`SlowPeer`] | [`DiskFull`], [`DiskSlow`] |
 //! | [`Partition`], [`Cut`] | [`Reclaim`], [`Join`], [`Role`], [`Leave`] | [`SyncFails`], [`Rot`], [`DiskLost`], [`SyncLies`] |
 
 mod bandwidth;
 mod chaos;
 mod clock;
 mod crash;
+mod crash_coordinator;
 mod cut;
 mod disk_full;
 mod disk_lost;
@@ -49,6 +50,7 @@ pub use bandwidth::Bandwidth;
 pub use chaos::{Chaos, ChaosKind};
 pub use clock::Clock;
 pub use crash::Crash;
+pub use crash_coordinator::CrashCoordinator;
 pub use cut::Cut;
 pub use disk_full::DiskFull;
 pub use disk_lost::DiskLost;

@@ -5,6 +5,7 @@ mod calm;
 mod copies_wanted;
 mod durable;
 mod jobs;
+mod jobs_go_on;
 mod leaks;
 mod linearizable;
 mod membership;
@@ -14,10 +15,12 @@ mod settles;
 #[cfg(test)]
 mod tests;
 mod witnessed;
+mod writes_once;
 
 use std::time::Duration;
 
 use crate::world::World;
+pub(crate) use jobs_go_on::are_deaths_lone;
 
 /// When an invariant is looked at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,7 +65,10 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(linearizable::Linearizable::default()),
         Box::new(witnessed::HistoryIsKept::default()),
         Box::new(witnessed::AppendsOnce::default()),
+        Box::new(writes_once::WritesOnce),
         Box::new(jobs::JobsEndRight),
+        Box::new(jobs_go_on::JobsGoOn::default()),
+        Box::new(jobs_go_on::WorkIsKept),
         Box::new(bounded::Bounded::default()),
         Box::new(orphans::NoOrphans::default()),
         Box::new(settles::Settles::default()),

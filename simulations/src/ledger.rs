@@ -15,7 +15,7 @@ use crate::workload;
 pub(crate) use appends::{Appended, Read};
 pub(crate) use copies::{Damage, ReplicationFactor};
 pub(crate) use history::{History, Kind as OperationKind, Operation, OperationId, Outcome};
-pub(crate) use jobs::{JobEnd, JobRecord, Jobs, Run, Work};
+pub(crate) use jobs::{JobEnd, JobRecord, Jobs, Work};
 pub(crate) use layouts::{Layouts, Place};
 pub(crate) use registers::Registers;
 

@@ -49,15 +49,15 @@ mod workload;
 mod world;
 
 pub use compute::{
-    ComputeConfig, ComputeCounters, JobSpec, MapSpec, ReduceSpec, Row, SimCompute, Slowness, decode_answer, expected,
-    fingerprint,
+    ClientKind, ComputeConfig, ComputeCounters, JobSpec, MapSpec, ReduceSpec, Row, SimCompute, Slowness, decode_answer,
+    expected, fingerprint,
 };
 pub use detection::{DetectionRow, Spread, detection};
 pub use disk::{DiskConfig, DiskCounters, Outage, SimDisk};
 pub use faults::{
-    Absence, Bandwidth, Chaos, ChaosKind, Clock, Crash, Cut, Direction, DiskFull, DiskLost, DiskSlow, Duplicate,
-    FaultEntry, FaultKind, Join, Latency, Leave, Loss, Partition, Pause, Reach, Reclaim, Reorder, Role, Rot, SlowPeer,
-    Stage, SyncFails, SyncLies, Victims,
+    Absence, Bandwidth, Chaos, ChaosKind, Clock, Crash, CrashCoordinator, Cut, Direction, DiskFull, DiskLost, DiskSlow,
+    Duplicate, FaultEntry, FaultKind, Join, Latency, Leave, Loss, Partition, Pause, Reach, Reclaim, Reorder, Role, Rot,
+    SlowPeer, Stage, SyncFails, SyncLies, Victims,
 };
 pub use heap::EventHeap;
 pub use host::Death;

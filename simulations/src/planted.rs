@@ -13,6 +13,9 @@ use crate::{STACK_BYTES, Scenario, Simulation};
 /// No bug may need more seeds than this.
 const SEEDS_MAX: u64 = 60;
 
+/// The shipped scenario finds the bugs of a takeover as it is.
+const TAKEOVER: &str = include_str!("../scenarios/takeover.toml");
+
 /// A bug that can be planted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bug {
@@ -87,6 +90,9 @@ impl Bug {
             InjectedBug::KeepsOldNumber => case(scenario!("more-copies"), &["heals"], 1, 12),
             InjectedBug::SumsAgree => case(scenario!("rotten"), &["heals"], 1, 12),
             InjectedBug::AppendsTwice => case(scenario!("appended"), &["appends-once"], 1, 12),
+            InjectedBug::ReplansOnTakeover => case(TAKEOVER, &["jobs-end-right"], 1, 12),
+            InjectedBug::IgnoresRequestId => case(TAKEOVER, &["writes-once"], 1, 12),
+            InjectedBug::AdoptsNothing => case(TAKEOVER, &["work-is-kept"], 1, 12),
         }
     }
 

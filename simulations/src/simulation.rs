@@ -229,7 +229,9 @@ impl Simulation {
         note_formed();
         world.state().watch.begin(begun);
         world.tell(None, "the mesh is there, with its data");
-        for strike in self.strikes() {
+        let strikes = self.strikes();
+        world.state().ledger.jobs.are_deaths_lone = invariants::are_deaths_lone(scenario, &strikes);
+        for strike in strikes {
             samples.mark(begun, &strike);
             strike.schedule(world);
         }

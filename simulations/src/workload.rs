@@ -5,13 +5,17 @@ mod asking;
 mod content;
 mod data;
 mod former;
+mod job_client;
 mod jobs;
 mod names;
 mod scratch;
+mod tables;
 
+use std::collections::BTreeMap;
 use std::future::Future;
 
 use shoal_runtime::Peer;
+use shoal_types::JobId;
 
 use crate::host::HostId;
 use crate::random::Random;
@@ -40,6 +44,12 @@ impl World {
             .zip(&state.hosts)
             .filter_map(|(n, host)| Some((HostId(n), host.running.as_ref()?.peer.clone()?)))
             .collect()
+    }
+
+    /// The jobs that some peer coordinates now, and one such peer for each.
+    pub(crate) fn coordinators(&self) -> BTreeMap<JobId, HostId> {
+        let jobs_of = |(host, peer): (HostId, Peer)| peer.coordinated_jobs().into_iter().map(move |job| (job, host));
+        self.peers().into_iter().flat_map(jobs_of).collect()
     }
 
     /// Whether everyone is up and in one settled layout.

@@ -1,4 +1,5 @@
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -6,14 +7,18 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_ports::{Clock, Compute, Cutter, FrameStream, Planning, TaskIo};
-use shoal_types::{Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, Result, TaskReport, TaskSpec};
+use shoal_types::{
+    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec,
+};
 
 use super::cost::Slowness;
 use super::cutter::WordCutter;
 use super::outputs::Outputs;
 use super::plan::{self, Fragment};
+use super::spec::JobSpec;
 use super::tally::{ComputeCounters, Tally};
 use super::task::TaskRun;
+use crate::random::Random;
 
 /// Decoded fragments kept for the tasks to come.
 const FRAGMENTS_MAX: usize = 16;
@@ -46,6 +51,8 @@ impl Default for ComputeConfig {
 pub struct SimCompute {
     workshop: Arc<Workshop>,
     fragments: Mutex<VecDeque<(FragmentId, Arc<Fragment>)>>,
+    /// Plans made so far.
+    plans: AtomicU64,
 }
 
 /// What all tasks of an engine share.
@@ -64,7 +71,7 @@ impl SimCompute {
         let outputs = Outputs::new(config.mixes_attempts);
         let tally = Arc::new(Tally::new(clock.clone()));
         let workshop = Arc::new(Workshop { config, peer, clock, slowness, outputs, tally });
-        Arc::new(Self { workshop, fragments: Mutex::default() })
+        Arc::new(Self { workshop, fragments: Mutex::default(), plans: AtomicU64::new(0) })
     }
 
     /// Tasks that run now, in the order in which they started, and since when.
@@ -114,7 +121,12 @@ impl Compute for SimCompute {
     }
 
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        plan::plan(version(), self.workshop.clock.clone(), query, planning).boxed()
+        let stamp = Random::of(self.workshop.config.seed, &[self.plans.fetch_add(1, Relaxed)]).next_u64();
+        plan::plan(version(), stamp, self.workshop.clock.clone(), query, planning).boxed()
+    }
+
+    fn is_write(&self, source: &QuerySource) -> bool {
+        JobSpec::parse(&String::from_utf8_lossy(&source.bytes)).is_ok_and(|spec| spec.output.is_some())
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {

@@ -77,6 +77,17 @@ pub fn decode_answer(frames: &[Bytes]) -> Result<Vec<Row>> {
     reader.finish()
 }
 
+/// Rows as a file of a table.
+pub(super) fn encode_file(rows: &[Row]) -> Bytes {
+    rows.iter().flat_map(|row| row.to_bytes()).collect()
+}
+
+/// The rows of a table's file; `None` if it ends within one.
+pub(crate) fn decode_file(bytes: &[u8]) -> Option<Vec<Row>> {
+    let (rows, rest) = bytes.as_chunks::<{ Row::BYTES }>();
+    rest.is_empty().then(|| rows.iter().map(Row::from_bytes).collect())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,6 +13,9 @@ use super::spec::JobSpec;
 pub(super) struct Fragment {
     /// The version of the engine that made it: no other runs it.
     pub(super) engine: String,
+    /// Drawn for each plan. Map tasks add it to each word's hash and the gathering tasks subtract it, so it
+    /// shows only where outputs of two plans meet. It is also the id of a write's transaction.
+    pub(super) stamp: u64,
     /// Into how many buckets a task's rows are dealt, by key.
     pub(super) buckets: u32,
     pub(super) seconds_per_gb: f64,
@@ -27,6 +30,10 @@ pub(super) enum Part {
     Reduce,
     /// A part of the answer's rows, sorted where `ordered`.
     Gather { ordered: bool },
+    /// A part of the rows, stored as a file of this table.
+    Write { table: String },
+    /// Adds the stored files to this table.
+    Commit { table: String },
 }
 
 /// What one map task reads.
@@ -50,7 +57,9 @@ impl Fragment {
         }
         match fragment.part {
             Part::Map { groups: 0, .. } => bad("a fragment without groups"),
-            Part::Map { .. } | Part::Reduce | Part::Gather { .. } => Ok(fragment),
+            Part::Map { .. } | Part::Reduce | Part::Gather { .. } | Part::Write { .. } | Part::Commit { .. } => {
+                Ok(fragment)
+            }
         }
     }
 }
@@ -58,6 +67,7 @@ impl Fragment {
 /// The plan of a job: how many tasks there are follows from the data and the spec.
 pub(super) async fn plan(
     engine: String,
+    stamp: u64,
     clock: Arc<dyn Clock>,
     query: Query,
     planning: Arc<dyn Planning>,
@@ -71,7 +81,7 @@ pub(super) async fn plan(
     });
     let chunks: Vec<_> = chunks.collect();
     let fragment = |buckets: u32, seconds_per_gb: f64, part: Part| {
-        wire::encode(&Fragment { engine: engine.clone(), buckets, seconds_per_gb, part })
+        wire::encode(&Fragment { engine: engine.clone(), stamp, buckets, seconds_per_gb, part })
     };
     let reduce = spec.reduce;
     let map = StagePlan {
@@ -90,15 +100,30 @@ pub(super) async fn plan(
         inputs: vec![StageInput::Partitioned(StageId(0))],
         chunks: vec![vec![]; reduce.tasks as usize],
     };
+    let (title, part) = match &spec.output {
+        Some(table) => ("write", Part::Write { table: table.clone() }),
+        None => ("gather", Part::Gather { ordered: !spec.unordered }),
+    };
     let gather = StagePlan {
-        title: "gather".into(),
-        fragment: fragment(1, reduce.seconds_per_gb, Part::Gather { ordered: !spec.unordered })?,
+        title: title.into(),
+        fragment: fragment(1, reduce.seconds_per_gb, part)?,
         partitions: spec.parts,
         buckets: 1,
         inputs: vec![StageInput::Partitioned(StageId(1))],
         chunks: vec![vec![]; spec.parts as usize],
     };
-    Ok(JobPlan { title: spec.title, stages: vec![map, merge, gather], engine })
+    let mut stages = vec![map, merge, gather];
+    if let Some(table) = spec.output {
+        stages.push(StagePlan {
+            title: "commit".into(),
+            fragment: fragment(1, reduce.seconds_per_gb, Part::Commit { table })?,
+            partitions: 1,
+            buckets: 1,
+            inputs: vec![StageInput::Partitioned(StageId(2))],
+            chunks: vec![vec![]],
+        });
+    }
+    Ok(JobPlan { title: spec.title, stages, engine })
 }
 
 /// What the map tasks read, in the order of the objects' names and of their chunks.

@@ -47,6 +47,11 @@ impl Row {
         self.xor ^= later.xor;
     }
 
+    /// The row as if each word's hash were greater by `offset`, in its sum alone.
+    pub(super) const fn shifted(self, offset: u64) -> Self {
+        Self { sum: self.sum.wrapping_add(offset.wrapping_mul(self.count)), ..self }
+    }
+
     pub(super) fn to_bytes(self) -> [u8; Self::BYTES] {
         let mut bytes = [0; Self::BYTES];
         let words = [self.key, self.count, self.sum, self.xor, self.order];

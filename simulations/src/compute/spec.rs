@@ -1,5 +1,5 @@
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ObjectName, Result};
 
 /// A job of the simulated engine, written as TOML; the text is the query.
 ///
@@ -40,10 +40,29 @@ pub struct JobSpec {
     /// subquery has to run first.
     #[serde(default)]
     pub planning_seconds: f64,
+    /// A folder. The rows are written as a table there, one file for each part, and the answer is their number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub output: Option<String>,
+    /// How its client behaves.
+    #[serde(default)]
+    pub client: ClientKind,
     #[serde(default)]
     pub map: MapSpec,
     #[serde(default)]
     pub reduce: ReduceSpec,
+}
+
+/// How the client of a job behaves. It always dies with the peer that it asks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ClientKind {
+    /// It waits for the answer, and sends its request again to another peer, with the same request id.
+    #[default]
+    Resends,
+    /// It leaves once the job is taken, and fetches the answer from any peer after the end.
+    Detaches,
+    /// It has no request id: at another peer it starts a new job, and abandons the old one.
+    StartsOver,
 }
 
 /// The first stage: a task per chunk.
@@ -101,7 +120,7 @@ impl JobSpec {
         let mut spec: Self = toml::from_str(text).map_err(|error| {
             Error::invalid(
                 format!("this is not a job: {}", error.message()),
-                "a job is TOML: title, input, groups, unordered, parts, planning_seconds, [map] seconds_per_gb, [reduce] tasks, seconds_per_gb",
+                "a job is TOML: title, input, groups, unordered, parts, planning_seconds, output, client, [map] seconds_per_gb, [reduce] tasks, seconds_per_gb",
             )
         })?;
         spec.check()?;
@@ -140,6 +159,15 @@ impl JobSpec {
             let what =
                 format!("planning_seconds is 0 to {}, not {}", Self::PLANNING_SECONDS_MAX, self.planning_seconds);
             return Err(Error::invalid(what, "it is the time from what is read being known until tasks begin"));
+        }
+        if let Some(output) = &self.output {
+            if output.ends_with('/') || ObjectName::new(format!("{output}/part")).is_err() {
+                return Err(Error::invalid(format!("a job cannot write '{output}'"), "name a folder: tables/counts"));
+            }
+            if self.client == ClientKind::StartsOver {
+                let hint = "leave `client` out, or say client = \"detaches\"";
+                return Err(Error::invalid("a client that starts over would write twice", hint));
+            }
         }
         for (stage, seconds) in [("map", self.map.seconds_per_gb), ("reduce", self.reduce.seconds_per_gb)] {
             if !(0.0..=Self::SECONDS_PER_GB_MAX).contains(&seconds) {
@@ -190,6 +218,10 @@ mod tests {
             "input = 'a/'\n[reduce]\ntasks = 4097",
             "input = 'a/'\nparts = 0",
             "input = 'a/'\nparts = 257",
+            "input = 'a/'\noutput = ''",
+            "input = 'a/'\noutput = 'b/'",
+            "input = 'a/'\noutput = 'b/t'\nclient = 'starts-over'",
+            "input = 'a/'\nclient = 'sleeps'",
         ] {
             match JobSpec::parse(bad) {
                 Err(Error::Invalid { what, hint }) => assert!(!what.is_empty() && !hint.is_empty()),

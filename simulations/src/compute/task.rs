@@ -1,15 +1,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::try_join_all;
+use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::TaskIo;
-use shoal_types::{Error, InputPin, Result, TaskReport, TaskSpec};
+use shoal_types::{Error, InputPin, Result, TaskReport, TaskSpec, wire};
 
 use super::attempt::{Disorder, ordered_frames};
+use super::commit::{WrittenFile, commit, write_answer};
 use super::cost::Meter;
 use super::engine::Workshop;
-use super::frames::FrameReader;
+use super::frames::{decode_answer, encode_file};
 use super::outputs::Output;
 use super::plan::{Fragment, Part, Split};
 use super::rows::{Row, Table, fingerprint};
@@ -45,12 +46,13 @@ impl TaskRun {
                 self.read_inputs(bucket, &mut meter, &mut report, |rows| table.append(&rows)).await?;
                 table.into_rows()
             }
-            Part::Gather { .. } => {
+            Part::Gather { .. } | Part::Write { .. } => {
                 let mut all = Vec::new();
                 let bucket = task.output.task.partition;
                 self.read_inputs(bucket, &mut meter, &mut report, |rows| all.extend(rows)).await?;
-                all
+                all.into_iter().map(|row| row.shifted(fragment.stamp.wrapping_neg())).collect()
             }
+            Part::Commit { table } => self.commit(table, &mut meter).await?,
         };
         meter.settle().await;
 
@@ -61,8 +63,9 @@ impl TaskRun {
         }
         report.rows = dealt.iter().map(|rows| rows.len() as u64).collect();
         report.bytes = report.rows.iter().map(|rows| rows * Row::BYTES as u64).collect();
-        let buckets = match fragment.part {
-            Part::Gather { ordered: true } => dealt.into_iter().map(ordered_frames).collect(),
+        let buckets = match &fragment.part {
+            Part::Write { table } => vec![vec![wire::encode(&self.write(table, dealt.concat()).await?)?]],
+            Part::Gather { ordered: true } | Part::Commit { .. } => dealt.into_iter().map(ordered_frames).collect(),
             Part::Map { .. } | Part::Reduce | Part::Gather { ordered: false } => {
                 let mut disorder = Disorder::of(config.seed, workshop.peer, task.output);
                 dealt.into_iter().map(|rows| disorder.frames(rows)).collect()
@@ -90,7 +93,37 @@ impl TaskRun {
         meter.charge(bytes.len()).await;
         let mut table = Table::default();
         table.add(&bytes, groups);
-        Ok(table.into_rows())
+        Ok(table.into_rows().into_iter().map(|row| row.shifted(self.fragment.stamp)).collect())
+    }
+
+    /// Stores rows as a file, whose name no other attempt uses.
+    async fn write(&self, table: &str, rows: Vec<Row>) -> Result<WrittenFile> {
+        let output = self.task.output;
+        let name = format!("part-{:016x}-{}-{}", self.fragment.stamp, output.task.partition, output.attempt);
+        let body = stream::iter([Ok(encode_file(&rows))]).boxed();
+        let content = self.io.store(output.task.job, table.to_owned(), name.clone(), body).await?;
+        Ok(WrittenFile { name, content, rows: rows.len() as u64 })
+    }
+
+    /// Commits the files of the writing tasks. Its time passes afterwards: a death then finds the entry
+    /// in the log and the task unfinished.
+    async fn commit(&self, table: &str, meter: &mut Meter) -> Result<Vec<Row>> {
+        let mut files: Vec<WrittenFile> = Vec::new();
+        for pin in self.pins()? {
+            files.push(wire::decode(&self.read_frames(*pin, 0).await?.concat())?);
+        }
+        let store = self.io.table_store().ok_or_else(|| Error::bug("a peer without a store of tables"))?;
+        commit(&*store, self.task.output.task.job, table, self.fragment.stamp, &files).await?;
+        let rows = files.iter().map(|file| file.rows).sum();
+        meter.charge(rows as usize * Row::BYTES).await;
+        Ok(write_answer(rows))
+    }
+
+    fn pins(&self) -> Result<&[InputPin]> {
+        match self.task.inputs.as_slice() {
+            [pins] => Ok(pins),
+            inputs => Err(Error::bug(format!("a task with one input was given pins for {}", inputs.len()))),
+        }
     }
 
     /// Reads one bucket of every pinned output, in the order of the pins, a
@@ -103,11 +136,7 @@ impl TaskRun {
         report: &mut TaskReport,
         mut take: impl FnMut(Vec<Row>),
     ) -> Result<()> {
-        let [pins] = self.task.inputs.as_slice() else {
-            let count = self.task.inputs.len();
-            return Err(Error::bug(format!("a task with one input was given pins for {count}")));
-        };
-        for pins in pins.chunks(FETCH_TOGETHER) {
+        for pins in self.pins()?.chunks(FETCH_TOGETHER) {
             for (rows, fetched_bytes) in try_join_all(pins.iter().map(|pin| self.read_bucket(*pin, bucket))).await? {
                 report.fetched_bytes += fetched_bytes;
                 meter.charge(rows.len() * Row::BYTES).await;
@@ -119,21 +148,17 @@ impl TaskRun {
 
     /// The rows of one bucket, and how many bytes of them came from another peer.
     async fn read_bucket(&self, pin: InputPin, bucket: u32) -> Result<(Vec<Row>, u64)> {
-        let mut reader = FrameReader::default();
-        let mut fetched_bytes = 0;
+        let frames = self.read_frames(pin, bucket).await?;
+        let fetched_bytes = if self.io.is_local(&pin) { 0 } else { frames.iter().map(Bytes::len).sum() };
+        Ok((decode_answer(&frames)?, fetched_bytes as u64))
+    }
+
+    async fn read_frames(&self, pin: InputPin, bucket: u32) -> Result<Vec<Bytes>> {
         if self.io.is_local(&pin) {
             let lost = Error::OutputLost { output: pin.output, holder: pin.holder };
-            for frame in self.workshop.outputs.get(pin.output).ok_or(lost)?.bucket(bucket)? {
-                reader.push(&frame)?;
-            }
-        } else {
-            let mut frames = self.io.fetch(pin, bucket).await?;
-            while let Some(frame) = frames.next().await {
-                let frame: Bytes = frame?;
-                fetched_bytes += frame.len() as u64;
-                reader.push(&frame)?;
-            }
+            return self.workshop.outputs.get(pin.output).ok_or(lost)?.bucket(bucket);
         }
-        Ok((reader.finish()?, fetched_bytes))
+        let frames = self.io.fetch(pin, bucket).await?;
+        frames.try_collect().await
     }
 }

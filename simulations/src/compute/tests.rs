@@ -170,6 +170,16 @@ fn inputs_in_another_order_or_left_out_give_other_rows() {
 }
 
 #[test]
+fn outputs_of_another_plan_of_the_same_job_give_other_rows() {
+    let mesh = mesh();
+    let (plan, again) = (mesh.plan(SPEC).unwrap(), mesh.plan(SPEC).unwrap());
+    let pins = run_stage(&mesh, &plan, 0, &[], |_| 0);
+    let answer = |plan| decode_answer(&mesh.finish(plan, vec![pins.clone()], &mut Random::from_seed(3)).unwrap());
+    assert_eq!(answer(&plan).unwrap(), mesh.expected(SPEC));
+    assert_ne!(answer(&again).unwrap(), mesh.expected(SPEC));
+}
+
+#[test]
 fn what_cannot_be_planned_is_the_users_error() {
     let mesh = mesh();
     assert!(matches!(mesh.plan("SELECT 1"), Err(Error::Invalid { .. })));

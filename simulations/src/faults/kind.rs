@@ -1,8 +1,8 @@
 use serde::Serialize;
 
 use super::{
-    Bandwidth, Clock, Crash, Cut, DiskFull, DiskLost, DiskSlow, Duplicate, Fault, Join, Latency, Leave, Loss,
-    Partition, Pause, Reclaim, Reorder, Role, Rot, SlowPeer, SyncFails, SyncLies,
+    Bandwidth, Clock, Crash, CrashCoordinator, Cut, DiskFull, DiskLost, DiskSlow, Duplicate, Fault, Join, Latency,
+    Leave, Loss, Partition, Pause, Reclaim, Reorder, Role, Rot, SlowPeer, SyncFails, SyncLies,
 };
 
 macro_rules! kinds {
@@ -70,4 +70,5 @@ kinds! {
     "rot" => Rot,
     "disk-lost" => DiskLost,
     "sync-lies" => SyncLies,
+    "crash-coordinator" => CrashCoordinator,
 }

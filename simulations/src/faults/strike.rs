@@ -24,6 +24,11 @@ impl Strike {
         self.lasts.map(|lasts| self.at + lasts)
     }
 
+    /// Its victims, unless it finds them only when it strikes.
+    pub(crate) fn known_victims(&self) -> &[HostId] {
+        if matches!(self.kind, FaultKind::CrashCoordinator(_)) { &[] } else { &self.victims }
+    }
+
     /// Enters it into the world's future.
     pub(crate) fn schedule(self, world: &World) {
         world.after(self.at, "fault", move |world| self.happen(world));
@@ -32,8 +37,8 @@ impl Strike {
     /// Strikes now.
     pub(super) fn happen(&self, world: &World) {
         let mut random = world.random(&[400, self.number as u64]);
-        let names: Vec<String> = self.victims.iter().take(NAMED).map(|host| host.name()).collect();
-        let more = if self.victims.len() > names.len() { " and others" } else { "" };
+        let names: Vec<String> = self.known_victims().iter().take(NAMED).map(|host| host.name()).collect();
+        let more = if self.known_victims().len() > names.len() { " and others" } else { "" };
         world.tell(None, format!("fault {} {}: {}{more}", self.number, self.kind.name(), names.join(", ")));
         let blow = Blow { victims: &self.victims, lasts: self.lasts };
         let undo = self.kind.fault().strike(world, &blow, &mut random);

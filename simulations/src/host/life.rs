@@ -14,7 +14,7 @@ use super::{Host, HostId, Incarnation, Running};
 use crate::compute::{ComputeConfig, SimCompute};
 use crate::disk::Outage;
 use crate::network::{Kind, Packet};
-use crate::ports::{ClockPort, SpawnerPort, TransportPort, WitnessedStore};
+use crate::ports::{ClockPort, SpawnerPort, TransportPort, WitnessedCompute, WitnessedStore};
 use crate::random::RngPort;
 use crate::world::World;
 
@@ -152,7 +152,11 @@ impl World {
         let ports = Ports {
             transport: Arc::new(TransportPort::new(self.clone(), incarnation.clone(), peer)),
             store,
-            compute: compute.clone(),
+            compute: Arc::new(WitnessedCompute {
+                world: self.clone(),
+                incarnation: incarnation.clone(),
+                compute: compute.clone(),
+            }),
             clock,
             rng: Arc::new(RngPort::new(self.random(&[2, u64::from(id.0), number]))),
             spawner: Arc::new(SpawnerPort::new(self.clone(), incarnation.clone())),
@@ -192,6 +196,11 @@ impl World {
             running.peer = Some(peer.clone());
             let incarnation = running.incarnation.clone();
             drop(state);
+            let world = self.clone();
+            peer.on_job_end(move |job| {
+                let now = world.now();
+                world.state().ledger.jobs.job_ended(now, id, job);
+            });
             self.watch_over(&incarnation, peer);
             return;
         }
@@ -273,6 +282,7 @@ impl World {
                 Death::Kill => Outage::Process,
                 Death::Power => Outage::Power,
             });
+            state.ledger.jobs.peer_died(now, id);
             state.forget_dials(id);
             let links = state.network.links.of(id);
             for (other, epoch) in &links {

@@ -43,8 +43,9 @@ impl Invariant for NoLeaks {
     }
 
     fn check(&mut self, world: &World, moment: Moment) -> bool {
+        let works = moment != Moment::Tick && !world.coordinators().is_empty();
         let state = world.state();
-        let works = state.ledger.jobs.records.iter().any(|job| job.end.is_none());
+        let works = works || state.ledger.jobs.records.iter().any(|job| job.end.is_none());
         let works = works || state.ledger.history.names().any(|(_, name)| name.is_busy());
         let works = works || state.ledger.appended.is_busy();
         if moment == Moment::Tick || works {

@@ -8,31 +8,24 @@ use super::{Invariant, Moment};
 use crate::host::HostId;
 use crate::world::World;
 
-/// After the end that a client saw, while nothing goes wrong.
+/// After a coordinator has ended its job, while nothing goes wrong.
 const TOLD: Duration = Duration::from_secs(5);
 
-/// After the death of a coordinator: until the others know of it, by a link
-/// that says nothing (20 s) or by the failure detector.
+/// After the death of a coordinator that has no successor: until the others know
+/// of it, by a link that says nothing (20 s) or by the failure detector.
 const BEREFT: Duration = Duration::from_secs(40);
 
 /// Peers that are looked at per tick.
 const LOOKED_AT: usize = 64;
 
-/// Nothing runs for a job that is over. What it leaves behind is kept no
-/// longer than it takes to say so, where there is somebody to say so.
+/// Nothing runs for a job that no peer coordinates. What it leaves behind is kept
+/// no longer than it takes to say so, where there is somebody to say so.
 #[derive(Default)]
 pub(crate) struct NoOrphans {
     calm: Calm,
     turns: Turns,
-}
-
-/// A run of a job that is over.
-#[derive(Clone, Copy)]
-struct Over {
-    at: Duration,
-    coordinator: HostId,
-    /// Whether its coordinator was there to say so.
-    told: bool,
+    /// Since when jobs have had no coordinator, of which something is left.
+    orphaned: BTreeMap<JobId, Duration>,
 }
 
 impl Invariant for NoOrphans {
@@ -42,53 +35,58 @@ impl Invariant for NoOrphans {
 
     fn check(&mut self, world: &World, moment: Moment) -> bool {
         self.calm.look(world);
-        let (over, up, now) = self.over(world);
-        if over.is_empty() {
+        if world.state().ledger.jobs.progress.is_empty() {
             return false;
         }
+        let (coordinators, now) = (world.coordinators(), world.now());
+        self.orphaned.retain(|job, _| !coordinators.contains_key(job));
         let most = if moment == Moment::Tick { LOOKED_AT } else { usize::MAX };
-        for host in self.turns.next(&up, most) {
-            let compute = world.state().hosts[host.index()].running.as_ref().map(|running| running.compute.clone());
-            let Some(compute) = compute else {
-                continue;
-            };
-            let running =
-                compute.running().into_iter().map(|(output, _)| (output.task.job, format!("task {output} runs")));
-            let kept =
-                compute.kept().into_iter().map(|(job, bytes)| (job, format!("{bytes} bytes of outputs are kept")));
-            for (job, what) in running.chain(kept) {
-                let Some(over) = over.get(&job) else {
-                    continue;
-                };
-                if let Some(late) = self.late(host, *over, now) {
-                    let what = format!("{what} on {host} for {job}, which was over {} s ago", late.as_secs());
-                    world.violate("no-orphans", &[host, over.coordinator], what);
+        for host in self.turns.next(&world.hosts(), most) {
+            for (job, what) in remains(world, host).into_iter().filter(|(job, _)| !coordinators.contains_key(job)) {
+                let since = *self.orphaned.entry(job).or_insert(now);
+                let end = world.state().ledger.jobs.end_of(job);
+                if self.is_late(host, since, end, now) {
+                    let what = format!("{what} on {host} for {job}, which was over {} s ago", (now - since).as_secs());
+                    let hosts: Vec<HostId> = [host].into_iter().chain(end.map(|(_, at)| at)).collect();
+                    world.violate(self.name(), &hosts, what);
                 }
             }
         }
         true
     }
+
+    fn is_whole(&mut self, world: &World) -> bool {
+        self.symptom(world).is_none()
+    }
+
+    fn symptom(&mut self, world: &World) -> Option<String> {
+        let coordinators = world.coordinators();
+        world.hosts().into_iter().find_map(|host| {
+            let (job, what) = remains(world, host).into_iter().find(|(job, _)| !coordinators.contains_key(job))?;
+            Some(format!("{what} on {host} for {job}, which no peer coordinates"))
+        })
+    }
 }
 
 impl NoOrphans {
-    /// The runs of jobs that are over, and who is up.
-    fn over(&self, world: &World) -> (BTreeMap<JobId, Over>, Vec<HostId>, Duration) {
-        let state = world.state();
-        let runs = state.ledger.jobs.records.iter().flat_map(|job| &job.runs);
-        let over = runs.filter_map(|run| {
-            let over = Over { at: run.over?, coordinator: run.coordinator, told: run.told };
-            Some((run.id, over))
+    /// Whether a host has had time enough, counted from when word could get through.
+    fn is_late(&self, host: HostId, since: Duration, end: Option<(Duration, HostId)>, now: Duration) -> bool {
+        // An end long before is that of an earlier run of the same request.
+        let is_told = end.is_some_and(|(at, coordinator)| {
+            since <= at + TOLD && self.calm.host_since(coordinator).is_some_and(|calm| calm <= at)
         });
-        let over = over.collect();
-        let up = (0..).zip(&state.hosts).filter(|(_, host)| host.is_up()).map(|(n, _)| HostId(n)).collect();
-        (over, up, state.heap.now())
+        let patience = if is_told { TOLD } else { BEREFT };
+        self.calm.host_since(host).is_some_and(|calm| now > since.max(calm) + patience)
     }
+}
 
-    /// For how long it has been over, if that is too long: counted from when
-    /// word of it could get through.
-    fn late(&self, host: HostId, over: Over, now: Duration) -> Option<Duration> {
-        let calm = self.calm.host_since(host)?;
-        let patience = if over.told && self.calm.host_since(over.coordinator)? <= over.at { TOLD } else { BEREFT };
-        (now > over.at.max(calm) + patience).then(|| now - over.at)
-    }
+/// The tasks and outputs on a host, in words.
+fn remains(world: &World, host: HostId) -> Vec<(JobId, String)> {
+    let compute = world.state().hosts[host.index()].running.as_ref().map(|running| running.compute.clone());
+    let Some(compute) = compute else {
+        return Vec::new();
+    };
+    let running = compute.running().into_iter().map(|(output, _)| (output.task.job, format!("task {output} runs")));
+    let kept = compute.kept().into_iter().map(|(job, bytes)| (job, format!("{bytes} bytes of outputs are kept")));
+    running.chain(kept).collect()
 }

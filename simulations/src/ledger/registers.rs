@@ -89,6 +89,11 @@ impl Registers {
         self.newest.get(name).is_none_or(|(_, listed)| listed.contains(&chunk))
     }
 
+    /// Whether any acceptor has heard of a name.
+    pub(crate) fn knows(&self, name: &ObjectName) -> bool {
+        self.newest.contains_key(name)
+    }
+
     /// What is wrong with an entry that was `found` or is about to be written:
     /// it may be later than what was acknowledged, and not earlier. It may be
     /// gone if it was to be forgotten, and the `horizon` there covers it.

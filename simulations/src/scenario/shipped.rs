@@ -21,6 +21,8 @@ shipped!(
     "slow-disk",
     "disks",
     "join-storm",
+    "takeover",
+    "straggler",
 );
 
 impl Scenario {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Simulation;
 use super::samples::Samples;
 use crate::host::HostId;
-use crate::ledger::{JobEnd, Outcome};
+use crate::ledger::{JobEnd, JobRecord, Jobs, Outcome};
 use crate::report::{JobLine, OperationStats, PeerLoad, Report, Violation};
 use crate::watch::Watch;
 use crate::world::{State, World};
@@ -45,7 +45,14 @@ pub(super) fn report(
         hosts: Vec::new(),
         faults: collected.faults.clone(),
         tasks: Vec::new(),
-        jobs: state.ledger.jobs.records.iter().enumerate().map(|(n, job)| job_line(n, job)).collect(),
+        jobs: state
+            .ledger
+            .jobs
+            .records
+            .iter()
+            .enumerate()
+            .map(|(n, job)| job_line(&state.ledger.jobs, n, job))
+            .collect(),
         operations: operations(&state),
         violations: violations.collect(),
         unfinished: state.unfinished.clone(),
@@ -105,14 +112,14 @@ fn load(state: &State, id: HostId) -> PeerLoad {
     load
 }
 
-fn job_line(n: usize, job: &crate::ledger::JobRecord) -> JobLine {
+fn job_line(jobs: &Jobs, n: usize, job: &JobRecord) -> JobLine {
     JobLine {
         job: format!("job-{n}"),
         title: job.title.clone(),
         submitted: job.submitted,
         makespan: job.end.as_ref().map(|(at, _)| at.saturating_sub(job.submitted)),
-        tasks: job.runs.iter().map(|run| run.tasks).sum(),
-        reruns: job.runs.iter().map(|run| run.reruns).sum(),
+        tasks: jobs.progress_of(job).map(|progress| progress.attempts).sum(),
+        reruns: jobs.progress_of(job).map(|progress| progress.reruns).sum(),
         state: match &job.end {
             None => "running".into(),
             Some((_, JobEnd::Right | JobEnd::Wrong(_))) => "succeeded".into(),

@@ -42,13 +42,14 @@ impl Samples {
     }
 
     pub(super) fn mark(&self, begun: Duration, strike: &Strike) {
-        let names: Vec<String> = strike.victims.iter().take(3).map(|host| host.name()).collect();
-        let more = strike.victims.len().saturating_sub(names.len());
+        let victims = strike.known_victims();
+        let names: Vec<String> = victims.iter().take(3).map(|host| host.name()).collect();
+        let more = victims.len().saturating_sub(names.len());
         let more = if more > 0 { format!(" and {more} more") } else { String::new() };
         self.collected().faults.push(FaultMark {
             at: begun + strike.at,
             until: strike.until().map(|until| begun + until),
-            what: format!("{} {}{more}", strike.kind.name(), names.join(", ")),
+            what: format!("{} {}{more}", strike.kind.name(), names.join(", ")).trim_end().to_owned(),
         });
     }
 
@@ -128,7 +129,7 @@ fn sample(world: &World) -> Sample {
         chunks_without_copy: without,
         tasks_running: tasks_running as u32,
         tasks_done,
-        tasks_rerun: jobs.iter().flat_map(|job| &job.runs).map(|run| run.reruns).sum(),
+        tasks_rerun: state.ledger.jobs.reruns,
         jobs_running: jobs.iter().filter(|job| job.end.is_none()).count() as u32,
         bytes_sent: state.network.sent_bytes,
         operations_ok: operations.ok,

@@ -1,3 +1,5 @@
+mod jobs;
+
 use std::time::Duration;
 
 use super::*;

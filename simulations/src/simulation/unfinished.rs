@@ -23,11 +23,9 @@ pub(super) fn only_that(world: &World, slots: u32, sick: &[&str]) -> Option<Vec<
     let slots = u64::from(slots) * peers as u64;
     let jobs = &state.ledger.jobs.records;
     let is_at_work = |job: &JobRecord| {
-        let run = job.runs.last().filter(|run| run.over.is_none());
         let running = state.hosts.iter().filter_map(|host| host.running.as_ref());
-        run.is_some_and(|run| {
-            running.flat_map(|peer| peer.compute.running()).any(|(output, _)| output.task.job == run.id)
-        })
+        job.awaited()
+            .is_some_and(|id| running.flat_map(|peer| peer.compute.running()).any(|(output, _)| output.task.job == id))
     };
     let words = jobs.iter().filter(|job| job.end.is_none()).map(|job| {
         let had = state.heap.now().saturating_sub(job.submitted);

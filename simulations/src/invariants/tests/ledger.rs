@@ -107,8 +107,7 @@ fn what_may_still_end_is_waited_for() {
 fn a_job_that_failed_or_never_ends_is_not_right() {
     let world = world(3);
     let mut jobs = jobs::JobsEndRight;
-    let (title, work) = ("count".into(), Work::default());
-    let record = JobRecord { title, submitted: SECOND, work, runs: Vec::new(), end: None };
+    let record = JobRecord::new("count".into(), SECOND, Work::default());
     world.state().ledger.jobs.records.push(record);
     check(&world, &mut jobs, Moment::Tick, &[]);
     assert!(!jobs.is_whole(&world));

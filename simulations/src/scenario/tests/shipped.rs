@@ -83,4 +83,5 @@ runs_clean! {
     slow_disk_runs_clean: "slow-disk",
     disks_run_clean: "disks",
     join_storm_runs_clean: "join-storm",
+    straggler_runs_clean: "straggler",
 }

@@ -1,0 +1,67 @@
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt};
+use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
+use shoal_types::{Format, JobId, JobPlan, OutputId, Query, QuerySource, Result, TaskReport, TaskSpec};
+
+use crate::compute::SimCompute;
+use crate::host::Incarnation;
+use crate::world::World;
+
+/// The simulated engine, which tells the ledger of each task that begins or finishes.
+pub(crate) struct WitnessedCompute {
+    pub(crate) world: World,
+    pub(crate) incarnation: Arc<Incarnation>,
+    pub(crate) compute: Arc<SimCompute>,
+}
+
+impl Compute for WitnessedCompute {
+    fn version(&self) -> String {
+        self.compute.version()
+    }
+
+    fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+        self.compute.plan(query, planning)
+    }
+
+    fn is_write(&self, source: &QuerySource) -> bool {
+        self.compute.is_write(source)
+    }
+
+    fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
+        let (world, incarnation, output) = (self.world.clone(), self.incarnation.clone(), task.output);
+        let work = self.compute.run(task, fragment, io);
+        async move {
+            let now = world.now();
+            world.state().ledger.jobs.task_began(now, incarnation.host, output);
+            let report = work.await?;
+            if incarnation.is_alive() {
+                let now = world.now();
+                world.state().ledger.jobs.task_finished(now, incarnation.host, output);
+            }
+            Ok(report)
+        }
+        .boxed()
+    }
+
+    fn output(&self, output: OutputId, bucket: u32) -> Result<FrameStream> {
+        self.compute.output(output, bucket)
+    }
+
+    fn release(&self, job: JobId) {
+        self.compute.release(job);
+    }
+
+    fn forget(&self, job: JobId) {
+        self.compute.forget(job);
+    }
+
+    fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter> {
+        self.compute.cutter(name, format)
+    }
+
+    fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
+        self.compute.ends_record(name, format, bytes)
+    }
+}

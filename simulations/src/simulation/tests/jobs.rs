@@ -1,0 +1,87 @@
+//! What deaths, stragglers and other jobs cost a job, in virtual time.
+
+use std::time::Duration;
+
+use crate::{Report, Scenario, Simulation};
+
+/// Runs a scenario in which every job must end right.
+fn run(scenario: Scenario, seed: u64) -> Report {
+    let report = Simulation::new(scenario, seed).run().unwrap();
+    assert_eq!(report.violations, [], "{}", report.to_table());
+    assert!(report.jobs.iter().all(|job| job.right == Some(true)), "{}", report.to_table());
+    report
+}
+
+#[test]
+fn writes_outlive_their_coordinator_and_a_death_every_ten_seconds() {
+    for seed in 1..=4 {
+        let report = run(Scenario::named("takeover").unwrap(), seed);
+        for invariant in ["jobs-go-on", "work-is-kept", "writes-once", "no-orphans"] {
+            assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
+        }
+        let long = &report.jobs[0];
+        assert!(long.makespan > Some(Duration::from_secs(15)), "it meets several deaths: {}", report.to_table());
+    }
+}
+
+#[test]
+fn a_peer_that_is_ten_times_slower_costs_a_job_a_fifth_at_most() {
+    let slow = Scenario::named("straggler").unwrap();
+    let even = Scenario { faults: Vec::new(), ..slow.clone() };
+    let [even, slow] = [even, slow].map(|scenario| run(scenario, 1).jobs.remove(0));
+    assert!(even.reruns < even.tasks / 10 && slow.reruns > 0, "{even:?} {slow:?}");
+    assert!(slow.makespan.unwrap() <= even.makespan.unwrap().mul_f64(1.2), "{even:?} {slow:?}");
+}
+
+#[test]
+fn small_queries_do_not_wait_for_the_tasks_of_a_large_job() {
+    let scenario = r#"
+        peers = 4
+        duration = "12s"
+        hosts = { slots = 2 }
+        [workload]
+        data = "128 MiB"
+        object = "8 MiB"
+        chunk = "4 MiB"
+        chunk_real = "2 KiB"
+        clients = 0
+        [[workload.job]]
+        title = "large"
+        input = "data/"
+        map = { seconds_per_gb = 1000.0 }
+        [[workload.job]]
+        title = "small"
+        at = "2s"
+        every = "700ms"
+        input = "data/part-00003"
+        groups = 4
+        map = { seconds_per_gb = 1.0 }
+        reduce = { tasks = 2 }
+    "#;
+    let report = run(Scenario::parse(scenario).unwrap(), 1);
+    let (large, small) = report.jobs.split_first().unwrap();
+    assert!(large.makespan > Some(Duration::from_secs(12)) && small.len() > 10, "{}", report.to_table());
+    assert!(small.iter().all(|job| job.makespan < Some(Duration::from_millis(100))), "{}", report.to_table());
+}
+
+#[test]
+fn a_thousand_jobs_at_once_wait_their_turn_and_all_end() {
+    let scenario = r#"
+        peers = 3
+        duration = "100ms"
+        [workload]
+        data = "4 MiB"
+        chunk = "4 MiB"
+        chunk_real = "256 B"
+        clients = 0
+        [[workload.job]]
+        every = "100us"
+        input = "data/"
+        groups = 2
+        map = { seconds_per_gb = 2.0 }
+        reduce = { tasks = 1 }
+    "#;
+    let report = run(Scenario::parse(scenario).unwrap(), 1);
+    assert_eq!(report.jobs.len(), 1_000);
+    assert!(report.jobs.iter().all(|job| job.tasks == 3), "no job ran twice");
+}
