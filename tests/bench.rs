@@ -96,6 +96,21 @@ fn small_queries_are_timed_beside_those_of_another_binary() {
 }
 
 #[test]
+#[ignore = "slow: three meshes, and two deaths"]
+fn jobs_are_timed_with_deaths_and_beside_each_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let args: Vec<&str> = "bench jobs --seconds 2 --tasks 20 --json".split(' ').collect();
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    check_above_zero(&report, &["empty_tasks_per_second", "job_seconds"]);
+    for death in ["killed_worker_seconds", "killed_coordinator_seconds"] {
+        assert!(number(&report, death) > -number(&report, "job_seconds"), "{report}");
+    }
+    for small in [&report["small_alone"], &report["small_beside"]] {
+        assert!(number(small, "p50_ms") <= number(small, "p99_ms"), "{small}");
+    }
+}
+
+#[test]
 fn writing_tables_is_timed_beside_duckdb_and_deltalake() {
     let imports = Command::new("python3").args(["-c", "import deltalake, duckdb, pyarrow"]).output();
     if !imports.is_ok_and(|output| output.status.success()) {

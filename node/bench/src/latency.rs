@@ -55,9 +55,9 @@ struct Row {
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
-struct Latency {
-    p50_ms: f64,
-    p99_ms: f64,
+pub(super) struct Latency {
+    pub(super) p50_ms: f64,
+    pub(super) p99_ms: f64,
 }
 
 /// The queries, with their names. `{n}` changes in each run, so that no plan is reused.
@@ -111,7 +111,7 @@ impl LatencyArgs {
 }
 
 impl Latency {
-    fn of(times: &mut [Duration]) -> Self {
+    pub(super) fn of(times: &mut [Duration]) -> Self {
         times.sort_unstable();
         let ms = |percent| percentile(times, percent).map_or(f64::NAN, |time| time.as_secs_f64() * 1e3);
         Self { p50_ms: ms(50), p99_ms: ms(99) }
@@ -141,7 +141,7 @@ async fn put_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
 }
 
 /// Runs a query and returns the time until its answer is complete.
-async fn time_query(client: &Client, sql: String) -> Result<Duration, Failure> {
+pub(super) async fn time_query(client: &Client, sql: String) -> Result<Duration, Failure> {
     let started = Instant::now();
     let mut rows = client.sql(&Query::new(sql)).await?;
     let mut is_whole = false;

@@ -7,6 +7,7 @@
 //! This crate exists for the binary and promises no stable interface.
 
 pub mod generate;
+mod jobs;
 mod latency;
 mod placement;
 mod processes;
@@ -42,6 +43,7 @@ use shoal_host::{memory_bytes, slots};
   shoal bench tables --python venv/bin/python
   shoal bench remote --python duck/bin/python
   shoal bench latency --versus old/shoal
+  shoal bench jobs
   shoal bench programs --mb 256
   shoal bench placement
   shoal bench store --peers 1,3
@@ -61,6 +63,7 @@ enum Benchmark {
     Tables(tables::TablesArgs),
     Remote(remote::RemoteArgs),
     Latency(latency::LatencyArgs),
+    Jobs(jobs::JobsArgs),
     Programs(programs::ProgramsArgs),
     Placement(placement::PlacementArgs),
     Store(store::StoreArgs),
@@ -81,6 +84,7 @@ impl BenchArgs {
                 Benchmark::Tables(args) => args.run().await,
                 Benchmark::Remote(args) => args.run().await,
                 Benchmark::Latency(args) => args.run().await,
+                Benchmark::Jobs(args) => args.run().await,
                 Benchmark::Programs(args) => args.run().await,
                 Benchmark::Placement(args) => args.run().await,
                 Benchmark::Store(args) => args.run().await,
