@@ -114,7 +114,7 @@ impl TaskRun {
         }
         let store = self.io.table_store().ok_or_else(|| Error::bug("a peer without a store of tables"))?;
         commit(&*store, self.task.output.task.job, table, self.fragment.stamp, &files).await?;
-        let rows = files.iter().map(|file| file.rows).sum();
+        let rows: u64 = files.iter().map(|file| file.rows).sum();
         meter.charge(rows as usize * Row::BYTES).await;
         Ok(write_answer(rows))
     }
@@ -149,7 +149,7 @@ impl TaskRun {
     /// The rows of one bucket, and how many bytes of them came from another peer.
     async fn read_bucket(&self, pin: InputPin, bucket: u32) -> Result<(Vec<Row>, u64)> {
         let frames = self.read_frames(pin, bucket).await?;
-        let fetched_bytes = if self.io.is_local(&pin) { 0 } else { frames.iter().map(Bytes::len).sum() };
+        let fetched_bytes: usize = if self.io.is_local(&pin) { 0 } else { frames.iter().map(Bytes::len).sum() };
         Ok((decode_answer(&frames)?, fetched_bytes as u64))
     }
 

@@ -17,12 +17,14 @@ const KEPT_BYTES: u64 = 256 << 20;
 /// other peer: those that are spawned once per peer, per call, per timer.
 /// Whatever is not named here is spawned for a call, a chunk or a task, and
 /// may be there as often as those.
-const TASKS: [(&str, usize, usize); 13] = [
+const TASKS: [(&str, usize, usize); 14] = [
     // Name, at most, and for each peer of the mesh.
     ("start", 1, 0),
     ("watch", 1, 0),
     ("router", 1, 0),
     ("replicate", 1, 0),
+    ("standby", 1, 0),
+    ("sweep", 1, 0),
     ("layout tick", 2, 0),
     ("members tick", 2, 0),
     ("layout propose", 1, 0),
@@ -30,7 +32,6 @@ const TASKS: [(&str, usize, usize); 13] = [
     // One for each version of some seconds: so long is waited for who does not answer.
     ("layout spread", 16, 0),
     ("swim timer", 64, 4),
-    ("task refusal", 4_096, 0),
     ("call", 4_096, 8),
     ("flow", 1_024, 8),
 ];

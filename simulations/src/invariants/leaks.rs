@@ -5,7 +5,7 @@ use crate::host::HostId;
 use crate::world::World;
 
 /// Tasks that live as long as their peer; the last is the world's own.
-const PERMANENT: [&str; 14] = [
+const PERMANENT: [&str; 16] = [
     "router",
     "replicate",
     "scrub",
@@ -16,6 +16,8 @@ const PERMANENT: [&str; 14] = [
     "forget",
     "compare",
     "secrets",
+    "standby",
+    "sweep",
     "layout tick",
     "members tick",
     "swim timer",
