@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use ractor::{Actor, ActorRef, call};

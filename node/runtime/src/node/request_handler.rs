@@ -92,6 +92,14 @@ impl Services {
                 Ok(Response::Done)
             }
             Request::WaitingTasks { job } => self.jobs.tasks_waiting(job).await.map(Response::WaitingTasks),
+            Request::RecoverySurvey => Ok(Response::Survivor(Box::new(self.layouts.survey()))),
+            Request::RecoveryLearn(record) => {
+                self.layouts.learn_record(record).await?;
+                Ok(Response::Survivor(Box::new(self.layouts.survey())))
+            }
+            Request::RecoveryRestore { layout, entries } => {
+                self.layouts.restore_registers(layout, entries).await.map(|()| Response::Done)
+            }
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }
