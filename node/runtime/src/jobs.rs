@@ -24,6 +24,7 @@ mod sweep;
 mod table_store;
 pub(crate) mod tables;
 mod takeover;
+mod title;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -18,6 +18,7 @@ use shoal_types::{
 pub(crate) use self::writer::{RecordWriter, Written};
 use crate::jobs::Jobs;
 use crate::jobs::stored_answer::StoredAnswer;
+use crate::jobs::title::without_url_secrets;
 
 /// The folder of the records.
 pub(super) const RECORDS: &str = "jobs/";
@@ -100,7 +101,7 @@ impl JobRecord {
         let summary = JobSummary {
             id: self.job,
             coordinator: self.coordinator,
-            title: title_of(work),
+            title: without_url_secrets(&title_of(work)),
             state,
             submitted_ms: self.submitted_ms,
             elapsed_ms: now_ms.saturating_sub(self.submitted_ms),

@@ -4,6 +4,7 @@ use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobState, JobSummary,
 
 use super::{Phase, State};
 use crate::jobs::follower::Note;
+use crate::jobs::title::without_url_secrets;
 use crate::jobs::without_events;
 
 impl State {
@@ -61,7 +62,7 @@ impl State {
         let mut summary = JobSummary {
             id: self.record.job,
             coordinator: self.jobs.me,
-            title: self.title.clone(),
+            title: without_url_secrets(&self.title),
             state,
             submitted_ms: self.record.submitted_ms,
             elapsed_ms: self.age().as_millis() as u64,
