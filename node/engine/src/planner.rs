@@ -34,6 +34,7 @@ mod semi_join_reduction;
 mod session_pool;
 mod single_task;
 mod sink;
+mod skip_remote_partitions;
 mod stored_options;
 mod text_columns;
 

@@ -73,6 +73,8 @@ pub struct TableSnapshot {
     pub corrections: Vec<SchemaCorrection>,
     /// What the log says, if the files are those of a Delta table.
     pub delta: Option<DeltaTable>,
+    /// The names of further files, which are not opened: the query's filters rule out their partitions.
+    pub skipped: Vec<String>,
 }
 
 impl TableSnapshot {
@@ -108,8 +110,10 @@ impl OpenTable {
 
     /// Adds the Hive partition columns, except those that every file has itself. Adds the file name if the query asks
     /// for it.
-    fn with_paths(mut self, told: &ReadOptions, all_files_have: impl Fn(&str) -> bool) -> Self {
-        let names = || self.snapshots.iter().map(|snapshot| snapshot.name.as_str());
+    fn with_paths(mut self, table: &TableSnapshot, all_files_have: impl Fn(&str) -> bool) -> Self {
+        let told = &table.reference.options;
+        // Skipped files count too, so that a column's type does not depend on the filters.
+        let names = || table.snapshots.iter().map(|snapshot| &snapshot.name).chain(&table.skipped).map(String::as_str);
         let mut paths = PathColumns::of(names()).without(|name| told.no_paths || all_files_have(name));
         if told.with_names {
             paths = paths.with_names(names());
@@ -228,7 +232,7 @@ pub async fn open_table(
         // The functions for lines and words have fixed columns.
         _ => return Ok(open),
     };
-    Ok(open.with_paths(&table.reference.options, |name| in_files.iter().all(|file| file.iter().any(|its| its == name))))
+    Ok(open.with_paths(table, |name| in_files.iter().all(|file| file.iter().any(|its| its == name))))
 }
 
 /// Whether a table is one of workbooks, by the names of its files or else by the first bytes of the first.

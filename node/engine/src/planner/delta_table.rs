@@ -79,7 +79,7 @@ pub(crate) async fn delta_table_snapshot(
         with_row_ids: selection.with_row_ids,
     };
     let snapshots = stored.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
-    Ok(TableSnapshot { reference, snapshots, corrections: Vec::new(), delta: Some(delta) })
+    Ok(TableSnapshot { reference, snapshots, corrections: Vec::new(), delta: Some(delta), skipped: Vec::new() })
 }
 
 /// Refuses a folder or a `**` glob whose files belong to a Delta, Iceberg or Hudi table. Read as plain files, they

@@ -42,6 +42,7 @@ impl Catalog<'_> {
         let files: Vec<_> = table.locate(&scan).await?.into_iter().map(|stored| stored.file).collect();
         self.planning.retain(files.clone()).await?;
         Ok(Some(TableSnapshot {
+            skipped: Vec::new(),
             reference: request.reference.clone(),
             snapshots: files.into_iter().map(FileSnapshot::new).collect::<Result<_>>()?,
             corrections: Vec::new(),

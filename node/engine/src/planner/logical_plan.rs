@@ -81,7 +81,7 @@ impl Planner {
         let store = Arc::new(SnapshotStore::new(snapshots, source));
         let open = |table| open_table(table, &store, &self.footers, self.config.scan_bytes_target);
         let opened = several_at_once(tables.iter().map(open).collect()).await?;
-        let opened: Vec<_> = tables.iter().map(|table| table.reference.table_reference()).zip(opened).collect();
+        let opened: Vec<_> = tables.iter().zip(opened).collect();
         let bytes = opened.iter().flat_map(|(_, table)| &table.splits).map(|split| split.bytes()).sum();
         let partitions = if whole { 1 } else { shuffle_partitions(bytes, self.config.shuffle_bytes_target) };
         let resources = SessionResources {
@@ -95,11 +95,13 @@ impl Planner {
         let file_bytes = tables.iter().flat_map(|table| &table.snapshots).map(|snapshot| snapshot.bytes).sum();
         state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
         let (mut texts, mut has_unseen) = (TextColumns::default(), false);
-        for (reference, mut open) in opened {
+        for (snapshot, mut open) in opened {
+            let reference = snapshot.reference.table_reference();
             let findings = Findings::take_from(&mut open.guesses);
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(unseen);
-            let table = MeshTable::new(open, Arc::clone(&store), self.config.scan_bytes_target, whole);
+            let table =
+                MeshTable::new(open, Arc::clone(&store), self.config.scan_bytes_target, whole).opened_from(snapshot);
             texts.register(&state, reference, Arc::new(table), findings).map_err(planning_error)?;
         }
         Ok((state, store, texts, has_unseen))

@@ -83,7 +83,9 @@ impl Catalog<'_> {
         }
         let tables = several_at_once(lookups).await?;
         let (source, derivation) = (source.clone(), Derivation::default());
-        Ok(PreparedQuery { source, derivation, parsed, tables, now_us: Utc::now().timestamp_micros() })
+        let mut query = PreparedQuery { source, derivation, parsed, tables, now_us: Utc::now().timestamp_micros() };
+        Box::pin(self.planner.skip_remote_partitions(&mut query, self.planning)).await;
+        Ok(query)
     }
 
     async fn table_snapshot(
@@ -224,7 +226,7 @@ async fn snapshot_files(
         .filter(|correction| snapshots.iter().any(|snapshot| snapshot.key == correction.file))
         .cloned()
         .collect();
-    Ok(TableSnapshot { reference, snapshots, corrections, delta: None })
+    Ok(TableSnapshot { reference, snapshots, corrections, delta: None, skipped: Vec::new() })
 }
 
 async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {

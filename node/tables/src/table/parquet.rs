@@ -79,9 +79,7 @@ pub(super) async fn open(
         .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));
     let guesses = Guesses { computed, ..Guesses::default() };
     let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
-    Ok(open.with_paths(&table.reference.options, |name| {
-        files.iter().all(|file| file.schema.column_with_name(name).is_some())
-    }))
+    Ok(open.with_paths(table, |name| files.iter().all(|file| file.schema.column_with_name(name).is_some())))
 }
 
 /// Returns a file's schema, converted to table types.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::{Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::{Result as DfResult, Statistics};
+use datafusion::common::{Result as DfResult, Statistics, internal_err};
 use datafusion::datasource::TableType;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, ParquetSource};
@@ -18,7 +18,7 @@ use datafusion::physical_plan::empty::EmptyExec;
 
 use super::group::{partitions, scan_bytes};
 use super::parquet::{INT96_READ_AS, SanitizingReaderFactory};
-use super::{OpenTable, ScanFormat, Split};
+use super::{OpenTable, ScanFormat, Split, TableSnapshot};
 use crate::json::NewMembers;
 use crate::scan::{RecordScan, RecordScanExec, Slice};
 use crate::snapshot::{STORE_URL, SnapshotStore};
@@ -32,6 +32,9 @@ pub struct MeshTable {
     store: Arc<SnapshotStore>,
     /// Columns that the table lacks, but that a scan may find.
     missing: Vec<String>,
+    /// The path of the table's reference, and the number of its files that were not opened.
+    path: Vec<String>,
+    skipped: usize,
 }
 
 impl MeshTable {
@@ -39,7 +42,25 @@ impl MeshTable {
     pub fn new(table: OpenTable, store: Arc<SnapshotStore>, target: u64, whole: bool) -> Self {
         let total = table.splits.iter().map(Split::bytes).sum();
         let target = if whole { u64::MAX } else { scan_bytes(total, target) };
-        Self { table, target, store, missing: Vec::new() }
+        Self { table, target, store, missing: Vec::new(), path: Vec::new(), skipped: 0 }
+    }
+
+    /// Notes which of a query's tables this is.
+    pub fn opened_from(self, table: &TableSnapshot) -> Self {
+        Self { path: table.reference.path.clone(), skipped: table.skipped.len(), ..self }
+    }
+
+    /// Whether this is that table of the query.
+    pub fn is_opened_from(&self, table: &TableSnapshot) -> bool {
+        self.path == table.reference.path
+    }
+
+    /// Returns for each file whether its partition values may match the filters. Skipped files come last.
+    pub fn match_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
+        if self.table.paths.fields.is_empty() {
+            return Ok(vec![true; self.table.snapshots.len() + self.skipped]);
+        }
+        self.table.paths.match_files(session, filters)
     }
 
     /// Makes scans search for columns that no sample had. A scan that finds one ends with a schema correction.
@@ -63,10 +84,10 @@ impl MeshTable {
 
     /// Prunes files by their Hive partition values, and groups the remaining splits into partitions.
     fn partitions(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<Vec<Split>>> {
-        if self.table.paths.fields.is_empty() || filters.is_empty() {
-            return Ok(partitions(&self.table.splits, self.target));
+        let wanted = self.match_files(session, filters)?;
+        if wanted.iter().skip(self.table.snapshots.len()).any(|is_wanted| *is_wanted) {
+            return internal_err!("a scan needs a file that its table has skipped");
         }
-        let wanted = self.table.paths.match_files(session, filters)?;
         let is_wanted = |split: &&Split| wanted.get(split.file).copied().unwrap_or(true);
         Ok(partitions(&self.table.splits.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
     }

@@ -1,0 +1,32 @@
+"""A filter on partition folders leaves files unopened, and changes no answer."""
+
+from __future__ import annotations
+
+import pytest
+from command import Shoal
+from faulty_proxy import FaultyProxy
+from servers import Minio
+
+
+@pytest.mark.slow
+def test_skipped_partitions_change_no_answer(shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str) -> None:
+    files = {"09": "n,old\n1,x\n", "10": "n\n2\n", "11": "n\n4\n", "12": "n\n8\n"}
+    for month, text in files.items():
+        s3.put(f"{folder}/month={month}/a.csv", text.encode())
+        (shoal.home / "t" / f"month={month}").mkdir(parents=True)
+        (shoal.home / "t" / f"month={month}" / "a.csv").write_text(text)
+    every = set(files)
+    for query, opened in [
+        ("SELECT month, n FROM '{t}' WHERE month = '11'", {"11"}),
+        ("SELECT sum(n) FROM '{t}' WHERE month > '10'", {"10", "11", "12"}),
+        ("SELECT count(*) FROM '{t}' WHERE month = 'none'", {"12"}),
+        ("SELECT n, old FROM '{t}' WHERE month = '11'", every),
+        ("SELECT sum(n) FROM '{t}' WHERE month = '11' OR n = 1", every),
+        ("SELECT n, (SELECT sum(n) FROM '{t}') FROM '{t}' WHERE month = '11'", every),
+        ("SELECT n, (SELECT count(*) FROM lines('{t}')) FROM '{t}' WHERE month = '11'", every),
+        ("WITH c AS MATERIALIZED (FROM '{t}') SELECT sum(c.n) FROM c, '{t}' t WHERE t.month = '11'", every),
+        ("SELECT sum(a.n + b.n) FROM '{t}' a, '{t}' b WHERE a.month = '10' AND b.month = '11'", {"10", "11"}),
+    ]:
+        proxy.reset()
+        assert shoal.rows(query.format(t=f"{s3.url(folder)}/")) == shoal.rows(query.format(t="t/")), query
+        assert {request.path.split("/")[3][-2:] for request in proxy.reads()} == opened, query
