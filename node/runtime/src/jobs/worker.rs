@@ -183,8 +183,7 @@ impl State {
             let _ = task.report.send(Err(refusal));
             return;
         }
-        // This coordinator is alive, so it has given up the tasks whose flows broke.
-        self.stop_orphans(job, Some(task.terms.epoch));
+        self.stop_orphans(job);
         if !jobs.has_injected(InjectedBug::RunsReleasedTasks) {
             self.kept.began(job, task.spec.coordinator, jobs.ports.clock.now());
         }
@@ -227,7 +226,7 @@ impl State {
 
     fn heard(&mut self, job: JobId, reply: CoordinatorReply) {
         match self.kept.heard(job, reply, self.jobs.ports.clock.now()) {
-            RetentionDecision::Keep if reply == CoordinatorReply::Runs => self.stop_orphans(job, None),
+            RetentionDecision::Keep if reply == CoordinatorReply::Runs => self.stop_orphans(job),
             RetentionDecision::Keep => {}
             RetentionDecision::Release => {
                 tracing::info!(%job, "released a job that is over");

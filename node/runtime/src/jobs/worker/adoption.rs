@@ -95,10 +95,11 @@ impl State {
         }
     }
 
-    /// Stops the tasks that nobody waits for: those of one epoch, or all.
-    pub(super) fn stop_orphans(&mut self, job: JobId, epoch: Option<u32>) {
+    /// The job's coordinator is alive, so it has given up those of its own tasks whose flows broke.
+    pub(super) fn stop_orphans(&mut self, job: JobId) {
+        let epoch = self.histories.get(&job).map(|history| history.epoch);
         for (_, task) in self.running.iter_mut().filter(|(output, _)| output.task.job == job) {
-            task.cancel.take_if(|_| task.report.is_none() && epoch.is_none_or(|epoch| epoch == task.terms.epoch));
+            task.cancel.take_if(|_| task.report.is_none() && epoch == Some(task.terms.epoch));
         }
     }
 }
