@@ -84,10 +84,11 @@ impl Standbys {
 }
 
 impl Jobs {
-    /// The standbys of a job that is coordinated here, the first first.
-    pub(super) fn standbys_of(&self, job: JobId) -> Vec<PeerId> {
-        let mut peers: Vec<PeerId> = self.same_build().into_keys().filter(|peer| *peer != self.me).collect();
-        peers.sort_by_cached_key(|peer| rank(job, *peer));
+    /// The standbys of a job that is coordinated here, the first first, with their incarnations.
+    pub(super) fn standbys_of(&self, job: JobId) -> Vec<(PeerId, u64)> {
+        let others = self.same_build().into_iter().filter(|(peer, _)| *peer != self.me);
+        let mut peers: Vec<_> = others.map(|(peer, executor)| (peer, executor.incarnation)).collect();
+        peers.sort_by_cached_key(|(peer, _)| rank(job, *peer));
         peers.truncate(STANDBYS);
         peers
     }
@@ -96,7 +97,7 @@ impl Jobs {
     pub(super) async fn appoint_standbys(&self, job: JobId) {
         let (incarnation, suspects, running_here) = (self.info().incarnation, Vec::new(), Vec::new());
         let note = StandbyNote { job, epoch: 0, sequence: 0, incarnation, suspects, running_here };
-        join_all(self.standbys_of(job).into_iter().map(|peer| self.send_note(peer, note.clone()))).await;
+        join_all(self.standbys_of(job).into_iter().map(|(peer, _)| self.send_note(peer, note.clone()))).await;
     }
 
     /// Returns whether the standby has the note.

@@ -22,10 +22,10 @@ pub(super) struct Recording {
     /// Whether a record may exist, and with it a successor.
     has_begun: bool,
     admitted_at: Option<Duration>,
-    /// The standbys, the first first.
-    standbys: Vec<PeerId>,
+    /// The standbys, the first first, with their incarnations: one that restarts has lost its note.
+    standbys: Vec<(PeerId, u64)>,
     /// Those of them that have the latest suspects.
-    told: BTreeSet<PeerId>,
+    told: BTreeSet<(PeerId, u64)>,
     notes: u64,
     /// Whether the followers know the job's end.
     is_announced: bool,
@@ -50,7 +50,7 @@ impl Recording {
     }
 
     pub(super) fn note_lost(&mut self, standby: PeerId) {
-        self.told.remove(&standby);
+        self.told.retain(|(peer, _)| *peer != standby);
     }
 
     pub(super) fn suspects_changed(&mut self) {
@@ -137,8 +137,8 @@ impl State {
 
     pub(super) fn update_standbys_if_stale(&mut self) {
         let Recording { standbys, told, has_begun, .. } = &mut self.recording;
-        let untold: Vec<PeerId> = standbys.iter().copied().filter(|peer| *has_begun && told.insert(*peer)).collect();
-        for peer in untold {
+        let untold: Vec<_> = standbys.iter().copied().filter(|peer| *has_begun && told.insert(*peer)).collect();
+        for (peer, _) in untold {
             self.involved.insert(peer);
             let (jobs, note, myself) = (self.jobs.clone(), self.next_note(), self.myself.clone());
             self.jobs.spawn("standby note", async move {
@@ -151,7 +151,7 @@ impl State {
 
     /// The first standby, and the note that it needs before a task starts on this peer.
     pub(super) fn note_for_witness(&mut self) -> Option<(PeerId, StandbyNote)> {
-        let witness = *self.recording.standbys.first().filter(|_| self.recording.has_begun)?;
+        let (witness, _) = *self.recording.standbys.first().filter(|_| self.recording.has_begun)?;
         Some((witness, self.next_note()))
     }
 

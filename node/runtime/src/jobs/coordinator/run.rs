@@ -14,7 +14,7 @@ use crate::jobs::worker::{Assignment, TaskResult, WorkerMsg};
 
 pub(super) enum Order {
     /// A task that runs on the coordinator is first noted at a `witness`: it may kill the coordinator.
-    Start { spec: TaskSpec, terms: TaskTerms, fragment: Bytes, witness: Option<(PeerId, StandbyNote)> },
+    Start { spec: Box<TaskSpec>, terms: TaskTerms, fragment: Bytes, witness: Option<Box<(PeerId, StandbyNote)>> },
     /// An earlier coordinator has started it.
     Await { epoch: u32 },
 }
@@ -54,12 +54,13 @@ impl Jobs {
         order: Order,
         stop: oneshot::Receiver<()>,
     ) -> Option<Result<TaskResult>> {
-        if let Order::Start { witness: Some((standby, note)), .. } = &order {
+        if let Order::Start { witness: Some(witness), .. } = &order {
+            let (standby, note) = &**witness;
             self.send_note(*standby, note.clone()).await;
         }
         let message = |report| match order {
             Order::Start { spec, terms, fragment, .. } => {
-                WorkerMsg::Run(Box::new(Assignment { spec, terms, fragment: Some(fragment), report }))
+                WorkerMsg::Run(Box::new(Assignment { spec: *spec, terms, fragment: Some(fragment), report }))
             }
             Order::Await { epoch } => WorkerMsg::Await { output, epoch, report },
         };
@@ -74,7 +75,7 @@ impl Jobs {
         mut stop: oneshot::Receiver<()>,
     ) -> Option<Outcome> {
         let header = match order {
-            Order::Start { spec, terms, .. } => FlowHeader::TaskStart { spec, terms },
+            Order::Start { spec, terms, .. } => FlowHeader::TaskStart { spec: *spec, terms },
             Order::Await { epoch } => FlowHeader::TaskAwait { output, epoch },
         };
         let open = pin!(async { self.ports.transport.open(peer, wire::encode(&header)?).await });

@@ -81,8 +81,8 @@ impl State {
             JobWork::Program { job, .. } => job.task_memory_bytes,
         };
         let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
-        let witness = if peer == self.jobs.me { self.note_for_witness() } else { None };
-        self.give(output, peer, Order::Start { spec, terms: self.terms(), fragment: bytes, witness });
+        let witness = if peer == self.jobs.me { self.note_for_witness().map(Box::new) } else { None };
+        self.give(output, peer, Order::Start { spec: Box::new(spec), terms: self.terms(), fragment: bytes, witness });
     }
 
     /// Waits for a task that an earlier coordinator has started.
