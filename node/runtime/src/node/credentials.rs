@@ -113,10 +113,12 @@ impl MeshCredentials {
             return Ok(known.credentials.clone());
         }
         let read_at = services.ports.clock.now();
-        let credentials = match (services.read_credentials().await, known.as_ref()) {
-            (Ok((credentials, _)), _) => credentials,
+        let (read_at, credentials) = match (services.read_credentials().await, known.as_ref()) {
+            (Ok((credentials, _)), _) => (read_at, credentials),
             // A query that reads only other stores need not fail with the mesh's quorum.
-            (Err(error), Some(known)) if error.class() == ErrorClass::Retry => known.credentials.clone(),
+            (Err(error), Some(known)) if error.class() == ErrorClass::Retry => {
+                (services.ports.clock.now(), known.credentials.clone())
+            }
             (Err(error), _) => return Err(error),
         };
         *known = Some(Known { read_at, credentials: credentials.clone() });
