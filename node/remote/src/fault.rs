@@ -87,6 +87,10 @@ impl Fault {
             Self::Other(why) if why.contains("AccessControlException") => {
                 Error::invalid(what(&settings.scrub(&why)), settings.remedy(location.service))
             }
+            Self::Other(why) if why.contains("NotReplicatedYetException") => Error::invalid(
+                what("a DataNode was late in reporting a block to the NameNode"),
+                "try again; a larger dfs.blocksize on the NameNode makes it rarer",
+            ),
             Self::Other(why) => Error::invalid(what(&settings.scrub(&why)), ""),
             Self::Unreachable(why) => Error::invalid(
                 what(&settings.scrub(&why)),
@@ -130,7 +134,8 @@ impl From<object_store::Error> for Fault {
             (_, object_store::Error::NotFound { .. }) => Self::Missing,
             (_, object_store::Error::AlreadyExists { .. }) => Self::Exists,
             (_, object_store::Error::Precondition { .. }) => Self::Changed,
-            (Err(why), _) => Self::Other(why),
+            // HDFS sends its stack trace along.
+            (Err(why), _) => Self::Other(why.split("\n\tat ").next().unwrap_or(&why).into()),
         }
     }
 }
