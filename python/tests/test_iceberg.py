@@ -49,7 +49,7 @@ SCALARS = {
 OTHERS = {
     "odd name": pa.array([b"ab", b"\x00\xff", None], pa.binary(2)),
     "numbers": pa.array([[], [1, None], None]),
-    "points": pa.array([[{"x": 1, "tags": ["a"]}], [None], None]),
+    "points": pa.array([[{"x": 1, "tags": ["a"]}], [None], []]),
     "lookup": pa.array([[("a", 1), ("b", None)], [], None], pa.map_(pa.string(), pa.int64())),
 }
 
@@ -115,6 +115,10 @@ def test_partition_values_of_every_type(catalog: Any) -> None:
         for name in SCALARS:
             spec.add_identity(name)
     table.append(rows)
+    assert ours() == by_id(rows)
+    # Files need not hold their partition's values.
+    for path in map(local, data_files(table)):
+        pq.write_table(pq.ParquetFile(path).read(["id"]), path)
     assert ours() == by_id(rows)
     assert [ids(f"shop.t WHERE {where}") for where in ("text = ''", "truth", "day IS NULL")] == [[0], [1], [2]]
 
@@ -194,11 +198,12 @@ def test_deleted_rows_and_files_are_left_out_in_every_snapshot(catalog: Any) -> 
     first, second = data_files(table)
     delete_positions(table, {first: [0, 3, 4, 5], second: [9], "file:///gone.parquet": [1]})
     delete_positions(table, {first: [5, 9]})
-    # It is as old as the first file, and so older than the second.
-    delete_positions(table, {first: [1], second: [1]}, sequence_number=1)
+    # These are as old as the first file, and so older than the second.
+    delete_positions(table, {first: [1]}, sequence_number=1)
+    delete_positions(table, {second: [1]}, sequence_number=1)
     assert ids() == [2, 6, 7, 8, *range(10, 19)]
     assert shoal.sql("SELECT count(*) AS id FROM shop.t").arrow().to_pylist() == [{"id": 13}]
-    for snapshot in table.snapshots()[2:]:
+    for snapshot in table.snapshots()[3::2]:
         assert ours(f"shop.t VERSION AS OF {snapshot.snapshot_id}") == theirs(table, snapshot_id=snapshot.snapshot_id)
     table.append(pa.table({"id": [99]}))
     oldest = table.history()[0]

@@ -33,6 +33,7 @@ mod table;
 
 pub use cache::ScanCache;
 pub use folder::is_metadata_file;
+pub use literal::IdentityValue;
 pub use metadata::AsOf;
 pub use rest::RestCatalog;
 pub use scan::{DataFile, Scan, ScanOptions};

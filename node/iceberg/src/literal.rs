@@ -8,6 +8,31 @@ use crate::avro::Value;
 const HOUR_US: i64 = 3_600_000_000;
 const DAY_US: i64 = 24 * HOUR_US;
 
+/// The value that an `identity` partition gives a column.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum IdentityValue {
+    Null,
+    Text(String),
+    /// The value of a binary column. For another column it describes a value that has no text, and does not cast.
+    Bytes(Vec<u8>),
+}
+
+impl IdentityValue {
+    pub(crate) fn of(value: &Value<'_>, data_type: &DataType) -> Self {
+        match (value, data_type) {
+            (Value::Null, _) => Self::Null,
+            (Value::Bytes(bytes), DataType::Binary | DataType::FixedSizeBinary(_) | DataType::Utf8)
+                if value_text(value, data_type).is_none() =>
+            {
+                Self::Bytes(bytes.to_vec())
+            }
+            _ => {
+                value_text(value, data_type).map_or_else(|| Self::Bytes(format!("{value:?}").into_bytes()), Self::Text)
+            }
+        }
+    }
+}
+
 /// Returns `None` for a value that is not of the type, or that no text stands for.
 pub(crate) fn value_text(value: &Value<'_>, data_type: &DataType) -> Option<String> {
     Some(match (value, data_type) {
@@ -17,7 +42,7 @@ pub(crate) fn value_text(value: &Value<'_>, data_type: &DataType) -> Option<Stri
         (Value::Float(number), DataType::Float64) => number.to_string(),
         (Value::Int(days), DataType::Date32) => time_text(i64::from(*days).checked_mul(DAY_US)?, data_type)?,
         (Value::Long(us), DataType::Time64(_) | DataType::Timestamp(..)) => time_text(*us, data_type)?,
-        (_, DataType::Utf8 | DataType::Binary) => value.text()?.to_owned(),
+        (_, DataType::Utf8) => value.text()?.to_owned(),
         (Value::Bytes(bytes), DataType::Decimal128(_, scale)) => decimal_text(bytes, scale.unsigned_abs().into())?,
         _ => return None,
     })

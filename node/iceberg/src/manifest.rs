@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use crate::avro::{AvroFile, Decoded, Value};
+use crate::literal::IdentityValue;
 use crate::metadata::PartitionField;
 use crate::summary::Columns;
 
@@ -32,7 +33,7 @@ pub(crate) struct Entry {
     pub sequence_number: i64,
     pub is_encrypted: bool,
     pub rows: u64,
-    pub identity_values: Vec<(usize, Option<String>)>,
+    pub identity_values: Vec<(usize, IdentityValue)>,
     pub statistics: String,
 }
 

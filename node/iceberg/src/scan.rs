@@ -8,6 +8,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{Error, Result};
 
 use crate::deletes::{DeletedRows, parse_positions};
+use crate::literal::IdentityValue;
 use crate::manifest::{Content, Entry, Manifest, ManifestParser, parse_manifest_list};
 use crate::metadata::{AsOf, Snapshot};
 use crate::schema::{SchemaConverter, SchemaError};
@@ -44,7 +45,7 @@ pub struct DataFile {
     /// Its name in the store.
     pub name: String,
     /// The index and the value of each column that its partition fixes. The file itself may lack them.
-    pub identity_values: Vec<(usize, Option<String>)>,
+    pub identity_values: Vec<(usize, IdentityValue)>,
     /// Its row count, bounds and counts of NULL, in the JSON of a Delta log.
     pub statistics: Arc<str>,
     /// The positions of its deleted rows, in ascending runs.

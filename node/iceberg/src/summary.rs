@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, Schema};
 use serde_json::{Map, Value as Json, json};
 
 use crate::avro::Value;
-use crate::literal::{bound_text, period_bounds, value_text};
+use crate::literal::{IdentityValue, bound_text, period_bounds, value_text};
 use crate::metadata::PartitionField;
 use crate::schema::field_id;
 
@@ -33,12 +33,11 @@ impl Columns {
     }
 
     /// Returns the index and the value of each column that the partition fixes.
-    pub(crate) fn identity_values(&self, partition: &Partition<'_>) -> Vec<(usize, Option<String>)> {
+    pub(crate) fn identity_values(&self, partition: &Partition<'_>) -> Vec<(usize, IdentityValue)> {
         let identities = partition.iter().filter(|(field, _)| field.transform == "identity");
         let values = identities.filter_map(|(field, value)| {
             let column = self.0.get(&field.source_id?)?;
-            let text = if **value == Value::Null { None } else { Some(value_text(value, &column.data_type)?) };
-            Some((column.index, text))
+            Some((column.index, IdentityValue::of(value, &column.data_type)))
         });
         values.collect()
     }

@@ -51,7 +51,7 @@ pub struct DeltaScanFile {
     pub key: String,
     pub(crate) constants: Vec<Option<String>>,
     /// By the index of a stored column, its value if the file lacks it.
-    pub(crate) fallbacks: Vec<(usize, String)>,
+    pub(crate) fallbacks: Vec<(usize, Vec<u8>)>,
     pub(crate) deleted_rows: Vec<Range<u64>>,
 }
 

@@ -2,7 +2,7 @@
 
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
-use shoal_iceberg::{AsOf, DataFile, IcebergTable, Scan, ScanOptions, is_metadata_file};
+use shoal_iceberg::{AsOf, DataFile, IcebergTable, IdentityValue, Scan, ScanOptions, is_metadata_file};
 use shoal_sql::TableVersion;
 use shoal_tables::delta_scan::MAPPED_NAMES_KEY;
 use shoal_tables::snapshot::FileSnapshot;
@@ -74,11 +74,18 @@ impl Catalog<'_> {
     }
 }
 
-/// A partition column is one whose value is fixed in every file. Since a table's partitioning can change, another
-/// column may be fixed in only some.
+/// A partition column is one that is fixed in every file, to text or NULL. Other fixed values serve the files that lack
+/// their column.
 fn as_delta_table(scan: &Scan) -> Result<DeltaTable> {
-    let value = |file: &DataFile, column: usize| {
-        file.identity_values.iter().find(|(its, _)| *its == column).map(|(_, value)| value.clone())
+    let value = |file: &DataFile, column: usize| match &file.identity_values.iter().find(|(its, _)| *its == column)?.1 {
+        IdentityValue::Null => Some(None),
+        IdentityValue::Text(text) => Some(Some(text.clone())),
+        IdentityValue::Bytes(_) => None,
+    };
+    let fallback = |(column, value): &(usize, IdentityValue)| match value {
+        IdentityValue::Null => None,
+        IdentityValue::Text(text) => Some((*column, text.clone().into_bytes())),
+        IdentityValue::Bytes(bytes) => Some((*column, bytes.clone())),
     };
     let is_fixed =
         |column: &usize| !scan.files.is_empty() && scan.files.iter().all(|file| value(file, *column).is_some());
@@ -87,7 +94,7 @@ fn as_delta_table(scan: &Scan) -> Result<DeltaTable> {
         let others = file.identity_values.iter().filter(|(column, _)| !partition_columns.contains(column));
         DeltaFile {
             partition_values: partition_columns.iter().map(|column| value(file, *column).flatten()).collect(),
-            fallbacks: others.filter_map(|(column, value)| Some((*column, value.clone()?))).collect(),
+            fallbacks: others.filter_map(fallback).collect(),
             statistics: Some(file.statistics.clone()),
             deleted_rows: file.deleted_rows.clone(),
         }

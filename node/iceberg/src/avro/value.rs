@@ -36,7 +36,7 @@ pub(super) enum Shape {
 }
 
 /// A decoded value. Strings are bytes, and a map is the list of its values.
-#[derive(Debug, PartialEq)]
+#[derive(Debug)]
 pub(crate) enum Value<'a> {
     Null,
     Boolean(bool),

@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayRef, BooleanArray, BooleanBufferBuilder, Int64Array, RecordBatch, RecordBatchOptions, StringArray,
+    ArrayRef, BinaryArray, BooleanArray, BooleanBufferBuilder, Int64Array, RecordBatch, RecordBatchOptions,
     new_null_array,
 };
-use arrow::compute::{cast, filter_record_batch};
-use arrow::datatypes::{FieldRef, Schema};
+use arrow::compute::{CastOptions, cast_with_options, filter_record_batch};
+use arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, internal_err};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::ParquetFileReaderFactory;
@@ -105,24 +105,32 @@ fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult
     roots.sort_unstable();
     roots.dedup();
     let values = |(source, field): (&ColumnSource, &FieldRef)| {
-        let constant = |text: Option<&str>| -> DfResult<Values> {
-            let value = cast(&StringArray::from(vec![text]), field.data_type())?;
-            Ok(Values::Constant(ScalarValue::try_from_array(&value, 0)?))
-        };
         Ok(match *source {
             ColumnSource::Stored(at) => match root_of(source).and_then(|root| roots.binary_search(&root).ok()) {
                 Some(decoded) => Values::Decoded(decoded, Arc::clone(&exec.stored.fields()[at])),
                 None => match file.fallbacks.iter().find(|(column, _)| *column == at) {
-                    Some((_, text)) => constant(Some(text.as_str()))?,
+                    Some((_, value)) => constant(Some(value.as_slice()), field.data_type())?,
                     None => Values::Missing,
                 },
             },
-            ColumnSource::Constant(at) => constant(file.constants[at].as_deref())?,
+            ColumnSource::Constant(at) => {
+                constant(file.constants[at].as_deref().map(str::as_bytes), field.data_type())?
+            }
             ColumnSource::RowPosition => Values::RowPosition,
         })
     };
     let values = exec.scan.sources.iter().zip(exec.schema().fields()).map(values).collect::<DfResult<_>>()?;
     Ok((values, roots))
+}
+
+/// Casts a value that is text, or else the bytes of a binary column.
+fn constant(value: Option<&[u8]>, data_type: &DataType) -> DfResult<Values> {
+    let strict = CastOptions { safe: false, ..Default::default() };
+    let mut value: ArrayRef = Arc::new(BinaryArray::from(vec![value]));
+    if !matches!(data_type, DataType::BinaryView | DataType::FixedSizeBinary(_)) {
+        value = cast_with_options(&value, &DataType::Utf8, &strict)?;
+    }
+    Ok(Values::Constant(ScalarValue::try_from_array(&cast_with_options(&value, data_type, &strict)?, 0)?))
 }
 
 fn output_batch(

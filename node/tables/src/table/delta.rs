@@ -65,8 +65,8 @@ pub struct DeltaTable {
 pub struct DeltaFile {
     /// One for each partition column, as text.
     pub partition_values: Vec<Option<String>>,
-    /// By the index of another column, its value if the file lacks it. It is a partition column of this file only.
-    pub fallbacks: Vec<(usize, String)>,
+    /// By the index of another column, its value if the file lacks it: as text, unless the column is binary.
+    pub fallbacks: Vec<(usize, Vec<u8>)>,
     /// Delta's statistics, as JSON.
     pub statistics: Option<Arc<str>>,
     /// The positions of the rows that a deletion vector hides, in ascending runs.
@@ -84,7 +84,7 @@ pub(crate) struct OpenDelta {
     /// The columns that have one value in each file.
     constants: PathColumns,
     /// For each file, by the index of a stored column.
-    fallbacks: Vec<Vec<(usize, String)>>,
+    fallbacks: Vec<Vec<(usize, Vec<u8>)>>,
     deleted_rows: Vec<Vec<Range<u64>>>,
     statistics: LogStatistics,
     footers: Arc<FileMetadataCache>,
@@ -131,8 +131,8 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
     let statistics = LogStatistics::new(&schema, &sources, &stored, &constants, &delta.files);
     let splits: Vec<_> = table.snapshots.iter().enumerate().map(whole_file).collect();
     let of_table = statistics.of_files(&(0..splits.len()).collect::<Vec<_>>());
-    let fallback = |(column, text): &(usize, String)| match sources.get(*column) {
-        Some(ColumnSource::Stored(at)) => Some((*at, text.clone())),
+    let fallback = |(column, value): &(usize, Vec<u8>)| match sources.get(*column) {
+        Some(ColumnSource::Stored(at)) => Some((*at, value.clone())),
         _ => None,
     };
     let fallbacks = delta.files.iter().map(|file| file.fallbacks.iter().filter_map(fallback).collect()).collect();
