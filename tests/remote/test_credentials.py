@@ -57,8 +57,8 @@ def test_profiles_are_read_as_amazons_tools_do(shoal: Shoal, proxy: FaultyProxy,
 def test_a_session_token_is_sent(shoal: Shoal, s3: Minio, query: str) -> None:
     from minio.credentials import AssumeRoleProvider
 
-    issuer = AssumeRoleProvider(f"http://127.0.0.1:{s3.port}", Minio.KEY_ID, Minio.SECRET, region="us-east-1")
-    keys = issuer.retrieve()
+    endpoint = f"http://127.0.0.1:{s3.port}"
+    keys = AssumeRoleProvider(sts_endpoint=endpoint, access_key=Minio.KEY_ID, secret_key=Minio.SECRET).retrieve()
     user = shoal.given(AWS_ACCESS_KEY_ID=keys.access_key, AWS_SECRET_ACCESS_KEY=keys.secret_key)
     assert user.given(AWS_SESSION_TOKEN=str(keys.session_token)).rows(query) == [(7,)]
     assert "403" in user.error(query)
