@@ -22,7 +22,7 @@ use crate::generate::parse_scale;
 use crate::versus::{PythonEngine, put_tables, query_on_mesh};
 use crate::{start_mesh, tpch, tpch_data};
 
-/// TPC-H from a local S3 server that answers late: beside DuckDB's httpfs, and from the cache beside tables of the mesh.
+/// TPC-H from a slow S3 server on this machine: beside DuckDB's httpfs, and from the cache beside stored tables.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   python3 -m venv duck && duck/bin/pip install duckdb-extension-httpfs pyarrow
