@@ -4,6 +4,7 @@ mod copies;
 mod crowd;
 mod disaster;
 mod history;
+mod jobs;
 mod leaving;
 mod links;
 mod listing;

@@ -1,0 +1,85 @@
+//! A detached job belongs to the mesh, and so do its record and its answer until they expire.
+
+use bytes::Bytes;
+use futures::TryStreamExt;
+use shoal_runtime::{PutCondition, Update};
+use shoal_types::{Error, JobId, JobOptions, JobWork, Query, Result};
+
+use super::asking::{GRACE, Mesh, SECOND, mesh, mesh_of};
+use super::*;
+use crate::compute::{JobSpec, Row, decode_answer, expected};
+use crate::host::Death;
+
+/// An answer of so many rows is too long for its job's record.
+const SPEC: &str = "input = 'b/words'\ngroups = 1000\nreduce = { tasks = 2 }";
+
+impl Mesh {
+    /// Puts the input of [`SPEC`], and returns the job's rows.
+    async fn put_words(&self) -> Vec<Row> {
+        let mut random = Random::from_seed(1);
+        let words: Bytes = (0..16_384).map(|_| random.next_u64() as u8).collect();
+        self.put_bytes(0, "b/words", words.clone(), PutCondition::Always).await.unwrap();
+        expected(&JobSpec::parse(SPEC).unwrap(), [words.as_ref()])
+    }
+
+    async fn detach(&self, host: u32, spec: &str, keep_ms: Option<u64>) -> JobId {
+        let (peer, work) = (self.peer(host), JobWork::Query(Query::new(spec)));
+        let options = JobOptions { is_detached: true, keep_ms, ..JobOptions::default() };
+        self.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap().job }).await
+    }
+
+    async fn result(&self, host: u32, job: JobId) -> Result<Vec<Row>> {
+        let peer = self.peer(host);
+        self.ask(async move {
+            let updates: Vec<Update> = peer.job_result(job).await?.updates.try_collect().await?;
+            let frame = |update| if let Update::Frame(frame) = update { Some(frame) } else { None };
+            decode_answer(&updates.into_iter().filter_map(frame).collect::<Vec<_>>())
+        })
+        .await
+    }
+}
+
+#[test]
+fn an_answer_outlives_a_power_cut_and_leaves_no_chunk_when_it_expires() {
+    mesh(1, |mesh| async move {
+        let rows = mesh.put_words().await;
+        let copies = mesh.copies();
+        let job = mesh.detach(0, SPEC, Some(30_000)).await;
+        mesh.pass(2 * SECOND).await;
+        assert!(mesh.copies() > copies);
+        let restart_all = async || {
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.crash(host, Death::Power));
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.start(host));
+            mesh.pass(10 * SECOND).await;
+        };
+        restart_all().await;
+        assert_eq!(mesh.result(3, job).await, Ok(rows));
+        mesh.pass(20 * SECOND).await;
+        assert!(matches!(mesh.result(2, job).await, Err(Error::NotFound { .. })));
+        // A peer sweeps soon after its start.
+        restart_all().await;
+        mesh.pass(3 * GRACE).await;
+        assert_eq!(mesh.copies(), copies);
+    });
+}
+
+#[test]
+fn standbys_that_have_restarted_still_take_a_job_over() {
+    mesh_of(3, 1, |mesh| async move {
+        let rows = mesh.put_words().await;
+        // The peer with the lowest id would find the job by its sweep.
+        let mut hosts = [0, 1, 2];
+        hosts.sort_by_key(|host| mesh.peer(*host).id());
+        let [first, second, coordinator] = hosts;
+        let job = mesh.detach(coordinator, &format!("planning_seconds = 15\n{SPEC}"), None).await;
+        for standby in [first, second].map(HostId) {
+            mesh.world.crash(standby, Death::Kill);
+            mesh.world.start(standby);
+            mesh.pass(6 * SECOND).await;
+        }
+        mesh.world.crash(HostId(coordinator), Death::Kill);
+        mesh.pass(11 * SECOND).await;
+        assert!(mesh.world.coordinators().contains_key(&job), "no peer has taken it over");
+        assert_eq!(mesh.result(first, job).await, Ok(rows));
+    });
+}
