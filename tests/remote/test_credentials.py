@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+import hmac
 import json
 import re
+import urllib.parse
 
 import pytest
 from command import Shoal, peers
@@ -117,6 +120,31 @@ def test_azure_takes_an_account_key_and_names_a_wrong_one(shoal: Shoal, azure: A
     assert user.given(AZURE_STORAGE_KEY=Azurite.KEY).rows(query) == [(7,)]
     error = user.given(AZURE_STORAGE_KEY="d3Jvbmc=").error(query)
     assert "403" in error and "d3Jvbmc" not in error
+
+
+def test_azure_takes_a_shared_access_signature(shoal: Shoal, azure: Azurite, folder: str) -> None:
+    azure.put(f"{folder}/a.csv", b"n\n7\n")
+    # The fields of an account's signature, in the order in which they are signed.
+    fields = {
+        "sp": "rl",
+        "ss": "b",
+        "srt": "sco",
+        "st": "",
+        "se": "2099-01-01",
+        "sip": "",
+        "spr": "",
+        "sv": "2019-12-12",
+    }
+    signed = "\n".join([Azurite.ACCOUNT, *fields.values(), ""]).encode()
+    fields["sig"] = base64.b64encode(hmac.digest(base64.b64decode(Azurite.KEY), signed, "sha256")).decode()
+    user = shoal.given(
+        AZURE_STORAGE_ACCOUNT=Azurite.ACCOUNT,
+        AZURE_STORAGE_ENDPOINT=f"http://127.0.0.1:{azure.port}/{Azurite.ACCOUNT}",
+        AZURE_STORAGE_SAS_TOKEN="?" + urllib.parse.urlencode({k: v for k, v in fields.items() if v}),
+    )
+    assert user.rows(f"FROM '{azure.url(folder)}/*.csv'") == [(7,)]
+    error = user.error(f"COPY (SELECT 1 AS n) TO '{azure.url(folder)}/b.csv'")
+    assert "403" in error and "sig=" not in error
 
 
 @pytest.mark.slow

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
+import deltalake
 import pytest
 from command import Shoal
 from faulty_proxy import (
@@ -107,7 +109,9 @@ def cut_between_names(request: Request, forward: Forward) -> Response:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("fault", "lists"), [(shorten_body, False), (shorten_body, True), (cut_between_names, True)], ids=["a", "b", "c"]
+    ("fault", "lists"),
+    [(shorten_body, False), (shorten_body, True), (cut_between_names, True)],
+    ids=["file", "listing", "between-names"],
 )
 def test_an_answer_that_is_cut_unnoticed_by_http_loses_no_rows(
     shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str, fault: Fault, lists: bool
@@ -166,6 +170,27 @@ def test_a_file_that_vanishes_after_the_listing_is_an_error(
     query = put_parts(s3, folder)
     proxy.inject(refuse(404, "NoSuchKey"), lambda it: it.path.endswith("/5.csv"))
     assert f"{folder}/5.csv" in shoal.error(query)
+
+
+@pytest.mark.slow
+def test_no_fault_gives_an_older_version_of_a_delta_table(
+    shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    url, options = f"s3://public/{folder}", s3.environment() | {"AWS_ALLOW_HTTP": "true"}
+    for part in range(7):
+        deltalake.write_deltalake(url, trips(part * 100, part * 100 + 100), mode="append", storage_options=options)
+    query = TOTALS.format(url)
+    proxy.inject(small_pages, lambda it: it.lists)
+    assert shoal.rows(query) == ALL_ROWS
+    for refusal in (refuse(403, "AccessDenied"), refuse(404, "NoSuchKey")):
+        for ending in ("3.json", "6.json", ".parquet"):
+            proxy.reset()
+            proxy.inject(refusal, partial(has_ending, ending))
+            assert folder in shoal.error(query)
+
+
+def has_ending(ending: str, request: Request) -> bool:
+    return request.path.endswith(ending)
 
 
 @pytest.mark.slow

@@ -83,6 +83,26 @@ def test_large_files_are_read_in_parts(reader: Shoal, store: Store, folder: str)
 
 
 @pytest.mark.slow
+def test_empty_files_and_marks_of_folders_add_no_rows(shoal: Shoal, s3: Minio, folder: str) -> None:
+    for key, data in {"t/": b"", "t/sub/": b"", "t/sub_$folder$": b"", "t/0.csv": b"", "t/a[1].csv": b"n\n7\n"}.items():
+        s3.put(f"{folder}/{key}", data)
+    queries = [f"SELECT sum(n) FROM '{s3.url(folder)}/{name}'" for name in ("t", "t/**", "t/a[1].csv")]
+    assert shoal.rows(union(queries)) == [(0, 7), (1, 7), (2, 7)]
+
+
+@pytest.mark.slow
+def test_views_and_tables_of_the_mesh_are_made_from_urls(mesh: Shoal, s3: Minio, folder: str) -> None:
+    s3.put(f"{folder}/a.csv", b"n\n1\n")
+    url = f"{s3.url(folder)}/"
+    mesh.sql(
+        f"CREATE VIEW lake.v AS FROM '{url}'; CREATE TABLE lake.t AS FROM '{url}';"
+        f"CREATE EXTERNAL TABLE lake.e STORED AS CSV LOCATION '{url}'"
+    )
+    s3.put(f"{folder}/b.csv", b"n\n2\n")
+    assert mesh.rows(union([f"SELECT sum(n) FROM lake.{name}" for name in "vte"])) == [(0, 3), (1, 1), (2, 3)]
+
+
+@pytest.mark.slow
 def test_what_is_not_there_is_named(reader: Shoal, store: Store, folder: str) -> None:
     store.put(f"{folder}/a.csv", b"n\n1\n")
     for name in ("b.csv", "*.parquet", "nothing/"):

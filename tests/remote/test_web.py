@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import ssl
 from collections.abc import Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -82,9 +83,29 @@ def test_a_signed_url_is_read_and_its_signature_is_not_shown(mesh: Shoal, s3: Mi
         "EXPLAIN": mesh.sql(f"EXPLAIN {TOTALS.format(signed)}"),
         "EXPLAIN ANALYZE": mesh.sql(f"EXPLAIN ANALYZE {TOTALS.format(signed)}"),
         "error": mesh.error(TOTALS.format(signed.replace("a.parquet", "b.parquet"))),
+        "error in the query": mesh.error(f"SELECT id, count(*) FROM '{signed}' GROUP BY city"),
         "job ls": mesh.run("job", "ls", "--json"),
     }
     assert [place for place, text in shown.items() if signature in text] == []
+
+
+@pytest.mark.slow
+def test_tls_needs_a_certificate_that_the_machine_trusts(shoal: Shoal, s3: Minio, url: str, folder: str) -> None:
+    import trustme
+
+    authority, server = trustme.CA(), FaultyProxy(s3.port)
+    authority.cert_pem.write_to_path(shoal.home / "authority.pem")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    authority.issue_cert("127.0.0.1").configure_cert(context)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    endpoint = f"https://127.0.0.1:{server.server_port}"
+    queries = [TOTALS.format(f"{base}public/{folder}/a.parquet") for base in (f"{endpoint}/", "s3://")]
+    user = shoal.given(AWS_ENDPOINT_URL=endpoint)
+    with serving(server):
+        for query in queries:
+            assert "certificate" in user.error(query).lower()
+        assert server.requests == []
+        assert user.given(SSL_CERT_FILE="authority.pem").rows(union(queries)) == numbered([totals(TABLE)] * 2)
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ import pyarrow
 import pyarrow.csv
 import pyarrow.parquet
 import pytest
-from command import Peer, Rows, Shoal, rows_of
+from command import Peer, Rows, Shoal, peers, rows_of
 from faulty_proxy import (
     Fault,
     FaultyProxy,
@@ -177,5 +177,45 @@ def test_each_store_takes_tables_and_large_files(
     assert user.rows(f"FROM '{url}/t' ORDER BY n") == [(1,), (3,)]
     assert b'"remove"' in store.get(f"{folder}/t/_delta_log/{2:020}.json")
 
-    user.sql(f"COPY (SELECT value AS n, repeat('x', 1000) AS text FROM range(20000) ORDER BY n) TO '{url}/a.csv'")
-    assert store.get(f"{folder}/a.csv") == b"n,text\n" + b"".join(b"%d,%s\n" % (n, b"x" * 1000) for n in range(20_000))
+    # Several parts of an upload, or two blocks of HDFS: with more, a late DataNode fails the write.
+    check_copy_of_kilobytes(user, store, f"{folder}/a.csv", 1_500 if name == "hadoop" else 20_000)
+
+
+def check_copy_of_kilobytes(user: Shoal, store: Store, key: str, count: int) -> None:
+    rows = f"SELECT value AS n, repeat('x', 1000) AS text FROM range({count}) ORDER BY n"
+    user.sql(f"COPY ({rows}) TO '{store.url(key)}'")
+    assert store.get(key) == b"n,text\n" + b"".join(b"%d,%s\n" % (n, b"x" * 1000) for n in range(count))
+
+
+@pytest.mark.slow
+def test_each_step_of_an_upload_survives_a_lost_answer(
+    shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    rules = [
+        proxy.inject(lose_answer, lambda it: it.method == "POST" and "uploadId" not in it.target, times=1),
+        proxy.inject(lose_answer, lambda it: it.method == "PUT", times=1),
+        proxy.inject(refuse(503, "SlowDown"), lambda it: it.method == "PUT", times=2),
+        proxy.inject(lose_answer, lambda it: it.method == "POST" and "uploadId" in it.target, times=1),
+    ]
+    check_copy_of_kilobytes(shoal, s3, f"{folder}/a.csv", 20_000)
+    assert all(rule.applied for rule in rules)
+
+
+@pytest.mark.slow
+def test_an_insert_is_made_once_while_a_peer_is_killed(
+    shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    url = s3.url(folder)
+    for part in range(12):
+        s3.put(f"{folder}/raw/{part}.csv", encode(trips(part * 100, part * 100 + 100), "csv"))
+    with peers(shoal, 3, "--allow-remote") as (asked, victim, _):
+        asked.shoal.sql(f"CREATE TABLE '{url}/t' (id BIGINT, city VARCHAR, fare BIGINT) PARTITIONED BY (city)")
+
+        def kill_first(request: Request, forward: Forward) -> Response:
+            victim.process.kill()
+            return forward(request)
+
+        rule = proxy.inject(kill_first, lambda it: it.method == "PUT", times=1)
+        asked.shoal.sql(f"INSERT INTO '{url}/t' FROM '{url}/raw/'")
+    assert rule.applied
+    assert read_by_deltalake(s3, f"{url}/t", "SELECT id, city, fare FROM t ORDER BY id") == rows_of(trips(0, 1_200))
