@@ -100,21 +100,18 @@ fn costs(view: &RecoveryView) -> String {
     let mut lines = vec![
         format!("given up:   {}", names(&view.lost)),
         format!("survivors:  {}", names(&view.survivors)),
-        format!("names:      {} are gone, since no survivor keeps them", share(view.names_lost_share)),
+        format!("names that no survivor keeps:                 {}", share(view.names_lost_share)),
+        format!("names that may fall back to an older version: {}", share(view.names_outdated_share)),
         format!(
-            "            {} may fall back to an older version, or lose their last write or removal",
-            share(view.names_outdated_share)
-        ),
-        format!(
-            "objects:    {} known to the survivors, {} with chunks that no survivor holds",
-            units::count(view.objects),
-            units::count(view.damaged)
+            "objects with chunks that no survivor holds:   {} of {}",
+            units::count(view.damaged),
+            units::count(view.objects)
         ),
     ];
     let shown = view.damaged_names.len().min(SHOWN_MAX);
-    lines.extend(view.damaged_names[..shown].iter().map(|name| format!("              {name}")));
+    lines.extend(view.damaged_names[..shown].iter().map(|name| format!("  {name}")));
     if view.damaged > shown as u64 {
-        lines.push(format!("              and {} more", units::count(view.damaged - shown as u64)));
+        lines.push(format!("  and {} more", units::count(view.damaged - shown as u64)));
     }
     lines.join("\n")
 }

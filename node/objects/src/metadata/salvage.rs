@@ -7,8 +7,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_types::{
-    Ballot, Layout, LayoutId, Manifest, ObjectName, PeerId, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
-    Request, Response, Result, wire,
+    Ballot, BucketName, Layout, LayoutId, Manifest, ObjectName, PeerId, RegisterEntry, RegisterKey, RegisterPlace,
+    RegisterSpan, Request, Response, Result, wire,
 };
 
 use crate::metadata::Metadata;
@@ -32,11 +32,12 @@ pub struct Salvaged {
 }
 
 impl Salvaged {
-    /// The objects among them. A value that cannot be read is left out here, and restored like any other.
+    /// The users' objects among them. The mesh's own, and values that cannot be read, are restored all the same.
     pub fn objects(&self) -> Vec<(&ObjectName, Manifest)> {
         let mut objects = Vec::new();
         for (key, newest) in &self.newest {
             if let RegisterKey::Object(name) = key
+                && name.bucket() != BucketName::SYSTEM
                 && let Ok(Some(manifest)) = manifest(newest.value.as_ref())
             {
                 objects.push((name, manifest));
