@@ -18,7 +18,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_arrow::error::planning_error;
 use shoal_arrow::table_kind::TableKind;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, Result, shown_url};
 
 use crate::table_name::{normalized_path, table_folder};
 use crate::table_statement;
@@ -101,7 +101,12 @@ impl VisitorMut for FoundTables {
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
         let TableFactor::Table { name, args, alias, .. } = factor else { return ControlFlow::Continue(()) };
-        let Some(call) = args.as_ref() else { return ControlFlow::Continue(()) };
+        let Some(call) = args.as_ref() else {
+            if let Some(shown) = name_without_secret(name) {
+                alias.get_or_insert_with(|| table_statement::alias(Ident::with_quote('"', shown)));
+            }
+            return ControlFlow::Continue(());
+        };
         let function = name.to_string().to_ascii_lowercase();
         match stored_table(name, call, &function) {
             Ok(None) => {}
@@ -135,6 +140,13 @@ impl VisitorMut for FoundTables {
         alias.get_or_insert_with(|| table_statement::alias(Ident::new(function)));
         ControlFlow::Continue(())
     }
+}
+
+/// Returns the alias of a URL that has a signature or a password. Plans and errors name a column after its table.
+fn name_without_secret(name: &ObjectName) -> Option<String> {
+    let [part] = &name.0[..] else { return None };
+    let url = &part.as_ident()?.value;
+    Some(shown_url(url)).filter(|shown| shown != url)
 }
 
 /// Recognises `name VERSION AS OF 3`, `delta_scan('folder')` and `iceberg_scan('folder', …)`. Returns the table and its
