@@ -188,17 +188,21 @@ def check_copy_of_kilobytes(user: Shoal, store: Store, key: str, count: int) -> 
 
 
 @pytest.mark.slow
-def test_each_step_of_an_upload_survives_a_lost_answer(
+def test_a_lost_answer_within_an_upload_is_retried_or_named(
     shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
 ) -> None:
     rules = [
         proxy.inject(lose_answer, lambda it: it.method == "POST" and "uploadId" not in it.target, times=1),
         proxy.inject(lose_answer, lambda it: it.method == "PUT", times=1),
         proxy.inject(refuse(503, "SlowDown"), lambda it: it.method == "PUT", times=2),
-        proxy.inject(lose_answer, lambda it: it.method == "POST" and "uploadId" in it.target, times=1),
     ]
     check_copy_of_kilobytes(shoal, s3, f"{folder}/a.csv", 20_000)
     assert all(rule.applied for rule in rules)
+
+    # MinIO forgets an upload once it is complete.
+    proxy.inject(lose_answer, lambda it: it.method == "POST" and "uploadId" in it.target, times=1)
+    copy = f"COPY (SELECT repeat('x', 1000) AS text FROM range(10000)) TO '{s3.url(folder)}/b.csv'"
+    assert "may or may not be complete" in shoal.error(copy)
 
 
 @pytest.mark.slow

@@ -107,6 +107,15 @@ impl Writer {
             Ok(value) => return Ok(value),
             Err(error) => Fault::from(error),
         };
+        if matches!(fault, Fault::Missing) {
+            // A file of that name may be an older one, so finding it would prove nothing.
+            let url = shown_url(&self.location.url);
+            let what = format!("the server no longer knows the upload of '{url}', which may or may not be complete");
+            return Err(Error::invalid(
+                what,
+                "it was aborted, or the answer to its last step was lost; write it again",
+            ));
+        }
         Err(fault.explain("write", &self.location, &self.stores.context.settings(&self.location).await?))
     }
 }
