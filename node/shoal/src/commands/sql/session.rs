@@ -126,6 +126,11 @@ impl Session {
         match job {
             Ok(job) => Ok(JobRun { events: events.of(&job), job }),
             Err(Trouble::Here(failure)) => Err(failure),
+            Err(Trouble::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
+                if hint.contains("--allow-remote") =>
+            {
+                Err(Error::invalid(what, format!("{hint}; with --local, this process reads it instead")).into())
+            }
             Err(Trouble::Peer(error)) => {
                 let is_missing = matches!(&error, ClientError::Shoal(Error::NotFound { .. }));
                 let failure = Failure::from(error);
