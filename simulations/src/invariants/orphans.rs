@@ -26,6 +26,8 @@ pub(crate) struct NoOrphans {
     turns: Turns,
     /// Since when jobs have had no coordinator, of which something is left.
     orphaned: BTreeMap<JobId, Duration>,
+    /// The first coordinator that each job was seen with, and when.
+    first_seen: BTreeMap<JobId, (Duration, HostId)>,
 }
 
 impl Invariant for NoOrphans {
@@ -40,12 +42,15 @@ impl Invariant for NoOrphans {
         }
         let (coordinators, now) = (world.coordinators(), world.now());
         self.orphaned.retain(|job, _| !coordinators.contains_key(job));
+        for (job, coordinator) in &coordinators {
+            self.first_seen.entry(*job).or_insert((now, *coordinator));
+        }
         let most = if moment == Moment::Tick { LOOKED_AT } else { usize::MAX };
         for host in self.turns.next(&world.hosts(), most) {
             for (job, what) in remains(world, host).into_iter().filter(|(job, _)| !coordinators.contains_key(job)) {
                 let since = *self.orphaned.entry(job).or_insert(now);
                 let end = world.state().ledger.jobs.end_of(job);
-                if self.is_late(host, since, end, now) {
+                if self.is_late(host, job, since, end, now) {
                     let what = format!("{what} on {host} for {job}, which was over {} s ago", (now - since).as_secs());
                     let hosts: Vec<HostId> = [host].into_iter().chain(end.map(|(_, at)| at)).collect();
                     world.violate(self.name(), &hosts, what);
@@ -70,10 +75,23 @@ impl Invariant for NoOrphans {
 
 impl NoOrphans {
     /// Whether a host has had time enough, counted from when word could get through.
-    fn is_late(&self, host: HostId, since: Duration, end: Option<(Duration, HostId)>, now: Duration) -> bool {
-        // An end long before is that of an earlier run of the same request.
+    fn is_late(
+        &self,
+        host: HostId,
+        job: JobId,
+        since: Duration,
+        end: Option<(Duration, HostId)>,
+        now: Duration,
+    ) -> bool {
+        let is_calm_since = |host, at| self.calm.host_since(host).is_some_and(|calm| calm <= at);
         let is_told = end.is_some_and(|(at, coordinator)| {
-            since <= at + TOLD && self.calm.host_since(coordinator).is_some_and(|calm| calm <= at)
+            // A host that was away may have missed a takeover, and then asks the former coordinator in vain.
+            let knows_coordinator = self
+                .first_seen
+                .get(&job)
+                .is_none_or(|(seen, first)| *first == coordinator || is_calm_since(host, *seen));
+            // If the end was announced and not recorded, a successor may have gone on since.
+            since <= at + TOLD && is_calm_since(coordinator, at) && knows_coordinator
         });
         let patience = if is_told { TOLD } else { BEREFT };
         self.calm.host_since(host).is_some_and(|calm| now > since.max(calm) + patience)
