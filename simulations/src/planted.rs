@@ -74,7 +74,7 @@ impl Bug {
             InjectedBug::DeafToDeath => case(scenario!("cut-off"), &["membership-converges"], 1, 12),
             InjectedBug::StaleRead => case(scenario!("contended"), &["linearizable"], 1, 12),
             InjectedBug::UnboundedQueue => case(scenario!("too-many-tasks"), &["bounded"], 1, 12),
-            InjectedBug::RunsReleasedTasks => case(scenario!("dead-coordinators"), &["no-orphans"], 2002, 24),
+            InjectedBug::RunsReleasedTasks => case(scenario!("dead-coordinators"), &["no-orphans"], 1, 12),
             InjectedBug::LayoutNotKept => case(scenario!("restart"), &["same-owners"], 1, 12),
             InjectedBug::FailedCopyCounts => case(scenario!("deaths"), &["durable"], 1, 12),
             InjectedBug::ShedsUnasked => case(scenario!("shares-change"), &["durable"], 1, 12),
