@@ -92,7 +92,7 @@ impl Bug {
             InjectedBug::AppendsTwice => case(scenario!("appended"), &["appends-once"], 1, 12),
             InjectedBug::ReplansOnTakeover => case(TAKEOVER, &["jobs-end-right"], 1, 12),
             InjectedBug::IgnoresRequestId => case(TAKEOVER, &["writes-once"], 1, 12),
-            InjectedBug::AdoptsNothing => case(TAKEOVER, &["work-is-kept"], 1, 12),
+            InjectedBug::AdoptsNothing => case(TAKEOVER, &["work-is-kept"], 2, 12),
         }
     }
 

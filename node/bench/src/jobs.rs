@@ -124,8 +124,7 @@ impl JobsArgs {
 
     /// Each branch of a union is a task. Planning is not counted: the first event follows it.
     async fn empty_tasks_per_second(&self, client: &Client) -> Result<f64, Failure> {
-        let branches: Vec<String> = (0..self.tasks).map(|n| format!("SELECT {n} AS n")).collect();
-        let query = Query::new(format!("SELECT sum(n) FROM ({})", branches.join(" UNION ALL ")));
+        let query = Query::new(sum_of_series(self.tasks.into(), 1));
         let mut rates = Vec::new();
         for _ in 0..EMPTY_RUNS {
             let mut rows = client.sql(&query).await?;
