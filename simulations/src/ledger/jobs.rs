@@ -21,6 +21,8 @@ pub(crate) struct Jobs {
     pub(crate) tables: Vec<String>,
     /// Whether nothing goes wrong in this run but deaths, one at a time.
     pub(crate) are_deaths_lone: bool,
+    /// How many peers have died.
+    pub(crate) deaths: u64,
     /// When a task of any job began or finished last.
     pub(crate) last_task: Duration,
     /// The first task that began although a living peer had finished it.
@@ -108,6 +110,7 @@ impl Jobs {
     }
 
     pub(crate) fn peer_died(&mut self, at: Duration, host: HostId) {
+        self.deaths += 1;
         for job in self.progress.values_mut() {
             job.may_start_anew |= at < job.began + RECORDED_AFTER;
             // Of two finished attempts, the coordinator may have accepted the one that is lost.

@@ -210,7 +210,7 @@ async fn submit(world: &World, number: usize, peer: &Peer, work: JobWork, option
 async fn fetch(world: World, peer: Peer, job: JobId) -> Result<Fingerprint, Setback> {
     match peer.job_result(job).await {
         Ok(answer) => read(&world, &peer, answer).await,
-        Err(error) => Err(setback(&peer, job, error).await),
+        Err(error) => Err(setback(&world, &peer, job, error).await),
     }
 }
 
@@ -226,15 +226,17 @@ async fn read(world: &World, peer: &Peer, mut answer: Answer) -> Result<Fingerpr
                     .map_err(|error| Error::bug(format!("an answer that is none was given: {error}")))?;
                 return Ok(fingerprint(&rows));
             }
-            Err(error) => return Err(setback(peer, answer.job, error).await),
+            Err(error) => return Err(setback(world, peer, answer.job, error).await),
         }
     }
     Err(Error::bug("an answer ended without a summary").into())
 }
 
 /// Tells the failure of a job from that of the way to it.
-async fn setback(peer: &Peer, job: JobId, error: Error) -> Setback {
-    if error.class() == ErrorClass::Retry
+async fn setback(world: &World, peer: &Peer, job: JobId, error: Error) -> Setback {
+    // The mesh cannot tell two deaths by chance from a task that kills its peers.
+    let may_be_chance = error.to_string().contains("takes down the peers") && world.state().ledger.jobs.deaths >= 2;
+    if (error.class() == ErrorClass::Retry || may_be_chance)
         && let Ok(details) = peer.job_details(job).await
         && matches!(details.summary.state, JobState::Failed(_))
     {
