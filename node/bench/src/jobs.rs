@@ -30,8 +30,8 @@ pub(super) struct JobsArgs {
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(2..=3_600))]
     seconds: u16,
 
-    /// Tasks of the job whose tasks are empty.
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(2..=5_000))]
+    /// Tasks of the job whose tasks are empty. Each costs more in a longer job, whose plan is larger.
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(2..=5_000))]
     tasks: u16,
 
     #[arg(long)]
@@ -53,7 +53,7 @@ struct Report {
 }
 
 /// Runs of the job of empty tasks, of which the median counts.
-const EMPTY_RUNS: usize = 5;
+const EMPTY_RUNS: usize = 41;
 
 /// The large job has so many tasks for each peer.
 const LARGE_TASKS_PER_PEER: u64 = 32;
