@@ -203,7 +203,8 @@ def test_deleted_rows_and_files_are_left_out_in_every_snapshot(catalog: Any) -> 
     delete_positions(table, {second: [1]}, sequence_number=1)
     assert ids() == [2, 6, 7, 8, *range(10, 19)]
     assert shoal.sql("SELECT count(*) AS id FROM shop.t").arrow().to_pylist() == [{"id": 13}]
-    for snapshot in table.snapshots()[3::2]:
+    # Not the last: pyiceberg applies a delete file that it has loaded to every file that it names, however new.
+    for snapshot in table.snapshots()[3:-1]:
         assert ours(f"shop.t VERSION AS OF {snapshot.snapshot_id}") == theirs(table, snapshot_id=snapshot.snapshot_id)
     table.append(pa.table({"id": [99]}))
     oldest = table.history()[0]
