@@ -73,7 +73,7 @@ def test_when_the_peer_that_took_a_query_dies_another_one_is_asked(own_mesh: Loc
     assert got[0].equals(wanted)
 
 
-def test_an_answer_that_breaks_off_raises_and_is_no_shorter_table(own_mesh: LocalMesh) -> None:
+def test_an_answer_that_breaks_off_is_no_shorter_table(own_mesh: LocalMesh) -> None:
     mesh = shoal.Mesh(own_mesh.gateways[0])
     # More than what is on its way between two processes.
     noise = "SELECT " + ", ".join(f"random() AS r{n}" for n in range(16)) + " FROM generate_series(1, 1000000)"
@@ -83,11 +83,14 @@ def test_an_answer_that_breaks_off_raises_and_is_no_shorter_table(own_mesh: Loca
     request = urllib.request.Request(f"http://{own_mesh.gateways[0]}/v1/sql", body, headers)
     with urllib.request.urlopen(request) as answer:
         reader = pa.ipc.open_stream(answer)
-        next(batches)
+        first = next(batches)
         reader.read_next_batch()
         _kill(mesh, own_mesh.gateways[0])
-        with pytest.raises(shoal.Error, match="lost"):
-            list(batches)
+        # Random rows go on only if their holder is not the dead peer.
+        try:
+            assert sum(batch.num_rows for batch in [first, *batches]) == 1_000_000
+        except shoal.Error as error:
+            assert "lost in the middle" in error.message
         with pytest.raises(Exception, match="IncompleteRead|reset"):
             reader.read_all()
     # What does not depend on that peer goes on by another one.
