@@ -161,7 +161,10 @@ pub(crate) struct State {
     running: BTreeMap<OutputId, oneshot::Sender<()>>,
     /// Peers that run tasks, or may.
     workers: BTreeMap<PeerId, Executor>,
+    /// Until when each gets no tasks, and in which incarnation.
     excluded: BTreeMap<PeerId, (Duration, u64)>,
+    /// When each was lost, and in which incarnation.
+    presumed_dead: BTreeMap<PeerId, (Duration, u64)>,
     /// The peers that may keep outputs of this job, or stand by for it.
     involved: BTreeSet<PeerId>,
     /// Keep the chunks that the job reads from being deleted.
@@ -206,6 +209,7 @@ impl Actor for Coordinator {
             running: BTreeMap::new(),
             workers: BTreeMap::new(),
             excluded: BTreeMap::new(),
+            presumed_dead: BTreeMap::new(),
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,

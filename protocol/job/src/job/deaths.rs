@@ -25,6 +25,11 @@ impl Job {
         self.step(|job, actions| job.lose_peer(peer, false, actions))
     }
 
+    /// A peer that was reported lost is alive: links break here, so a loss proves nothing of a task.
+    pub fn doubt_deaths(&mut self) {
+        self.remember_death(Vec::new());
+    }
+
     /// The deaths under tasks that have never finished, for the next coordinator.
     pub fn suspects(&self) -> Vec<Suspect> {
         let mut places: Vec<Place> = self.deaths.concat();

@@ -4,18 +4,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::channel::oneshot;
-use shoal_job::{Action, Event, Pinned};
+use shoal_job::{Action, Event, Job, Pinned};
 use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, TaskSpec, TaskTerms};
 
 use super::run::{Order, Outcome};
 use super::{CoordinatorMsg, State, permissions};
-use crate::jobs::executors;
+use crate::jobs::executors::{self, Executor};
 use crate::jobs::record::Progress;
 use crate::jobs::takeover::is_superseded;
 use crate::jobs::worker::TaskResult;
 
 /// How long an unreachable peer gets no tasks, unless it returns as a new incarnation.
 pub(super) const EXCLUDE_FOR: Duration = Duration::from_secs(2);
+
+/// A dead peer may still be listed as live for so long after a flow to it has broken.
+const DEATH_SHOWS_IN: Duration = Duration::from_millis(200);
 
 impl State {
     /// Updates the peers that can run tasks. No task has reached `unreached`, so none has killed it.
@@ -25,6 +28,7 @@ impl State {
         }
         let (jobs, now) = (self.jobs.clone(), self.jobs.ports.clock.now());
         let mut present = jobs.same_build();
+        self.doubt_deaths(&present);
         self.excluded.retain(|_, (until, _)| *until > now);
         present.retain(|peer, worker| self.excluded.get(peer).is_none_or(|(_, bad)| *bad != worker.incarnation));
         if let Some(permissions) = &mut self.permissions {
@@ -45,7 +49,9 @@ impl State {
             .collect();
         let (Some(job), mut actions) = (&mut self.job, Vec::new()) else { return vec![] };
         for (peer, is_blameless) in lost {
-            self.workers.remove(&peer);
+            if let Some(worker) = self.workers.remove(&peer) {
+                self.presumed_dead.insert(peer, (now, worker.incarnation));
+            }
             actions.extend(if is_blameless { job.peer_left(peer) } else { job.handle(Event::PeerLost { peer }) });
             self.recording.suspects_changed();
         }
@@ -62,6 +68,17 @@ impl State {
             });
         }
         actions
+    }
+
+    /// Tells the scheduler if a lost peer is there in the same incarnation: only its link had broken.
+    fn doubt_deaths(&mut self, present: &BTreeMap<PeerId, Executor>) {
+        let (now, before) = (self.jobs.ports.clock.now(), self.presumed_dead.len());
+        self.presumed_dead.retain(|peer, (since, incarnation)| {
+            now < *since + DEATH_SHOWS_IN || present.get(peer).is_none_or(|it| it.incarnation != *incarnation)
+        });
+        if self.presumed_dead.len() < before {
+            self.job.iter_mut().for_each(Job::doubt_deaths);
+        }
     }
 
     pub(super) fn has_said_goodbye(&self, peer: PeerId) -> bool {

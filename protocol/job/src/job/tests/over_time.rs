@@ -110,13 +110,18 @@ fn a_task_under_peers_that_die_at_random_has_four_attempts() {
 }
 
 #[test]
-fn no_task_is_blamed_early_once_an_idle_peer_has_died_or_for_a_peer_that_left() {
+fn no_task_is_blamed_early_once_an_idle_peer_has_died_or_a_link_has_broken_or_for_a_peer_that_left() {
     let mut timed = Timed::new(1, &FIVE);
     timed.handle(Event::PeerLost { peer: peer(5) });
     for _ in 0..2 {
         assert_eq!(timed.kill(), None);
         timed.pass(250);
     }
+    let mut timed = Timed::new(1, &FIVE);
+    timed.kill();
+    timed.pass(250);
+    timed.job.doubt_deaths();
+    assert_eq!(timed.kill(), None);
     let mut timed = Timed::new(1, &FIVE);
     for _ in 0..4 {
         let (_, on, _) = timed.running.remove(0);
