@@ -156,6 +156,13 @@ def test_copy_writes_files_and_partitions(writer: Shoal, s3: Minio, folder: str)
     assert writer.rows(TOTALS.format(f"{url}/by/")) == totals(table)
 
 
+def test_copy_replaces_no_table_below_its_folder(shoal: Shoal, s3: Minio, folder: str) -> None:
+    url = s3.url(folder)
+    shoal.sql(f"CREATE TABLE '{url}/orders' AS SELECT 1 AS n")
+    assert "orders" in shoal.error(f"COPY (SELECT 1 AS id, 1 AS p) TO '{url}/' (PARTITION_BY (p), OVERWRITE)")
+    assert shoal.rows(f"FROM '{url}/orders'") == [(1,)]
+
+
 @pytest.mark.slow
 def test_copy_replaces_a_folder_only_when_told(writer: Shoal, s3: Minio, folder: str) -> None:
     url = f"{s3.url(folder)}/"

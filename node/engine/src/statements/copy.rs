@@ -34,7 +34,12 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
     }
     let staging = format!("{folder}/{STAGING_FOLDER}/");
     let is_output = |stored: &StoredFile| !stored.file.name.starts_with(&staging);
-    if !is_one_file && !overwrites && request.catalog.store()?.list(folder, None).await?.iter().any(is_output) {
+    let replaced = if is_one_file { Vec::new() } else { request.catalog.store()?.list(folder, None).await? };
+    if let Some(table) = replaced.iter().find_map(|stored| table_of(&stored.file.name)) {
+        let what = format!("'{folder}' holds the table or view '{table}', which COPY does not replace");
+        return Err(Error::invalid(what, "name another folder, or remove that first"));
+    }
+    if !overwrites && replaced.iter().any(is_output) {
         let hint = "name another folder, or replace what is there: COPY … (OVERWRITE)";
         return Err(Error::invalid(format!("there is something in '{folder}' already"), hint));
     }
@@ -56,6 +61,13 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
     let files = FileLayout { folder: folder.to_owned(), schema, sources, action, partition_columns, format, names };
     let write = Write { files, destination: Destination::Files { overwrites }, is_gathered: is_one_file };
     request.job(&query, Sink::Write(write.into())).await
+}
+
+/// The folder of the Delta table, view or Iceberg table that a file defines.
+fn table_of(file: &str) -> Option<&str> {
+    let iceberg = || file.rsplit_once("/metadata/").filter(|(_, name)| name.contains(".metadata.json"));
+    let table = || file.split_once("/_delta_log/").or_else(iceberg).map(|(folder, _)| folder);
+    file.strip_suffix("/_shoal_view.json").or_else(table)
 }
 
 /// The options that have not been used yet.
