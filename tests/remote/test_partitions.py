@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import pyarrow
 import pytest
 from command import Shoal
 from faulty_proxy import FaultyProxy
 from servers import Minio
+from trips import encode
 
 
 @pytest.mark.slow
 def test_skipped_partitions_change_no_answer(shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str) -> None:
-    files = {"09": "n,old\n1,x\n", "10": "n\n2\n", "11": "n\n4\n", "12": "n\n8\n"}
-    for month, text in files.items():
-        s3.put(f"{folder}/month={month}/a.csv", text.encode())
+    files = {"09": {"n": [1], "old": [7]}, "10": {"n": [2]}, "11": {"n": [4]}, "12": {"n": [8]}}
+    for month, columns in files.items():
+        content = encode(pyarrow.table(columns), "parquet")
+        s3.put(f"{folder}/month={month}/a.parquet", content)
         (shoal.home / "t" / f"month={month}").mkdir(parents=True)
-        (shoal.home / "t" / f"month={month}" / "a.csv").write_text(text)
+        (shoal.home / "t" / f"month={month}" / "a.parquet").write_bytes(content)
     every = set(files)
     for query, opened in [
         ("SELECT month, n FROM '{t}' WHERE month = '11'", {"11"}),
@@ -23,10 +26,15 @@ def test_skipped_partitions_change_no_answer(shoal: Shoal, s3: Minio, proxy: Fau
         ("SELECT n, old FROM '{t}' WHERE month = '11'", every),
         ("SELECT sum(n) FROM '{t}' WHERE month = '11' OR n = 1", every),
         ("SELECT n, (SELECT sum(n) FROM '{t}') FROM '{t}' WHERE month = '11'", every),
-        ("SELECT n, (SELECT count(*) FROM lines('{t}')) FROM '{t}' WHERE month = '11'", every),
         ("WITH c AS MATERIALIZED (FROM '{t}') SELECT sum(c.n) FROM c, '{t}' t WHERE t.month = '11'", every),
         ("SELECT sum(a.n + b.n) FROM '{t}' a, '{t}' b WHERE a.month = '10' AND b.month = '11'", {"10", "11"}),
     ]:
         proxy.reset()
         assert shoal.rows(query.format(t=f"{s3.url(folder)}/")) == shoal.rows(query.format(t="t/")), query
         assert {request.path.split("/")[3][-2:] for request in proxy.reads()} == opened, query
+
+
+def test_a_filter_changes_no_inferred_type(shoal: Shoal, s3: Minio, folder: str) -> None:
+    s3.put(f"{folder}/p=1/a.csv", b"c\n1.10\n9\n10\n")
+    s3.put(f"{folder}/p=2/a.csv", b"c\nabc\n")
+    assert shoal.rows(f"SELECT max(c) FROM '{s3.url(folder)}/*/*.csv' WHERE p = 1") == [("9",)]

@@ -1,4 +1,4 @@
-//! Leaves the remote files unopened whose `year=…/` folders a query's filters rule out.
+//! Leaves the remote Parquet files unopened whose `year=…/` folders a query's filters rule out.
 //!
 //! A table's columns come from all of its files, and a query's filters are known only once it has columns. So the
 //! query is planned over one file first, and then over those that its filters select, until they select no others.
@@ -107,7 +107,9 @@ impl Partitioned {
     fn of(at: usize, table: &TableSnapshot, text: &str) -> Option<Self> {
         let files = &table.snapshots;
         let has_partitions = files.iter().any(|file| partition_values(file).next().is_some());
-        if table.delta.is_some() || !has_partitions || !files.iter().all(FileSnapshot::is_remote) {
+        // The types of text are inferred from all files: a filter must not change them.
+        let is_remote_parquet = |file: &FileSnapshot| file.is_remote() && file.name.ends_with(".parquet");
+        if table.delta.is_some() || !has_partitions || !files.iter().all(is_remote_parquet) {
             return None;
         }
         let words: BTreeSet<&str> = text.split(|c: char| c.is_whitespace() || "'=<>(),;".contains(c)).collect();
