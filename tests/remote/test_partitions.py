@@ -38,3 +38,10 @@ def test_a_filter_changes_no_inferred_type(shoal: Shoal, s3: Minio, folder: str)
     s3.put(f"{folder}/p=1/a.csv", b"c\n1.10\n9\n10\n")
     s3.put(f"{folder}/p=2/a.csv", b"c\nabc\n")
     assert shoal.rows(f"SELECT max(c) FROM '{s3.url(folder)}/*/*.csv' WHERE p = 1") == [("9",)]
+
+
+def test_copy_keeps_each_partition_value_or_refuses_it(shoal: Shoal, s3: Minio, folder: str) -> None:
+    url = f"{s3.url(folder)}/"
+    assert "too long" in shoal.error(f"COPY (SELECT 1 AS id, repeat('x', 300) AS p) TO '{url}' (PARTITION_BY (p))")
+    shoal.sql(f"COPY (FROM (VALUES (1, ''), (2, 'a b')) t(id, p)) TO '{url}' (PARTITION_BY (p))")
+    assert shoal.rows(f"SELECT id, p FROM '{url}' ORDER BY id") == [(1, ""), (2, "a b")]

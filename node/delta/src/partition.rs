@@ -7,13 +7,16 @@ use arrow::error::ArrowError;
 use arrow::temporal_conversions::{date32_to_datetime, timestamp_us_to_datetime};
 use arrow::util::display::array_value_to_string;
 use chrono::{Datelike, NaiveDateTime};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use shoal_types::{Error, Result};
 
 use crate::storable_type;
 
 const ESCAPED_IN_NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 const ESCAPED_IN_VALUE: &AsciiSet = &ESCAPED_IN_NAME.remove(b'.');
+
+/// What stands for NULL in a folder's name.
+const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// The longest name or value in a folder's name. File systems allow 255 bytes for both.
 const PART_BYTES_MAX: usize = 100;
@@ -26,6 +29,16 @@ const FOLDERS_BYTES_MAX: usize = 600;
 /// # Errors
 /// For the empty text, which Delta would read back as NULL, and for years beyond 1 to 9999.
 pub fn partition_value(column: &dyn Array, row: usize) -> Result<Option<String>> {
+    let value = plain_partition_value(column, row)?;
+    if value.as_deref() == Some("") {
+        let what = "the empty text cannot be a partition value, because Delta reads it back as NULL";
+        return Err(Error::invalid(what, "store NULL with nullif(…, ''), or partition by another column"));
+    }
+    Ok(value)
+}
+
+/// Like [`partition_value`], for files without a log: the empty text is a value too.
+pub fn plain_partition_value(column: &dyn Array, row: usize) -> Result<Option<String>> {
     let refuse = |what: String| Error::invalid(what, "replace such values, or partition by another column");
     let failed = |error: ArrowError| refuse(format!("a partition value cannot be stored: {error}"));
     let stored = storable_type(column.data_type()).unwrap_or(DataType::Utf8);
@@ -48,11 +61,22 @@ pub fn partition_value(column: &dyn Array, row: usize) -> Result<Option<String>>
         }
         _ => array_value_to_string(&value, 0).map_err(failed)?,
     };
-    if text.is_empty() {
-        let what = "the empty text cannot be a partition value, because Delta reads it back as NULL";
-        return Err(Error::invalid(what, "store NULL with nullif(…, ''), or partition by another column"));
-    }
     Ok(Some(text))
+}
+
+/// Like [`partition_folder`], for files without a log, whose readers take the values from the folder.
+///
+/// # Errors
+/// If it would have to be shortened.
+pub fn plain_partition_folder(names: &[String], values: &[Option<String>]) -> Result<String> {
+    let folder = partition_folder(names, values);
+    let part =
+        |(name, value): (&String, &Option<String>)| format!("{name}={}/", value.as_deref().unwrap_or(NULL_FOLDER));
+    if percent_decode_str(&folder).decode_utf8_lossy() != names.iter().zip(values).map(part).collect::<String>() {
+        let what = format!("a partition value is too long for the name of a folder: '{folder}'");
+        return Err(Error::invalid(what, "partition by another column, or write a table with CREATE TABLE"));
+    }
+    Ok(folder)
 }
 
 /// The folder of a partition's files, such as `day=2026-01-01/region=a%2Fb/`.
@@ -72,7 +96,7 @@ pub fn partition_folder(names: &[String], values: &[Option<String>]) -> String {
     };
     let mut folder = String::new();
     for (name, value) in names.iter().zip(values) {
-        let value = part(value.as_deref().unwrap_or("__HIVE_DEFAULT_PARTITION__"), ESCAPED_IN_VALUE);
+        let value = part(value.as_deref().unwrap_or(NULL_FOLDER), ESCAPED_IN_VALUE);
         let next = format!("{}={value}/", part(name, ESCAPED_IN_NAME));
         if folder.len() + next.len() > FOLDERS_BYTES_MAX {
             break;

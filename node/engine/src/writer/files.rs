@@ -15,7 +15,9 @@ use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
-use shoal_delta::{NewFile, file_statistics, partition_folder, partition_value};
+use shoal_delta::{
+    NewFile, file_statistics, partition_folder, partition_value, plain_partition_folder, plain_partition_value,
+};
 use shoal_exec::programs::Runner;
 use shoal_sql::RowAction;
 use shoal_types::{Error, Manifest, Result, is_remote_url};
@@ -154,9 +156,10 @@ impl<'a> FileWriter<'a> {
         if keys.is_empty() {
             return self.write_run(Vec::new(), &stored).await;
         }
+        let serialise = if self.has_log() { partition_value } else { plain_partition_value };
         for run in partition(&keys)?.ranges() {
             let value = |(key, name): (&ArrayRef, String)| {
-                partition_value(key, run.start).map_err(|error| {
+                serialise(key, run.start).map_err(|error| {
                     external(Error::invalid(format!("the partition column {name}: {error}"), error.hint()))
                 })
             };
@@ -169,6 +172,11 @@ impl<'a> FileWriter<'a> {
     pub(super) async fn finish(mut self) -> DfResult<Vec<WrittenFile>> {
         self.close().await?;
         Ok(self.finished)
+    }
+
+    /// Whether the files are those of a table, whose log has their partition values.
+    fn has_log(&self) -> bool {
+        matches!(self.layout.names, FileNames::Unique(_))
     }
 
     fn partition_names(&self) -> Vec<String> {
@@ -195,7 +203,10 @@ impl<'a> FileWriter<'a> {
 
     fn begin(&self, partition_values: Vec<Option<String>>, schema: SchemaRef) -> DfResult<OpenFile> {
         let (output, ending) = (self.runner.output, self.layout.format.ending());
-        let folder = partition_folder(&self.partition_names(), &partition_values);
+        let folder = match self.has_log() {
+            true => partition_folder(&self.partition_names(), &partition_values),
+            false => plain_partition_folder(&self.partition_names(), &partition_values).map_err(external)?,
+        };
         let part = format!("{folder}part-{}-{:04}", self.label, self.finished.len());
         let path = match &self.layout.names {
             FileNames::Unique(id) => format!("{part}-{id}-{}.{ending}", output.attempt),
