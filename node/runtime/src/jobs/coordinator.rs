@@ -9,6 +9,7 @@
 
 mod delivery;
 mod ending;
+mod interruption;
 mod permissions;
 mod planning;
 mod recording;
@@ -151,6 +152,8 @@ pub(crate) struct State {
     permissions: Option<Permissions>,
     program_reports: TaskReports,
     planning_report: ProgramReport,
+    /// Why and since when the job is to end early.
+    interruption: Option<(Error, Duration)>,
     delivery: Delivery,
     recording: Recording,
     started: Duration,
@@ -201,6 +204,7 @@ impl Actor for Coordinator {
             permissions: matches!(*work, JobWork::Program { .. }).then(Permissions::default),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
+            interruption: None,
             delivery: Delivery::new(record.is_durable, now),
             recording: Recording::new(writer, record.is_durable || record.epoch > 0),
             started: now,
@@ -280,7 +284,7 @@ impl State {
             CoordinatorMsg::Heard(follower, reply) => return self.heard(follower, reply),
             CoordinatorMsg::Stored(stored) => return self.delivered(stored.map(Some)),
             CoordinatorMsg::Tick => return self.tick(),
-            CoordinatorMsg::Cancel => return vec![Action::Failed(Error::Cancelled)],
+            CoordinatorMsg::Cancel => return self.interrupt(Error::Cancelled),
         }
         Vec::new()
     }
@@ -308,11 +312,13 @@ impl State {
         self.tick_after(if matches!(self.phase, Phase::Queued) { QUEUED_TICK } else { TICK });
         if let Some(ms) = self.record.options.timeout_ms.filter(|ms| self.age() >= Duration::from_millis(*ms)) {
             let what = format!("the job has not ended within its timeout of {:?}", Duration::from_millis(ms));
-            return vec![Action::Failed(Error::invalid(what, "give it more time with --timeout"))];
+            let hint = "give it more time: --timeout of shoal sql, --job-timeout of shoal run";
+            self.interruption.get_or_insert((Error::invalid(what, hint), self.jobs.ports.clock.now()));
         }
         self.record_if_long();
         self.update_standbys_if_stale();
-        let mut actions = self.give_up_on_client();
+        let mut actions = self.end_if_interrupted();
+        actions.extend(self.give_up_on_client());
         actions.extend(self.job.as_mut().map(Job::tick).unwrap_or_default());
         actions
     }

@@ -82,19 +82,23 @@ impl Jobs {
         Ok(follower.into_answer())
     }
 
-    fn new_record(&self, work: JobWork, options: JobOptions) -> Result<JobRecord> {
-        let is_write = || match &work {
+    /// Whether the work may change tables or objects.
+    pub(super) fn is_write(&self, work: &JobWork) -> bool {
+        match work {
             JobWork::Query(query) => self.ports.compute.is_write(&QuerySource::sql(&query.sql)),
             JobWork::Source { source, .. } => self.ports.compute.is_write(source),
             JobWork::Program { job, .. } => job.output.is_some(),
-        };
+        }
+    }
+
+    fn new_record(&self, work: JobWork, options: JobOptions) -> Result<JobRecord> {
         let submitted_ms = self.ports.clock.wall_ms();
         Ok(JobRecord {
             job: self.new_job_id(options.request_id),
             options,
             digest: options.request_id.map(|_| digest(&work)).transpose()?.unwrap_or_default(),
             submitted_ms,
-            is_durable: self.keeps_records() && (options.is_detached || is_write()),
+            is_durable: self.keeps_records() && (options.is_detached || self.is_write(&work)),
             coordinator: self.me,
             epoch: 0,
             progress: Progress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },

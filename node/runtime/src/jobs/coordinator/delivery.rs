@@ -81,7 +81,7 @@ impl State {
         match reply {
             Reply::Read(result) if is_submitter => return self.delivered(result.map(|()| None)),
             Reply::Read(_) => {}
-            Reply::Cancel if is_submitter => return vec![Action::Failed(Error::Cancelled)],
+            Reply::Cancel if is_submitter => return self.interrupt(Error::Cancelled),
             Reply::Cancel | Reply::Left => {
                 self.delivery.followers.remove(&follower);
                 if is_submitter {

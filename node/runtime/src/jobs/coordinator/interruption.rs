@@ -1,0 +1,49 @@
+//! Ends a job early, for a cancellation or a timeout. A write that may be committing is let finish
+//! first: a job that counts as cancelled must have changed nothing.
+
+use std::time::Duration;
+
+use shoal_job::Action;
+use shoal_types::Error;
+
+use super::{Phase, State};
+
+/// How long a commit may go on after its job was interrupted.
+const COMMIT_GRACE: Duration = Duration::from_secs(5);
+
+/// The same for planning, in which statements without rows take effect.
+const PLANNING_GRACE: Duration = Duration::from_secs(2);
+
+impl State {
+    /// Fails the job with `why`, now or once it is known not to commit.
+    pub(super) fn interrupt(&mut self, why: Error) -> Vec<Action> {
+        let now = self.jobs.ports.clock.now();
+        self.interruption.get_or_insert((why, now));
+        self.end_if_interrupted()
+    }
+
+    pub(super) fn end_if_interrupted(&self) -> Vec<Action> {
+        let Some((why, since)) = &self.interruption else { return Vec::new() };
+        let waited = self.jobs.ports.clock.now().saturating_sub(*since);
+        let error = match self.phase {
+            _ if !self.record.is_durable || !self.jobs.is_write(&self.work) => why.clone(),
+            Phase::Planning(_) if !self.runs_programs() && waited < PLANNING_GRACE => return Vec::new(),
+            _ if !self.may_be_committing() => why.clone(),
+            _ if waited < COMMIT_GRACE => return Vec::new(),
+            _ => Error::invalid(
+                format!("{}: the job was stopped in its last task ({why})", Error::IN_DOUBT),
+                "look whether it has written before you submit it again",
+            ),
+        };
+        vec![Action::Failed(error)]
+    }
+
+    /// Whether the one task of the last stage has begun, here or under an earlier coordinator.
+    fn may_be_committing(&self) -> bool {
+        let Some(job) = &self.job else { return matches!(self.phase, Phase::Adopting) };
+        let stages = job.progress();
+        // Programs without a stage behind them name their output as they go.
+        let has_commit = stages.len() > 1 || !self.runs_programs();
+        has_commit && stages.last().is_some_and(|last| last.tasks == 1 && last.running + last.done + last.reruns > 0)
+    }
+}
