@@ -32,6 +32,9 @@ const RELEASED_MAX: usize = 1_024;
 /// The interval at which coordinators of idle jobs are asked.
 const LOOK: Duration = Duration::from_secs(1);
 
+/// How long a freed slot waits for the next task of a job with priority: a round trip, amply.
+const RESERVED_FOR: Duration = Duration::from_millis(100);
+
 pub(crate) enum WorkerMsg {
     Run(Box<Assignment>),
     /// A new coordinator waits for a task that an earlier one has started.
@@ -57,6 +60,8 @@ pub(crate) enum WorkerMsg {
     },
     /// Asks for the tasks of a job that wait for a slot.
     Waiting(JobId, RpcReplyPort<Vec<OutputId>>),
+    /// A slot has been kept for a job for long enough.
+    EndReservation(JobId, u64),
     /// Time to ask the coordinators of idle jobs.
     Look,
     /// The reply about a job.
@@ -128,7 +133,11 @@ impl Actor for Worker {
             WorkerMsg::Run(task) => state.admit(*task),
             WorkerMsg::Await { output, epoch, report } => state.attach(output, epoch, report),
             WorkerMsg::Abandoned { output, is_cancelled } => state.abandon(output, is_cancelled),
-            WorkerMsg::Ended(output, result) => state.ended(output, result),
+            WorkerMsg::Ended(output, result) => {
+                state.ended(output, result);
+                state.reserve_slot(&myself, output.task.job);
+            }
+            WorkerMsg::EndReservation(job, reservation) => state.slots.end_reservation(job, reservation),
             WorkerMsg::Adopt { job, coordinator, epoch, plan, reply } => {
                 let _ = reply.send(state.adopt(job, coordinator, epoch, plan));
             }
@@ -215,6 +224,15 @@ impl State {
         if let Some(report) = task.report {
             self.answer(job, report, result);
         }
+    }
+
+    fn reserve_slot(&mut self, myself: &ActorRef<WorkerMsg>, job: JobId) {
+        let Some(reservation) = self.slots.reserve(job) else { return };
+        let (sleep, myself) = (self.jobs.ports.clock.sleep(RESERVED_FOR), myself.clone());
+        self.jobs.spawn("slot reservation", async move {
+            sleep.await;
+            let _ = myself.cast(WorkerMsg::EndReservation(job, reservation));
+        });
     }
 
     /// Ends a coordinator's wait for a task.

@@ -28,6 +28,8 @@ struct Share<T> {
     terms: TaskTerms,
     waiting: VecDeque<T>,
     running: usize,
+    /// Slots that are kept for its next tasks, each by the turn in which it was freed.
+    reserved: VecDeque<u64>,
     served: Duration,
     /// When it came, or last got a slot.
     turn: u64,
@@ -40,8 +42,11 @@ impl<T> Slots<T> {
 
     pub(super) fn push(&mut self, job: JobId, terms: TaskTerms, task: T) {
         self.turns += 1;
-        let new = Share { terms, waiting: VecDeque::new(), running: 0, served: Duration::ZERO, turn: self.turns };
-        self.jobs.entry(job).or_insert(new).waiting.push_back(task);
+        let (waiting, reserved) = (VecDeque::new(), VecDeque::new());
+        let new = Share { terms, waiting, running: 0, reserved, served: Duration::ZERO, turn: self.turns };
+        let share = self.jobs.entry(job).or_insert(new);
+        share.reserved.pop_front();
+        share.waiting.push_back(task);
         self.waiting += 1;
     }
 
@@ -50,9 +55,13 @@ impl<T> Slots<T> {
         if self.waiting == 0 || self.taken >= self.slots + express_slots(self.slots) {
             return None;
         }
-        let is_full = self.taken >= self.slots;
+        let reserved: Vec<i32> =
+            self.jobs.values().flat_map(|share| share.reserved.iter().map(|_| share.terms.priority)).collect();
+        let free = self.slots.saturating_sub(self.taken);
+        let has_room = |share: &Share<T>| free > reserved.iter().filter(|it| **it > share.terms.priority).count();
         let is_small = |share: &Share<T>| share.running == 0 && share.served < SMALL && !share.terms.runs_programs;
-        let shares = self.jobs.values_mut().filter(|share| !share.waiting.is_empty() && (!is_full || is_small(share)));
+        let shares =
+            self.jobs.values_mut().filter(|share| !share.waiting.is_empty() && (has_room(share) || is_small(share)));
         let share = shares.min_by_key(|share| (Reverse(share.terms.priority), share.running, share.turn))?;
         self.turns += 1;
         (share.running, share.turn) = (share.running + 1, self.turns);
@@ -67,6 +76,20 @@ impl<T> Slots<T> {
             share.running = share.running.saturating_sub(1);
             share.served += ran;
         }
+    }
+
+    /// Keeps a freed slot from jobs with a lower priority, if one waits: a coordinator sends its
+    /// next task only once it has heard of the last. Returns the reservation, which must be ended.
+    pub(super) fn reserve(&mut self, job: JobId) -> Option<u64> {
+        let priority = self.jobs.get(&job).filter(|share| share.waiting.is_empty())?.terms.priority;
+        self.jobs.values().find(|other| !other.waiting.is_empty() && other.terms.priority < priority)?;
+        self.turns += 1;
+        self.jobs.get_mut(&job)?.reserved.push_back(self.turns);
+        Some(self.turns)
+    }
+
+    pub(super) fn end_reservation(&mut self, job: JobId, reservation: u64) {
+        self.jobs.entry(job).and_modify(|share| share.reserved.retain(|other| *other != reservation));
     }
 
     /// Takes waiting tasks of a job out of the queue.
@@ -127,6 +150,22 @@ mod tests {
         push(&mut slots, 3, 20, 1, true);
         [1, 2, 2].into_iter().for_each(|n| slots.free(job(n), LONG));
         assert_eq!(start_all(&mut slots), [3; 3]);
+    }
+
+    #[test]
+    fn a_freed_slot_waits_for_the_next_task_of_a_job_with_priority() {
+        let mut slots = Slots::new(1);
+        push(&mut slots, 1, 1, 0, true);
+        push(&mut slots, 2, 1, 1, true);
+        assert_eq!(start_all(&mut slots), [2]);
+        slots.free(job(2), LONG);
+        assert!(slots.reserve(job(2)).is_some() && start_all(&mut slots).is_empty());
+        push(&mut slots, 2, 1, 1, true);
+        assert_eq!(start_all(&mut slots), [2]);
+        slots.free(job(2), LONG);
+        let reservation = slots.reserve(job(2)).unwrap();
+        slots.end_reservation(job(2), reservation);
+        assert_eq!(start_all(&mut slots), [1]);
     }
 
     #[test]
