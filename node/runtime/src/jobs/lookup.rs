@@ -225,5 +225,6 @@ fn has_ended(state: &JobState) -> bool {
 }
 
 fn not_found(job: JobId) -> Error {
-    Error::not_found(format!("there is no job {job} on any peer that answers"), "see the jobs with: shoal job ls")
+    let hint = "see the jobs with: shoal job ls; one that has ended is forgotten after the time of --keep";
+    Error::not_found(format!("there is no job {job} on any peer that answers"), hint)
 }

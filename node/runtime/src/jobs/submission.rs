@@ -144,9 +144,11 @@ fn detached(job: JobId) -> Answer {
 
 /// The hash of what a request asks for. Files count by their content, not by when they were sent.
 fn digest(work: &JobWork) -> Result<[u8; 32]> {
+    // A client uploads the tables of a query anew for each request, under other names.
+    let names = |query: &Query| query.tables.keys().cloned().collect::<Vec<_>>();
     let bytes = match work {
-        JobWork::Query(query) => wire::encode(&(&query.sql, &query.tables))?,
-        JobWork::Source { source, query } => wire::encode(&(source, &query.tables))?,
+        JobWork::Query(query) => wire::encode(&(&query.sql, names(query)))?,
+        JobWork::Source { source, query } => wire::encode(&(source, names(query)))?,
         JobWork::Program { job, options } => {
             let files: Vec<_> = job.files.iter().map(|file| (&file.path, &file.content.etag)).collect();
             wire::encode(&(&job.input, &job.map, &job.combine, &job.reduce, &job.output, files, options))?
