@@ -55,6 +55,28 @@ def test_a_write_that_is_repeated_under_its_request_id_is_made_once(workers: sho
     assert workers.sql("FROM once.t").rows() == [(1,)]
 
 
+def test_a_repeated_write_may_bring_its_data_frame_again(workers: shoal.Mesh) -> None:
+    for _ in range(2):
+        tables = {"f": pa.table({"n": [1, 2]})}
+        workers.sql("CREATE TABLE once.f AS FROM f WHERE n > $1", params=[1], tables=tables, request_id="f")
+    assert workers.sql("FROM once.f").rows() == [(2,)]
+
+
+def test_a_write_is_made_if_and_only_if_its_job_is_done(workers: shoal.Mesh) -> None:
+    workers.sql("CREATE TABLE once.c (n INT)")
+    made, unknown = set(), set()
+    for n in range(8):
+        job = workers.sql(f"INSERT INTO once.c VALUES ({n})", detach=True)
+        time.sleep(n * 0.04)
+        job.cancel()
+        try:
+            job.wait()
+            made.add(n)
+        except shoal.Error as error:
+            unknown.update([n] if "unknown" in str(error) else [])
+    assert {n for (n,) in workers.sql("FROM once.c").rows()} - unknown == made
+
+
 def test_a_mapped_function_is_detached(workers: shoal.Mesh) -> None:
     def slowly(batch: pa.RecordBatch) -> pa.RecordBatch:
         time.sleep(0.2)

@@ -104,7 +104,10 @@ pub(super) async fn submit(
 }
 
 fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {
-    let json = serde_json::to_vec(request).map_err(|error| Error::bug(format!("writing a query as JSON: {error}")))?;
+    // The front end reads no more, and the rest may differ when the request is repeated.
+    let (sql, params) = (request.sql.clone(), request.params.clone());
+    let request = SqlRequest { sql, params, task_memory: None, tables: BTreeMap::new() };
+    let json = serde_json::to_vec(&request).map_err(|error| Error::bug(format!("writing a query as JSON: {error}")))?;
     Ok(QuerySource { front_end: WITH_PARAMETERS.into(), bytes: json.into() })
 }
 
