@@ -10,7 +10,7 @@ use crate::task::Death;
 /// A task waits so long after its peer's death, so that it does not go to one that died with it.
 const QUARANTINE: Duration = Duration::from_millis(250);
 
-/// Two deaths are alike if both came so early in the task.
+/// Two deaths convict a task if both came so early in it.
 const AT_THE_START: Duration = Duration::from_millis(500);
 
 /// A second attempt that begins later than this after the first death has met another mesh.
@@ -139,16 +139,15 @@ impl Job {
     }
 }
 
-/// Whether the last death repeats an earlier one. A task is a pure function, so one that kills
-/// its peer does so at the same point each time.
+/// Whether the deaths look like the task's doing. It is a pure function, so a fatal one kills at the
+/// same point each time. Late in a long task two such deaths may be chance, as when peers are
+/// restarted one by one.
 fn is_pattern(deaths: &[Death]) -> bool {
-    let Some((last, earlier)) = deaths.split_last() else { return false };
-    let is_alike = |other: &Death| {
-        let longer = other.after.max(last.after);
-        longer <= AT_THE_START || other.after.abs_diff(last.after) <= longer / 10
-    };
-    match earlier {
-        [first] => is_alike(first) && last.at.saturating_sub(last.after) <= first.at + PROMPTLY,
-        _ => earlier.iter().any(is_alike),
+    let runs = || deaths.iter().map(|death| death.after);
+    let (Some(shortest), Some(longest)) = (runs().min(), runs().max()) else { return false };
+    match deaths {
+        [_] => false,
+        [first, second] => longest <= AT_THE_START && second.at.saturating_sub(second.after) <= first.at + PROMPTLY,
+        _ => longest - shortest <= AT_THE_START.max(longest / 10),
     }
 }

@@ -86,13 +86,15 @@ fn a_peer_that_lost_a_race_gets_no_tasks_while_another_can_run_them() {
 }
 
 #[test]
-fn a_task_that_kills_two_peers_at_the_same_point_fails_its_job_by_name() {
-    for ran_ms in [5, 60_000] {
+fn a_task_that_kills_peers_at_the_same_point_fails_its_job_by_name() {
+    for (ran_ms, deaths) in [(5, 2), (60_000, 3)] {
         let mut timed = Timed::new(1, &FIVE);
-        timed.pass(ran_ms);
-        assert_eq!(timed.kill(), None);
-        assert_eq!(timed.running.len(), 0, "the next peer may have died with the first");
-        timed.pass(250);
+        for _ in 1..deaths {
+            timed.pass(ran_ms);
+            assert_eq!(timed.kill(), None);
+            assert_eq!(timed.running.len(), 0, "the next peer may have died with this one");
+            timed.pass(250);
+        }
         timed.pass(ran_ms + 20);
         let error = timed.kill().unwrap();
         assert!(matches!(&error, Error::Invalid { what, .. } if what.starts_with("task 0.0 ")), "{error}");
