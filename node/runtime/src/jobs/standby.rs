@@ -40,14 +40,20 @@ pub(super) struct Standbys(Mutex<BTreeMap<JobId, Watched>>);
 struct Watched {
     coordinator: PeerId,
     incarnation: u64,
-    /// The latest note, and when it came.
-    note: (StandbyNote, Duration),
+    note: Received,
     /// The note before it, if that was of an earlier epoch: a successor may ask for it.
-    earlier_note: Option<(StandbyNote, Duration)>,
+    earlier_note: Option<Received>,
     /// When the coordinator last showed that it has the job.
     confirmed: Duration,
     gone_since: Option<Duration>,
     is_being_checked: bool,
+}
+
+struct Received {
+    note: StandbyNote,
+    came: Duration,
+    /// When its sender was first seen gone.
+    sender_gone: Option<Duration>,
 }
 
 impl Standbys {
@@ -55,27 +61,27 @@ impl Standbys {
         let mut watched = lock(&self.0);
         let order = |note: &StandbyNote| (note.epoch, note.sequence);
         match watched.get(&note.job) {
-            Some(known) if order(&known.note.0) > order(&note) => return,
+            Some(known) if order(&known.note.note) > order(&note) => return,
             None if watched.len() >= WATCHED_MAX => return,
             Some(_) | None => {}
         }
         let before = watched.remove(&note.job);
         let earlier_note =
-            before.and_then(|it| if it.note.0.epoch < note.epoch { Some(it.note) } else { it.earlier_note });
-        let (job, incarnation, note) = (note.job, note.incarnation, (note, now));
+            before.and_then(|it| if it.note.note.epoch < note.epoch { Some(it.note) } else { it.earlier_note });
+        let (job, incarnation, note) = (note.job, note.incarnation, Received { note, came: now, sender_gone: None });
         let (gone_since, is_being_checked) = (None, false);
         let entry =
             Watched { coordinator, incarnation, note, earlier_note, confirmed: now, gone_since, is_being_checked };
         watched.insert(job, entry);
     }
 
-    /// The latest note of a coordinator before `epoch`, as of now.
+    /// The latest note of a coordinator before `epoch`, as of the time that it was gone.
     pub(super) fn note_before(&self, job: JobId, epoch: u32, now: Duration) -> Option<StandbyNote> {
         let watched = lock(&self.0);
         let entry = watched.get(&job)?;
-        let (note, came) =
-            [Some(&entry.note), entry.earlier_note.as_ref()].into_iter().flatten().find(|it| it.0.epoch < epoch)?;
-        Some(note.clone().aged(now.saturating_sub(*came).as_millis() as u64))
+        let notes = [Some(&entry.note), entry.earlier_note.as_ref()];
+        let Received { note, came, sender_gone } = notes.into_iter().flatten().find(|it| it.note.epoch < epoch)?;
+        Some(note.clone().aged(sender_gone.unwrap_or(now).saturating_sub(*came).as_millis() as u64))
     }
 
     pub(super) fn dismiss(&self, job: JobId) {
@@ -135,6 +141,7 @@ impl Jobs {
         for (job, entry) in watched.iter_mut().filter(|(_, entry)| !entry.is_being_checked) {
             let is_there = live.get(&entry.coordinator).is_some_and(|it| it.incarnation == entry.incarnation);
             entry.gone_since = (!is_there).then(|| entry.gone_since.unwrap_or(now));
+            entry.note.sender_gone = entry.note.sender_gone.or(entry.gone_since);
             let since = entry.gone_since.unwrap_or(entry.confirmed + ASK_EVERY);
             let is_ahead = |peer: &&PeerId| **peer != entry.coordinator && rank(*job, **peer) < rank(*job, self.me);
             if now >= since && now >= since + TURN * live.keys().filter(is_ahead).take(STANDBYS).count() as u32 {

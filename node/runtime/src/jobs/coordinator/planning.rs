@@ -57,6 +57,7 @@ impl State {
         if let (true, Progress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
             (*tries, *began_ms) = (*tries + 1, jobs.ports.clock.wall_ms());
         }
+        let is_risky = self.record_if_risky();
         let (mut record, work, writer) = (self.record.clone(), self.work.clone(), self.recording.writer());
         let pause = failure.is_some().then(|| jobs.ports.clock.sleep(PLANNING_PAUSE));
         self.phase = Phase::Planning(failure);
@@ -70,11 +71,15 @@ impl State {
             }
             let tables = Arc::new(Tables::of(&jobs, query.clone(), planned));
             let plan = Arc::new(jobs.plan(&work, query, tables.clone()).await?);
+            let version = jobs.info().version.clone();
+            record.progress = Progress::Running { work, plan: plan.clone(), number, version };
             if record.is_durable {
                 // Every coordinator must run this very plan: it holds the id of the write.
-                record.progress =
-                    Progress::Running { work, plan: plan.clone(), number, version: jobs.info().version.clone() };
                 jobs.require_written(writer.as_deref(), &record).await?;
+            } else if is_risky {
+                // The job runs without a record too, and writes it again beside its tasks.
+                let written = jobs.require_written(writer.as_deref(), &record);
+                let _ = jobs.timeout("recording a job", jobs.config.timing.call, written).await;
             }
             Ok((plan, tables))
         };
@@ -103,6 +108,7 @@ impl State {
         self.record.progress = Progress::Running { work, plan: plan.clone(), number, version };
         if !self.record.is_durable {
             self.update_record();
+            self.update_standbys();
         }
         self.planning_report = tables.remote_report();
         self.schedule(&plan, &tables.kept()).map_or_else(fail, |()| self.members(None))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_job::Patience;
-use shoal_types::{ErrorClass, PeerId, Result, StandbyNote};
+use shoal_types::{ErrorClass, JobWork, PeerId, ProgramInput, Result, StandbyNote};
 
 use super::{CoordinatorMsg, Phase, State};
 use crate::jobs::record::{RecordWriter, Written};
@@ -88,6 +88,18 @@ impl State {
         self.job.iter_mut().for_each(|job| job.set_patience(patience));
         self.update_record();
         self.update_standbys();
+    }
+
+    /// Gives a job of commands its record with its plan, and returns whether it is one. A command may
+    /// kill this peer at once, and only a job with a record remembers that. Python functions are
+    /// too often short to pay for one.
+    pub(super) fn record_if_risky(&mut self) -> bool {
+        let JobWork::Program { job, .. } = &*self.work else { return false };
+        if self.recording.writer.is_none() || matches!(job.input, ProgramInput::Query(_) | ProgramInput::Batches(_)) {
+            return false;
+        }
+        self.recording.has_begun = true;
+        true
     }
 
     /// Writes the record beside the job, if it has one. The last state is written until that succeeds.
