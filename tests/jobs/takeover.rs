@@ -55,7 +55,7 @@ fn a_write_of_several_stages_is_made_once_while_one_peer_after_the_other_is_kill
     let job = show(&mesh.peers[3], &id);
     assert!(job["state"] == "done" && job["takeovers"] != 0 && job["stages"][1].is_object(), "{job}");
     // The numbers 0 to 5 are also those of the shoals.
-    let totals = "SELECT count(*) AS words, sum(n) AS total, count(*) FILTER (n = 144) AS numbers FROM sea.words";
+    let totals = "SELECT count(*) AS words, sum(n) AS total, count(*) FILTER (WHERE n = 144) AS numbers FROM sea.words";
     assert_eq!(csv(&mesh.peers[2], totals), "words,total,numbers\n5004,4320000,4994\n", "{victims:?}");
     assert_eq!(csv(&mesh.peers[1], "DESCRIBE HISTORY sea.words").lines().count(), 3, "a header and two commits");
 }
