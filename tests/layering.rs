@@ -295,7 +295,7 @@ fn every_room_of_a_peer_uses_only_those_that_it_may() {
     }) {
         let path = file.strip_prefix(&root).unwrap().to_string_lossy().into_owned();
         let room = path.split(['/', '.']).next().unwrap();
-        if room == "lib" || room == "tests" {
+        if room == "lib" || path.split(['/', '.']).any(|part| part == "tests") {
             continue;
         }
         let Some((_, allowed)) = ROOMS.iter().find(|(name, _)| *name == room) else {

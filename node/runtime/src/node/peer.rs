@@ -33,6 +33,7 @@ use crate::admin::disaster::{Recover, RecoveryUpdate};
 use crate::admin::doctor::Examination;
 use crate::admin::health::CheckupUpdate;
 use crate::jobs::answer::Answer;
+use crate::jobs::remote::RemoteCacheUsage;
 use crate::node::credentials::MeshCredentials;
 use crate::node::supervisor::{Start, Stop, Supervisor};
 use crate::services::Services;
@@ -68,7 +69,7 @@ impl Peer {
     }
 
     /// The memory that this peer's share of remote files takes, and may take.
-    pub fn remote_cache(&self) -> crate::RemoteCacheUsage {
+    pub fn remote_cache(&self) -> RemoteCacheUsage {
         self.services.jobs.remote_cache.usage()
     }
 
