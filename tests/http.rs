@@ -124,10 +124,12 @@ fn a_parameter_that_a_route_does_not_have_is_refused_and_does_nothing() {
     check("GET", "/v1/manifests/b/x?versionId=abc", "?version=ETAG");
     check("GET", "/v1/versions?prefx=h/", "?after_number=NUMBER");
     check("GET", "/v1/health?fast=true", "?quick=true");
-    for path in ["status", "examinations", "buckets", "buckets/b", "jobs", "jobs/x", "chunks/x"] {
+    check("GET", "/v1/jobs?a=b", "?recent=true");
+    check("POST", "/v1/sql?a=b", "detach");
+    for path in ["status", "examinations", "buckets", "buckets/b", "jobs/x", "chunks/x"] {
         check("GET", &format!("/v1/{path}?a=b"), "it takes none");
     }
-    for path in ["copy", "scrub", "sql", "secret/rotate", "members/self/role"] {
+    for path in ["copy", "scrub", "secret/rotate", "members/self/role"] {
         check("POST", &format!("/v1/{path}?a=b"), "it takes none");
     }
     check("PATCH", "/v1/buckets/b?history_s=1", "it takes none");

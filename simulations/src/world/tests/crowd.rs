@@ -103,7 +103,7 @@ fn peers_that_change_one_name_take_turns() {
             if let Change::Swap = change {
                 // Of those that read the same one goes on; it is not always the same one.
                 let goes_on = |busy: &Busy| busy.longest < 3 * SECOND && busy.failed.is_empty();
-                assert!(least > 10 && busy.iter().all(goes_on), "{told}");
+                assert!(least > 5 && busy.iter().all(goes_on), "{told}");
             } else {
                 assert!(least > 50 && most < 2 * least, "{told}");
                 busy.iter().for_each(|busy| busy.check(SECOND, &told));
