@@ -82,7 +82,7 @@ impl<'a> Catalog<'a> {
         let log = self.log(folder)?;
         let entry = match log.latest(&self.planner.delta_snapshots).await? {
             Some(snapshot) => Some(Entry::Table(Table { log, snapshot })),
-            // Another store holds no views: whoever writes there must not decide what a query here reads.
+            // Views are not read from other stores: their writers must not decide what a query here reads.
             None if is_remote_url(folder) => None,
             None => {
                 ViewDefinition::read(store, folder).await?.map(|(view, file)| Entry::View(view.into(), file.into()))

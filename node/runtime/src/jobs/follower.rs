@@ -1,4 +1,4 @@
-//! Follows a job for a client: passes on its events and its answer, whoever coordinates it.
+//! Follows a job for a client: passes on its events and its answer, also across takeovers.
 //!
 //! ```text
 //!   client ◀── Follower ◀── notes ──── coordinator (here, or behind a flow)

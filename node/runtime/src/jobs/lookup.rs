@@ -21,7 +21,7 @@ use crate::jobs::stored_answer::not_kept;
 /// Records that are read at the same time.
 const READ_AT_ONCE: usize = 16;
 
-/// How often a job is told to end, and the pause in between.
+/// How often a cancellation is sent, and the pause in between.
 const CANCEL_TRIES: u32 = 100;
 const CANCEL_PAUSE: Duration = Duration::from_millis(30);
 
@@ -43,7 +43,7 @@ impl Jobs {
         record.map(|record| record.details(now_ms)).ok_or_else(|| not_found(job))
     }
 
-    /// Like [`Jobs::find`]. Tasks that wait for a slot are told from those that run.
+    /// Like [`Jobs::find`]. It also asks the workers which tasks wait for a slot.
     pub(crate) async fn find_with_waits(&self, job: JobId) -> Result<JobDetails> {
         let mut details = self.find(job).await?;
         let peer_of = |wait: &JobWait| if let JobWait::Task { peer, .. } = wait { Some(*peer) } else { None };

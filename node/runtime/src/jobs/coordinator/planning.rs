@@ -114,7 +114,7 @@ impl State {
         self.schedule(&plan, &tables.kept()).map_or_else(fail, |()| self.members(None))
     }
 
-    /// Whether planning is tried again after this error. A client that is told can do that itself.
+    /// Whether planning is tried again after this error. The client of a small query retries by itself.
     fn may_pass(&self, error: &Error) -> bool {
         let cause = if let Error::Exhausted { cause, .. } = error { cause } else { error };
         let is_missing = matches!(cause, Error::NoQuorum { .. } | Error::ChunkLost { .. });
