@@ -1,0 +1,1 @@
+//! Connectors of streams: Kafka, NATS JetStream, MQTT and HTTP.

@@ -1,0 +1,1 @@
+//! The WebHDFS protocol on a peer.

@@ -1,0 +1,1 @@
+//! What the keeper of a source, view or sink does next.
