@@ -6,6 +6,7 @@
 
 mod clock;
 mod compute;
+mod connector;
 mod disk;
 mod programs;
 mod remote;
@@ -19,6 +20,9 @@ use std::sync::Arc;
 
 pub use clock::Clock;
 pub use compute::{Compute, Cut, Cutter, FrameStream, LocalFiles, Planning, TableFile, TableSource, TaskIo};
+pub use connector::{
+    Connector, Direction, Endpoint, Fetched, Offsets, PartitionRecords, Record, RecordReader, RowWriter,
+};
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};

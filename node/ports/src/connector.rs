@@ -1,0 +1,98 @@
+//! Other systems as the input of a source and as the output of a sink.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use shoal_types::Result;
+
+use crate::CredentialSource;
+
+/// Reads records from brokers and writes rows to them, where the peer's owner allows it.
+///
+/// It keeps no position and retries little. After any error the caller drops the reader or
+/// writer, waits, and opens another at the position in the register. No error holds a secret.
+/// The futures may be polled on any runtime.
+pub trait Connector: Send + Sync {
+    /// Whether the options are complete, known and well formed. It makes no request.
+    fn check(&self, endpoint: &Endpoint, direction: Direction) -> Result<()>;
+
+    /// Whether this peer's owner allows it to dial the endpoint. It makes no request.
+    fn check_allowed(&self, endpoint: &Endpoint, direction: Direction) -> Result<()>;
+
+    /// Reads on from these positions. With none at all it starts where the options say.
+    fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>>;
+
+    fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>>;
+
+    /// Takes named credentials from `source` from now on. `None` releases the source.
+    fn use_credentials(&self, _source: Option<Arc<dyn CredentialSource>>) {}
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    /// Into a source.
+    In,
+    /// Out of a sink.
+    Out,
+}
+
+/// The other end of one source or sink.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Endpoint {
+    /// The same on every peer, and another one for a name that is dropped and created again.
+    pub id: String,
+    /// The kind: `kafka`, `nats`, `mqtt` or `http`.
+    pub connector: String,
+    /// The options of the statement that are the connector's, with names in lower case.
+    pub options: BTreeMap<String, String>,
+}
+
+/// For each partition, the offset of the next record to read.
+pub type Offsets = BTreeMap<String, u64>;
+
+/// Reads no further ahead than one [`Fetched`], so a slow caller slows the reading down.
+pub trait RecordReader: Send {
+    /// The next records, some MiB at most. It returns within about a second, with none if need be.
+    /// Dropping the future spoils the reader.
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>>;
+
+    /// Says that all records fetched so far are stored. A broker that keeps the position itself
+    /// may now forget them.
+    fn acknowledge(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
+}
+
+/// Every partition that the reader knows, also those without new records.
+pub type Fetched = Vec<PartitionRecords>;
+
+/// What one fetch has brought of one partition.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PartitionRecords {
+    pub partition: String,
+    /// By rising offset, all below `next`. Offsets may have gaps.
+    pub records: Vec<Record>,
+    /// Where to read on. It may move without a record.
+    pub next: u64,
+    /// How many offsets the broker has beyond `next`; at least 1 if that is not known.
+    pub behind: u64,
+    /// Set if the broker no longer had the offsets before `records`: what was lost, as a sentence.
+    pub lost: Option<String>,
+}
+
+/// One message: any number of rows in the source's format.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Record {
+    pub offset: u64,
+    pub payload: Bytes,
+}
+
+pub trait RowWriter: Send {
+    /// Returns when the other system has taken all rows. After an error it may have any of them.
+    ///
+    /// `frames` are an Arrow IPC stream of whole appends in the order of the log, with the column
+    /// `_append`. A row's id is made of the endpoint's id, its append and its place in that.
+    fn deliver(&mut self, frames: Vec<Bytes>) -> BoxFuture<'_, Result<()>>;
+}
