@@ -1,0 +1,45 @@
+"""Fixtures of the tests of other people's clients. `.ci/clients` runs them.
+
+Every client is given its endpoint, region and key, so that none looks for them elsewhere.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+
+import pytest
+from mesh import Mesh, dev
+
+# Clients in this process must not use the caller's account or proxy.
+for variable in [it for it in os.environ if it.startswith("AWS_") or it.lower().endswith("_proxy")]:
+    del os.environ[variable]
+os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--all", action="store_true", help="also the slow tests")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "slow: runs only with --all")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
+    if not config.getoption("--all"):
+        config.hook.pytest_deselected(items=[it for it in items if it.get_closest_marker("slow")])
+        items[:] = [it for it in items if not it.get_closest_marker("slow")]
+
+
+@pytest.fixture(scope="session")
+def mesh(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mesh]:
+    """Three peers that all tests share."""
+    with dev(tmp_path_factory.mktemp("shared"), "--s3", "--webhdfs") as started:
+        yield started
+
+
+@pytest.fixture
+def bucket(request: pytest.FixtureRequest) -> str:
+    """The name of a bucket that no other test uses. It does not exist yet."""
+    return re.sub(r"[^a-z0-9]+", "-", request.node.name.removeprefix("test_").lower())[-50:].strip("-")
