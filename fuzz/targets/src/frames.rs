@@ -108,6 +108,7 @@ pub(crate) fn kept(bytes: &[u8]) {
             remembered(&appends);
         }
         Some(NameValue::TombstoneWithRequests { appends, .. }) => remembered(&appends),
+        Some(NameValue::Live { live, .. }) => drop(live.stand_in()),
         Some(NameValue::Tombstone { .. }) | None => {}
     }
     if let Some(settings) = decoded::<BucketSettings>(bytes) {

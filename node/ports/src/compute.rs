@@ -11,7 +11,7 @@ use shoal_types::{
     shown_url,
 };
 
-use crate::{ByteStream, RemoteStores, TableStore};
+use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableStore};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -74,6 +74,11 @@ pub trait Compute: Send + Sync {
 
     /// The stores outside the mesh that this engine reads and writes; `None` if it reaches none.
     fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
+        None
+    }
+
+    /// The engine's part in streams; `None` if it has none.
+    fn live(&self) -> Option<&dyn LiveCompute> {
         None
     }
 
@@ -173,6 +178,11 @@ pub trait Planning: Send + Sync {
 
     /// Where tables and views are kept; `None` where there are none.
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
+        None
+    }
+
+    /// Where sources, materialized views and sinks are kept; `None` without a mesh.
+    fn live_store(&self) -> Option<Arc<dyn LiveStore>> {
         None
     }
 

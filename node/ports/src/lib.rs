@@ -8,6 +8,7 @@ mod clock;
 mod compute;
 mod connector;
 mod disk;
+mod live;
 mod programs;
 mod remote;
 mod rng;
@@ -25,6 +26,7 @@ pub use connector::{
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
+pub use live::{Intake, LiveCompute, LiveStore, Merge, Records, Rejected, Rows, Step, StepInput, StepIo, Stepped};
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;

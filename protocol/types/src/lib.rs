@@ -19,6 +19,7 @@ mod hashed;
 mod ids;
 mod job;
 mod layout;
+mod live;
 mod merkle_tree;
 mod object;
 mod peer;
@@ -49,6 +50,10 @@ pub use job::{
     TaskReport, TaskSpec, TaskTerms,
 };
 pub use layout::{Layout, LayoutId, Member};
+pub use live::{
+    AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,
+    Segment, ViewMode, WatermarkRule,
+};
 pub use merkle_tree::MerkleTree;
 pub use object::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectEntry, ObjectName};
 pub use peer::{Health, MemberStatus, PeerInfo, Status};

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{AppliedRequests, BucketName, ChunkId, Error, RegisterOp};
+use crate::{AppliedRequests, BucketName, ChunkId, Error, Live, RegisterOp};
 
 /// The value in the register of a name or of a version. `None` before the first put.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +40,11 @@ pub enum NameValue {
         /// As in [`NameValue::Noncurrent`]; 0 in the register of a name.
         replaced_ms: u64,
     },
+    /// A source, a materialized view or a sink, and the ids that were drawn for its changes.
+    Live {
+        live: Box<Live>,
+        appends: AppliedRequests,
+    },
 }
 
 impl NameValue {
@@ -67,8 +72,14 @@ impl NameValue {
             | Self::Appended { manifest, .. }
             | Self::Noncurrent { manifest, .. }
             | Self::Told { manifest, .. } => Some(manifest),
-            Self::Tombstone { .. } | Self::TombstoneWithRequests { .. } => None,
+            Self::Tombstone { .. } | Self::TombstoneWithRequests { .. } | Self::Live { .. } => None,
         }
+    }
+
+    /// The chunks that it keeps from garbage collection.
+    pub fn chunks(&self) -> impl Iterator<Item = &ChunkRef> {
+        let live = if let Self::Live { live, .. } = self { Some(live.chunks()) } else { None };
+        self.manifest().into_iter().flat_map(|manifest| &manifest.chunks).chain(live.into_iter().flatten())
     }
 }
 

@@ -178,6 +178,16 @@ pub enum Request {
         layout: LayoutId,
         entries: Vec<RegisterEntry>,
     },
+    /// A hint for a keeper: this live name has changed, or one of its inputs if there is no `version`.
+    LiveChanged {
+        name: crate::ObjectName,
+        version: Option<u64>,
+    },
+    /// Answered once the receiver knows of a later version of this live name, or after a second.
+    LiveWait {
+        name: crate::ObjectName,
+        version: u64,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.

@@ -197,9 +197,7 @@ fn listed(store: &dyn Store, (kind, after): &Position) -> Result<(Vec<ChunkId>, 
         let (place, value) = (entry.key.place(), entry.value.filter(|_| lists_chunks(*kind)));
         // An unreadable value may reference anything: then nothing is deleted.
         let value: Option<NameValue> = value.map(|value| wire::decode(&value)).transpose()?;
-        if let Some(manifest) = value.as_ref().and_then(NameValue::manifest) {
-            chunks.extend(manifest.chunks.iter().map(|chunk| chunk.id));
-        }
+        chunks.extend(value.iter().flat_map(NameValue::chunks).map(|chunk| chunk.id));
         if chunks.len() >= REFERENCES_PAGE {
             return Ok((chunks, Some((*kind, place))));
         }

@@ -254,6 +254,7 @@ impl NameRecord {
             Some(NameValue::Told { manifest, reading, appends, .. }) => {
                 (Some(Manifest { reading: Some(reading), ..manifest }), appends)
             }
+            Some(NameValue::Live { live, appends }) => (Some(live.stand_in()), appends),
             Some(NameValue::TombstoneWithRequests { appends, .. }) => (None, appends),
             // Old versions have registers of their own.
             Some(NameValue::Tombstone { .. } | NameValue::Noncurrent { .. }) | None => {

@@ -59,6 +59,7 @@ fn former(value: Option<&Bytes>) -> Result<Option<(Manifest, u64)>> {
         Some(
             NameValue::Object(_)
             | NameValue::Appended { .. }
+            | NameValue::Live { .. }
             | NameValue::Tombstone { .. }
             | NameValue::TombstoneWithRequests { .. },
         )
@@ -75,7 +76,10 @@ impl Metadata {
         let manifest = match wire::decode(value)? {
             NameValue::Object(manifest) | NameValue::Appended { manifest, .. } => manifest,
             NameValue::Told { manifest, reading, .. } => Manifest { reading: Some(reading), ..manifest },
-            NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. } | NameValue::Noncurrent { .. } => {
+            NameValue::Tombstone { .. }
+            | NameValue::TombstoneWithRequests { .. }
+            | NameValue::Noncurrent { .. }
+            | NameValue::Live { .. } => {
                 return Ok(());
             }
         };

@@ -100,6 +100,7 @@ impl Services {
             Request::RecoveryRestore { layout, entries } => {
                 self.layouts.restore_registers(layout, entries).await.map(|()| Response::Done)
             }
+            Request::LiveChanged { .. } | Request::LiveWait { .. } => Err(self.not_ready("it keeps no live names")),
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }

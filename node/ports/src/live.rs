@@ -1,0 +1,158 @@
+//! What the engine and its peer do for each other about live names.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use shoal_types::{Block, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment};
+
+use crate::{FrameStream, Planning};
+
+/// The engine's part in streams. It computes rows, and the peer commits them.
+pub trait LiveCompute: Send + Sync {
+    /// Turns pushed bytes into rows of the source `name`.
+    ///
+    /// # Errors
+    /// [`Error::BadData`](shoal_types::Error::BadData) with the line of the first bad record,
+    /// unless those are set aside.
+    fn intake(
+        &self,
+        name: &ObjectName,
+        definition: &LiveDefinition,
+        records: Records,
+    ) -> BoxFuture<'static, Result<Intake>>;
+
+    /// The rows of a segment's appends after `after`, with the hidden columns `_at`, `_append` and
+    /// `_watermark` written out. `content` is that of its block.
+    fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>>;
+
+    /// The rows of one or more streams with the same columns as one stream, in order.
+    fn concat(&self, streams: Vec<Rows>) -> BoxFuture<'static, Result<Rows>>;
+
+    /// Takes new rows into a view. `None` if its tables are unchanged and no input has moved.
+    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<Stepped>>>;
+
+    /// Merges neighbouring runs into one, without windows that have closed or expired.
+    fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>>;
+}
+
+/// Rows in memory.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Rows {
+    pub count: u64,
+    /// One whole Arrow IPC stream.
+    pub bytes: Bytes,
+}
+
+/// Bytes on their way into a source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Records {
+    /// From a client: JSON lines, CSV with a header, Arrow or Parquet. A bad record refuses all.
+    /// With [`Format::Bytes`] the bytes tell their format.
+    Pushed { format: Format, bytes: Bytes },
+    /// From a broker: JSON, or CSV without a header. Bad messages are set aside.
+    Messages { format: Format, messages: Vec<Bytes> },
+    /// Like `Pushed`, but bad records are set aside.
+    File { format: Format, bytes: Bytes },
+}
+
+/// Pushed bytes as rows.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Intake {
+    /// Without the hidden columns.
+    pub rows: Rows,
+    /// The greatest value of the watermark's column, in µs since the epoch.
+    pub latest_us: Option<i64>,
+    pub rejected: Vec<Rejected>,
+}
+
+/// A record that was set aside.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rejected {
+    /// The index of its message from 0, or its line or row from 1.
+    pub place: u64,
+    pub record: String,
+    pub reason: String,
+}
+
+/// One step of a view.
+#[derive(Debug, Clone)]
+pub struct Step {
+    pub name: ObjectName,
+    pub view: Arc<Live>,
+    /// In the order of [`LiveDefinition::inputs`].
+    pub inputs: Vec<StepInput>,
+}
+
+/// An input of a step. The new rows are those with `from.append < _append <= to.append`.
+#[derive(Debug, Clone)]
+pub struct StepInput {
+    pub live: Arc<Live>,
+    pub from: Mark,
+    /// Never inside a segment.
+    pub to: Mark,
+}
+
+/// The result of a step. The peer commits it together with the inputs' new marks.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Stepped {
+    /// What is kept of the new rows. A run without blocks is left out.
+    pub run: Run,
+    /// Whether it takes the place of all earlier runs.
+    pub replaces_runs: bool,
+    /// Rows for the view's log, without the hidden columns. Each block becomes one append.
+    pub output: Vec<Block>,
+    /// The watermark of the view's log after these rows.
+    pub watermark_us: Option<i64>,
+    /// The late rows among the new ones.
+    pub late_rows: u64,
+    /// The next [`Live::memo`].
+    pub memo: Bytes,
+}
+
+/// Runs of a view that are to become one.
+#[derive(Debug, Clone)]
+pub struct Merge {
+    pub name: ObjectName,
+    pub view: Arc<Live>,
+    /// The inputs as they are now, for their columns.
+    pub inputs: Vec<Arc<Live>>,
+    /// Oldest first.
+    pub runs: Vec<Run>,
+}
+
+/// What a step or a merge may ask of its peer.
+pub trait StepIo: Send + Sync {
+    /// Tables and chunks, as for a query.
+    fn planning(&self) -> Arc<dyn Planning>;
+
+    /// The answer of a plan, run as a job that has no record and is not listed.
+    fn run(&self, plan: JobPlan) -> FrameStream;
+
+    /// Stores rows, and keeps them until the step is committed. A block is read whole, so it
+    /// should have 16 MiB at most.
+    fn store(&self, rows: Rows) -> BoxFuture<'static, Result<Block>>;
+}
+
+/// Live names, as a statement sees them. Each call checks the rights of the statement's caller.
+pub trait LiveStore: Send + Sync {
+    /// The value of a name; `None` if it is no live name. Its chunks stay readable for the query.
+    /// Find a view before its inputs: they are then at least as new as what it has read.
+    fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<Arc<Live>>>>;
+
+    /// Creates a live name, and enters it among the readers of its inputs. Returns `false` if a
+    /// live name of this kind is there already, unless this very statement created it.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`](shoal_types::Error::Invalid) if anything else has the name.
+    fn create(&self, name: &str, definition: LiveDefinition) -> BoxFuture<'static, Result<bool>>;
+
+    /// Appends rows to a source, once however often the statement is planned. Returns the append's number.
+    fn append(&self, name: &str, rows: Intake) -> BoxFuture<'static, Result<u64>>;
+
+    /// Drops a live name, with `cascades` also all that read it. Returns whether it existed.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`](shoal_types::Error::Invalid) if it is of another kind, or has readers that stay.
+    fn remove(&self, name: &str, kind: LiveKind, cascades: bool) -> BoxFuture<'static, Result<bool>>;
+}

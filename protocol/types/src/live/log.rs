@@ -1,0 +1,59 @@
+//! The log of a source or of an append-only view.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Manifest;
+
+/// Appends, numbered from 1. One without rows only moves time on, and has no segment.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Log {
+    /// Retention has dropped the appends up to here.
+    pub start: Mark,
+    pub end: Mark,
+    /// Oldest first.
+    pub segments: Vec<Segment>,
+}
+
+/// The place in a log just behind an append. No field ever goes back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Mark {
+    /// The number of that append; 0 before the first.
+    pub append: u64,
+    /// The rows of all appends up to here.
+    pub rows: u64,
+    /// The time of that append, in µs since the epoch: the column `_at` of its rows.
+    pub at_us: i64,
+    /// The watermark after that append, in µs since the epoch.
+    pub watermark_us: Option<i64>,
+}
+
+/// The rows of the appends after `before`, up to `end`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Segment {
+    pub before: Mark,
+    pub end: Mark,
+    /// Whether the block has the hidden columns. Otherwise it is one append, for whose rows
+    /// `_append` is `end.append`, `_at` is `end.at_us`, and `_watermark` is `before.watermark_us`.
+    pub is_joined: bool,
+    pub block: Block,
+}
+
+/// Stored rows: one Arrow IPC stream, in chunks or inline.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Block {
+    pub rows: u64,
+    pub content: Manifest,
+}
+
+impl Log {
+    /// The segments that may have rows of appends after this one. The first may have earlier
+    /// rows too, if it was joined: compare `_append`.
+    pub fn after(&self, append: u64) -> &[Segment] {
+        &self.segments[self.segments.partition_point(|segment| segment.end.append <= append)..]
+    }
+
+    /// The rows that it holds.
+    pub fn rows(&self) -> u64 {
+        self.end.rows.saturating_sub(self.start.rows)
+    }
+}
