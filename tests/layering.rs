@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 31] = [
+const ALLOWED: [(&str, &[&str]); 32] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -58,7 +58,8 @@ const ALLOWED: [(&str, &[&str]); 31] = [
             "shoal-runtime",
         ],
     ),
-    ("shoal-gateway", &["shoal-types", "shoal-runtime"]),
+    ("shoal-listener", &["shoal-types"]),
+    ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     (
         "shoal-cli",
         &["shoal-types", "shoal-ports", "shoal-net", "shoal-store", "shoal-remote", "shoal-runtime", "shoal-gateway"],
@@ -86,6 +87,7 @@ const ALLOWED: [(&str, &[&str]); 31] = [
             "shoal-remote",
             "shoal-runtime",
             "shoal-host",
+            "shoal-listener",
             "shoal-gateway",
             "shoal-cli",
             "shoal-bench",

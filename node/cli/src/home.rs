@@ -3,10 +3,11 @@
 //! ```text
 //!   DIR/identity    the peer's key: 32 bytes, readable by its owner alone
 //!   DIR/secret      the mesh's secret, likewise
+//!   DIR/authority   the mesh's certificate authority with its key, likewise, if the peer uses TLS
 //!   DIR/chunks/ …   the store: chunks, registers, and the lock of the process that uses them
 //!   DIR/spill/      what does not fit into memory; emptied at every start
 //!   DIR/log         what it logs in the background
-//!   DIR/peer.json   while the peer runs: pid, id, gateway, listen
+//!   DIR/peer.json   while the peer runs: pid, id, gateway, listen, faces
 //! ```
 
 use std::fs::{self, File, OpenOptions, Permissions};
@@ -19,7 +20,7 @@ use std::time::Duration;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 use shoal_net::Secret;
-use shoal_types::{Layout, SecretText};
+use shoal_types::{Faces, Layout, SecretText};
 
 use crate::failure::Failure;
 use crate::invite::Invite;
@@ -54,6 +55,9 @@ pub struct PeerFile {
     pub gateway: String,
     /// Where other peers reach it, as `HOST:PORT`.
     pub listen: Vec<String>,
+    /// The URLs at which it serves clients beside its gateway, by protocol.
+    #[serde(default)]
+    pub faces: Faces,
 }
 
 impl Home {
@@ -188,6 +192,16 @@ impl Home {
             return Ok(());
         }
         write_private(&self.secret_file(), format!("{}\n", secret.reveal()).as_bytes())
+    }
+
+    /// Reads this peer's copy of the mesh's certificate authority.
+    pub fn stored_authority(&self) -> Option<SecretText> {
+        let bytes = read_bounded(&self.dir.join("authority")).ok()??;
+        String::from_utf8(bytes).ok().map(SecretText::new)
+    }
+
+    pub fn store_authority(&self, authority: &SecretText) -> Result<(), Failure> {
+        write_private(&self.dir.join("authority"), authority.reveal().as_bytes())
     }
 
     /// Reads the replication factor from the legacy file `replicas`. Up to wire version 6, the
@@ -371,6 +385,7 @@ mod tests {
             name: "n".into(),
             gateway: listener.local_addr().unwrap().to_string(),
             listen: vec![],
+            faces: Faces::new(),
         };
         home.write_peer_file(&peer).unwrap();
         assert_eq!(home.running_peer(), Some(peer));

@@ -14,6 +14,9 @@ use crate::reply::Failure;
 
 /// Lets a request through that may come from a program on this machine.
 pub(crate) async fn guard(request: Request, next: Next) -> Response {
+    if request.extensions().get::<shoal_listener::Connection>().is_some_and(shoal_listener::Connection::is_tls) {
+        return Failure::with_status(StatusCode::UNAUTHORIZED, Error::invalid("a key is needed", "")).into_response();
+    }
     match check(request.method(), request.uri(), request.headers()) {
         Ok(()) => next.run(request).await,
         Err(error) => Failure::with_status(StatusCode::FORBIDDEN, error).into_response(),

@@ -52,13 +52,13 @@
 //! Any local user may use it; what must not be seen by them needs a machine
 //! of its own.
 
+mod api;
 mod client;
 mod condition;
 mod exposition;
 mod guard;
 mod job_options;
 mod lines;
-mod listener;
 mod private;
 mod query;
 mod range;
@@ -69,6 +69,7 @@ mod routes;
 mod server;
 pub mod view;
 
+pub use api::{Api, LocalAccess};
 pub use client::{Client, ClientError, Download, ListPage, Rows, SqlUpdate, Step, Watched};
 pub use job_options::{parse_priority, parse_request_id};
 pub use private::PrivateGateway;

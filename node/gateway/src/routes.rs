@@ -1,5 +1,6 @@
 //! Which request goes where.
 
+mod authority;
 mod buckets;
 mod chunks;
 mod copy;
@@ -21,8 +22,6 @@ mod stored_files;
 mod transfers;
 mod versions;
 
-use std::sync::Arc;
-
 use axum::extract::DefaultBodyLimit;
 use axum::middleware;
 use axum::routing::{get, post, put};
@@ -36,8 +35,8 @@ pub(crate) use scrub::ScrubRequest;
 pub(crate) use sql::SqlRequest;
 pub(crate) use transfers::{RemoteListRequest, TransferRequest};
 
-use crate::requests::{Requests, measure};
-use crate::{guard, reply};
+use crate::requests::measure;
+use crate::{Api, guard, reply};
 
 /// The longest body of a `/v1/sql` request, in bytes. Long lists of literals
 /// are written by programs; larger ones belong into a table.
@@ -62,13 +61,14 @@ const COPY_BYTES_MAX: usize = 32 << 10;
 const CREDENTIAL_BYTES_MAX: usize = 128 << 10;
 
 /// Everything that a gateway answers.
-pub(crate) fn router(peer: Peer) -> Router {
-    let requests = Arc::<Requests>::default();
+pub(crate) fn router(peer: Peer, api: Api) -> Router {
+    let requests = api.requests.clone();
     Router::new()
         .route("/", get(page::index))
         .route("/page/{name}", get(page::asset))
         .route("/metrics", get(metrics::metrics))
         .route("/v1/status", get(status::status))
+        .route("/v1/authority", get(authority::authority))
         .route("/v1/health", get(health::health))
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
         .route("/v1/recover", post(recover::recover).layer(DefaultBodyLimit::max(RECOVER_BYTES_MAX)))
@@ -108,6 +108,7 @@ pub(crate) fn router(peer: Peer) -> Router {
         .method_not_allowed_fallback(reply::no_method)
         .layer(middleware::from_fn_with_state(requests.clone(), measure))
         .layer(Extension(requests))
+        .layer(Extension(api))
         .layer(middleware::from_fn(guard::guard))
         .with_state(peer)
 }

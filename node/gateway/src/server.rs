@@ -1,23 +1,19 @@
-//! Listening, serving, stopping.
+//! The gateway: the HTTP API on loopback.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::time::Duration;
 
+use shoal_listener::Listener;
+pub use shoal_listener::Serving;
 use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
-use tokio::net::TcpListener;
-use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
-use crate::listener::{BoundedListener, Limits, tracked};
-use crate::routes;
+use crate::Api;
 
 /// A gateway that listens and does not serve yet: the peer wants to know its
 /// address before it starts. Connections that come early wait.
 pub struct Gateway {
-    listener: TcpListener,
-    address: SocketAddr,
+    listener: Listener,
 }
 
 impl Gateway {
@@ -26,14 +22,11 @@ impl Gateway {
     pub async fn bind(address: SocketAddr) -> Result<Self> {
         if !address.ip().is_loopback() {
             return Err(Error::invalid(
-                format!("the gateway cannot listen on {address}: it has no credentials, and so serves loopback only"),
-                format!(
-                    "listen on 127.0.0.1:{port}; from another machine: ssh -L {port}:127.0.0.1:{port} HOST",
-                    port = address.port()
-                ),
+                format!("the gateway cannot listen on {address}: it speaks plain HTTP, and so serves loopback only"),
+                format!("serve other machines with TLS and keys: --https {}", SocketAddr::new(address.ip(), 7443)),
             ));
         }
-        let listener = TcpListener::bind(address).await.map_err(|error| {
+        let listener = Listener::bind(address, None).await.map_err(|error| {
             let hint = match error.kind() {
                 ErrorKind::AddrInUse => {
                     "another peer may run here (shoal status); or take a free port: --gateway 127.0.0.1:0"
@@ -42,55 +35,22 @@ impl Gateway {
             };
             Error::invalid(format!("the gateway cannot listen on {address}: {error}"), hint)
         })?;
-        let address = listener
-            .local_addr()
-            .map_err(|error| Error::invalid(format!("the gateway's address {address} is unknown: {error}"), ""))?;
-        Ok(Self { listener, address })
+        Ok(Self { listener })
     }
 
     /// Where it listens, the port being the real one.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.listener.address()
     }
 
-    /// Serves `peer` until stopped.
+    /// Serves `peer` to every account of the machine, until stopped.
     pub fn serve(self, peer: Peer) -> Serving {
-        let (stop, stopped) = oneshot::channel::<()>();
-        let app = tracked(routes::router(peer));
-        let listener = BoundedListener::new(self.listener, Limits::default());
-        let task = tokio::spawn(async move {
-            let wait = async move {
-                // Both a word and a dropped sender mean: stop.
-                let _ = stopped.await;
-            };
-            if let Err(error) = axum::serve(listener, app).with_graceful_shutdown(wait).await {
-                tracing::error!(%error, "the gateway failed");
-            }
-        });
-        Serving { address: self.address, stop, task }
-    }
-}
-
-/// A gateway that serves. Dropping it stops it without waiting.
-pub struct Serving {
-    address: SocketAddr,
-    stop: oneshot::Sender<()>,
-    task: JoinHandle<()>,
-}
-
-impl Serving {
-    pub fn address(&self) -> SocketAddr {
-        self.address
+        self.serve_api(&Api::default(), peer)
     }
 
-    /// Takes no more requests, and waits at most `grace` for those under way.
-    /// What is left then ends with the peer.
-    pub async fn stop(self, grace: Duration) {
-        let _ = self.stop.send(());
-        let abort = self.task.abort_handle();
-        if tokio::time::timeout(grace, self.task).await.is_err() {
-            abort.abort();
-        }
+    /// Serves `peer` with the settings of `api`, until stopped.
+    pub fn serve_api(self, api: &Api, peer: Peer) -> Serving {
+        self.listener.serve(api.router(peer), Api::limits())
     }
 }
 
@@ -103,7 +63,7 @@ mod tests {
         for address in ["0.0.0.0:0", "[::]:0", "10.0.0.1:7480"] {
             let error = Gateway::bind(address.parse().unwrap()).await.err().unwrap();
             assert!(error.to_string().contains("loopback only"), "{error}");
-            assert!(error.hint().contains("ssh -L"), "{}", error.hint());
+            assert!(error.hint().contains("--https"), "{}", error.hint());
         }
     }
 

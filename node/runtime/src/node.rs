@@ -1,7 +1,9 @@
 //! Starts and stops the services of a peer, and hands requests to them.
 
+pub(crate) mod authority;
 pub(crate) mod credentials;
 pub(crate) mod disk;
+pub(crate) mod faces;
 pub(crate) mod peer;
 pub(crate) mod request_handler;
 pub(crate) mod router;

@@ -17,6 +17,7 @@ use shoal_objects::repair::Repair;
 use shoal_ports::Ports;
 
 use crate::jobs::Jobs;
+use crate::node::faces::KnownFaces;
 use crate::transfers::Transfers;
 
 /// Each service knows only those that it uses. This is for `admin` and `node`,
@@ -33,6 +34,7 @@ pub(crate) struct Services {
     pub(crate) objects: Arc<Objects>,
     pub(crate) jobs: Arc<Jobs>,
     pub(crate) transfers: Arc<Transfers>,
+    pub(crate) faces: KnownFaces,
 }
 
 impl Services {
@@ -48,8 +50,21 @@ impl Services {
         let objects = Arc::new(Objects::new(&consensus, &metadata, &chunks, &gc));
         let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects));
         let transfers = Arc::new(Transfers::new(&node, &metadata, &objects));
-        let services =
-            Self { node, consensus, membership, layouts, metadata, chunks, gc, repair, objects, jobs, transfers };
+        let faces = KnownFaces::default();
+        let services = Self {
+            node,
+            consensus,
+            membership,
+            layouts,
+            metadata,
+            chunks,
+            gc,
+            repair,
+            objects,
+            jobs,
+            transfers,
+            faces,
+        };
         let services = Arc::new(services);
         let handler = Arc::downgrade(&services);
         services.node.set_handler(handler);

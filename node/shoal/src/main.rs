@@ -14,6 +14,7 @@ use shoal_cli::{telemetry, threads};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    shoal_listener::install_crypto_provider();
     let cli = cli::Cli::parse_or_exit();
     telemetry::start(cli.command.runs_a_peer());
     let outcome = threads::async_runtime().and_then(|runtime| {

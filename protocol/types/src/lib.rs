@@ -56,7 +56,7 @@ pub use live::{
 };
 pub use merkle_tree::MerkleTree;
 pub use object::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectEntry, ObjectName};
-pub use peer::{Health, MemberStatus, PeerInfo, Status};
+pub use peer::{Faces, Health, MemberStatus, PeerInfo, Status};
 pub use peer_map::{PeerIdHasher, PeerMap};
 pub use program::{
     ProgramFailure, ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramLog, ProgramOptions, ProgramOutput,

@@ -1,5 +1,7 @@
 //! The attributes of a peer, and how others see it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Layout, MeshId, PeerId, RecoveryStats};
@@ -50,6 +52,9 @@ impl PeerInfo {
         self.addresses.len() <= Self::ADDRESSES_MAX && words.into_iter().all(|word| word.len() <= Self::WORD_BYTES_MAX)
     }
 }
+
+/// The URLs at which a peer serves clients beside its gateway, by protocol: `https`, `s3`, `webhdfs`.
+pub type Faces = BTreeMap<String, String>;
 
 /// Whether a member is alive, as the observer sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

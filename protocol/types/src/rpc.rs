@@ -188,6 +188,8 @@ pub enum Request {
         name: crate::ObjectName,
         version: u64,
     },
+    /// Where the receiver serves clients. Answered by [`Response::Faces`].
+    Faces,
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -243,6 +245,8 @@ pub enum Response {
     JobStanding(JobStanding),
     WaitingTasks(Vec<OutputId>),
     Survivor(Box<Survivor>),
+    /// `None` until the receiver has published them.
+    Faces(Option<crate::Faces>),
 }
 
 /// The answer to [`Request::Examine`].

@@ -110,6 +110,7 @@ mod tests {
             pid: None,
             gateway: None,
             runs_programs: false,
+            faces: Default::default(),
         };
         StatusView {
             mesh: None,
@@ -124,6 +125,7 @@ mod tests {
             secret_generation: 0,
             secret_changing: false,
             remote_cache: None,
+            local_access: Default::default(),
         }
     }
 

@@ -1,8 +1,9 @@
-use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::{Extension, Json};
 use shoal_runtime::Peer;
 
+use crate::Api;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 use crate::view::{ExaminationView, StatusView};
@@ -20,11 +21,16 @@ pub(crate) async fn examinations(_: Asked<Nothing>, State(peer): State<Peer>) ->
 
 /// `GET /v1/status`. Takes up to a second longer while a peer does not say how far it
 /// is with moving data, or whether it runs programs.
-pub(crate) async fn status(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<StatusView>, Failure> {
+pub(crate) async fn status(
+    _: Asked<Nothing>,
+    State(peer): State<Peer>,
+    Extension(api): Extension<Api>,
+) -> Result<Json<StatusView>, Failure> {
     let status = peer.status().await?;
-    let (moving, program_peers) = futures::future::join(peer.moving(status.moving), peer.program_peers()).await;
-    let view = StatusView::of(&status, moving?.as_ref()).with_program_peers(&program_peers);
+    let (moving, program_peers, faces) =
+        futures::future::join3(peer.moving(status.moving), peer.program_peers(), peer.faces()).await;
+    let view = StatusView::of(&status, moving?.as_ref()).with_program_peers(&program_peers).with_faces(faces);
     let cache = peer.remote_cache();
     let remote_cache = Some(crate::view::RemoteCacheView { bytes: cache.bytes, bytes_max: cache.bytes_max });
-    Ok(Json(StatusView { remote_cache, ..view }))
+    Ok(Json(StatusView { remote_cache, local_access: api.local_access, ..view }))
 }

@@ -1,7 +1,10 @@
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use shoal_types::{ClusterRecoveryStats, Health, Layout, MemberStatus, PeerId, Status};
+use shoal_types::{ClusterRecoveryStats, Faces, Health, Layout, MemberStatus, PeerId, Status};
 
 use super::moving::{MeshMovingView, MovingView};
+use crate::LocalAccess;
 
 /// The mesh as one peer sees it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -26,6 +29,9 @@ pub struct StatusView {
     /// The answering peer's cache of remote files; `null` from a peer that has none.
     #[serde(default)]
     pub remote_cache: Option<RemoteCacheView>,
+    /// Who may use the answering peer's gateway without a key.
+    #[serde(default)]
+    pub local_access: LocalAccess,
 }
 
 /// The memory that a peer's share of remote files takes, and may take.
@@ -65,6 +71,9 @@ pub struct MemberView {
     /// Whether its owner allows it to run programs, as far as it says so.
     #[serde(default)]
     pub runs_programs: bool,
+    /// The URLs at which it serves clients beside its gateway, by protocol. Empty unless it is alive.
+    #[serde(default)]
+    pub faces: Faces,
 }
 
 /// The layout in force.
@@ -105,6 +114,13 @@ impl StatusView {
         self
     }
 
+    /// With where the members serve clients.
+    pub fn with_faces(mut self, faces: BTreeMap<PeerId, Faces>) -> Self {
+        let mut faces: BTreeMap<String, Faces> = faces.into_iter().map(|(id, faces)| (id.to_string(), faces)).collect();
+        self.members.iter_mut().for_each(|member| member.faces = faces.remove(&member.id).unwrap_or_default());
+        self
+    }
+
     /// Of what one peer sees, and what all of them are bringing to owners.
     pub fn of(status: &Status, moving: Option<&ClusterRecoveryStats>) -> Self {
         let machine = status.members.iter().find(|member| member.is_self).map(|member| member.info.machine);
@@ -121,6 +137,7 @@ impl StatusView {
             secret_generation: status.secret_generation,
             secret_changing: status.secret_changing,
             remote_cache: None,
+            local_access: LocalAccess::All,
         }
     }
 }
@@ -144,6 +161,7 @@ fn member_view(member: &MemberStatus, machine: Option<u64>) -> MemberView {
         pid: (Some(info.machine) == machine).then_some(info.pid),
         gateway: info.gateway.clone(),
         runs_programs: false,
+        faces: Faces::new(),
     }
 }
 

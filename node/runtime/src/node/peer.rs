@@ -1,6 +1,6 @@
 //! A running peer, as the gateway and the binary hold it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -22,10 +22,10 @@ use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_ports::{Inbound, Ports};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, ChunkId, ClusterRecoveryStats, Credential, CredentialSummary, Error,
-    Etag, Format, JobDetails, JobId, JobOptions, JobSummary, JobWork, Layout, Manifest, ObjectEntry, ObjectName,
+    Etag, Faces, Format, JobDetails, JobId, JobOptions, JobSummary, JobWork, Layout, Manifest, ObjectEntry, ObjectName,
     PeerCondition, PeerId, PeerInfo, ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource,
-    RecoveryStats, RegisterPlace, RemoteFile, Request, RequestId, Response, Result, RoleChange, Secrets, Status,
-    Transfer, TransferUpdate,
+    RecoveryStats, RegisterPlace, RemoteFile, Request, RequestId, Response, Result, RoleChange, SecretText, Secrets,
+    Status, Transfer, TransferUpdate,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -484,6 +484,22 @@ impl Peer {
     /// [`Error::Invalid`] while a change is in progress.
     pub async fn rotate_secret(&self) -> Result<()> {
         self.services.membership.rotate_secret().await
+    }
+
+    /// The mesh's certificate authority with its private key. A mesh that has none takes `proposal`.
+    pub async fn certificate_authority(&self, proposal: Option<SecretText>) -> Result<Option<SecretText>> {
+        self.services.certificate_authority(proposal).await
+    }
+
+    /// Tells the other members where this peer serves clients. Only the first call counts.
+    pub fn publish_faces(&self, faces: Faces) {
+        self.services.faces.own.get_or_init(|| faces);
+    }
+
+    /// Where the live members serve clients. Each is asked once; one that does not answer
+    /// within a second is left out.
+    pub async fn faces(&self) -> BTreeMap<PeerId, Faces> {
+        self.services.live_faces().await
     }
 
     /// The secrets that admit to the mesh, and their version.

@@ -82,6 +82,7 @@ impl Services {
                 Ok(Response::ChunkSums(self.repair.chunk_trees.sums_unless(layout, from, branch, total)))
             }
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
+            Request::Faces => Ok(Response::Faces(self.faces.own.get().cloned())),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),

@@ -1,4 +1,6 @@
+mod certificates;
 mod detach;
+mod faces;
 mod ports;
 
 use std::ffi::OsString;
@@ -189,6 +191,9 @@ pub(crate) struct UpArgs {
     /// The process with which this one ends.
     #[arg(long, hide = true, value_name = "PID")]
     parent: Option<u32>,
+
+    #[command(flatten)]
+    faces: faces::FaceArgs,
 }
 
 impl UpArgs {
@@ -229,6 +234,7 @@ impl UpArgs {
         home.remove_legacy_replicas()?;
         let gateway = self.gateway.unwrap_or_else(|| ports::first_free(Ipv4Addr::LOCALHOST.into(), GATEWAY_PORT));
         let gateway = Gateway::bind(gateway).await?;
+        let faces = self.faces.bind().await?;
         let is_given = invite.is_some() || self.secret_file.is_some() || std::env::var_os(SECRET_VAR).is_some();
         let is_drawn = !is_given && home.stored_secret()?.is_none();
         let secret = home.secret(self.secret_file.as_deref(), invite.as_ref(), !join.is_empty())?;
@@ -278,13 +284,15 @@ impl UpArgs {
         if let Some(collector) = Collector::from_env() {
             collector.export_jobs(&running.peer);
         }
-        let serving = gateway.serve(running.peer.clone());
+        let serving = gateway.serve_api(&faces.api, running.peer.clone());
+        let faces = faces.serve(&running, &home);
         let announced = PeerFile {
             pid: std::process::id(),
             id: peer.to_string(),
             name,
             gateway: serving.address().to_string(),
             listen: running.addresses.clone(),
+            faces: faces.urls.clone(),
         };
         home.write_peer_file(&announced)?;
         // Logs are stored and shared, so the invite is shown only on a terminal.
@@ -308,7 +316,7 @@ impl UpArgs {
         let stop = async {
             // Before the connections go: a job whose reader is dropped would be cancelled.
             running.peer.hand_over_jobs();
-            serving.stop(REQUESTS_TIME_MAX).await;
+            tokio::join!(serving.stop(REQUESTS_TIME_MAX), faces.stop(REQUESTS_TIME_MAX));
             running.stop().await;
         };
         if tokio::time::timeout(STOP_TIME_MAX, stop).await.is_err() {
@@ -446,8 +454,9 @@ fn greeting(peer: &PeerFile, home: &Home, quiet: bool, invite: Option<String>) -
 
 /// Formats the peer's name, addresses and data directory.
 fn describe_peer(peer: &PeerFile, home: &Home) -> String {
+    let faces: String = peer.faces.iter().map(|(name, url)| format!("  {name:<8} {url}\n")).collect();
     format!(
-        "peer {} ({}) is up\n  gateway  http://{}\n  page     {}\n  peers    {}\n  data     {}\n",
+        "peer {} ({}) is up\n  gateway  http://{}\n  page     {}\n{faces}  peers    {}\n  data     {}\n",
         peer.name,
         peer.id.get(..8).unwrap_or(&peer.id),
         peer.gateway,
@@ -490,6 +499,7 @@ mod tests {
             name: "n".into(),
             gateway: "127.0.0.1:7480".into(),
             listen: vec!["192.168.1.5:7400".into()],
+            faces: Default::default(),
         };
         let invite = home.invite(&peer).unwrap().unwrap();
         let text = greeting(&peer, &home, false, None);

@@ -1,0 +1,29 @@
+//! The HTTP/1.1 listener that every face of a peer uses: the gateway, S3, WebHDFS.
+//!
+//! A face is an [`axum::Router`]. [`Listener`] binds an address and serves the
+//! router within [`Limits`], until [`Serving`] is stopped. Each request carries its
+//! [`Connection`] as an extension. Beyond loopback a listener needs [`Tls`], whose
+//! [`Identity`] is the user's certificate or one from the mesh's [`Authority`].
+//!
+//! The listener checks no keys: that is each face's task. It logs no URI and no
+//! header, since either may hold a key.
+
+mod account;
+mod activity;
+mod authority;
+mod connection;
+mod limits;
+mod listener;
+mod socket;
+mod tls;
+mod tracked_body;
+
+#[cfg(test)]
+mod tests;
+
+pub use account::can_identify_accounts;
+pub use authority::{Authority, fingerprint};
+pub use connection::Connection;
+pub use limits::Limits;
+pub use listener::{Listener, Serving};
+pub use tls::{Identity, Tls, install_crypto_provider};

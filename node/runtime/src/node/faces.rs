@@ -1,0 +1,54 @@
+//! The addresses at which members serve clients.
+//!
+//! A peer publishes its own once, when it starts, so an answer holds for the
+//! incarnation that gave it.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use shoal_cluster::common::lock;
+use shoal_types::{Error, Faces, PeerId, Request, Response};
+
+use crate::services::Services;
+
+/// Peers asked at once.
+const ASKED_AT_ONCE: usize = 64;
+
+/// How long all of them together have to answer.
+const ASKED_FOR: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(crate) struct KnownFaces {
+    pub(crate) own: OnceLock<Faces>,
+    /// The answers of others, by peer and incarnation.
+    others: Mutex<BTreeMap<(PeerId, u64), Faces>>,
+}
+
+impl Services {
+    /// The faces of the live members, this one included.
+    pub(crate) async fn live_faces(&self) -> BTreeMap<PeerId, Faces> {
+        let live: BTreeMap<PeerId, u64> = self.members.look(|table| {
+            table.live().filter_map(|(peer, entry)| Some((peer, entry.info.as_ref()?.incarnation))).collect()
+        });
+        lock(&self.faces.others).retain(|(peer, incarnation), _| live.get(peer) == Some(incarnation));
+        let answers = stream::iter(live).map(|member| self.learn_faces(member)).buffer_unordered(ASKED_AT_ONCE);
+        answers.take_until(self.ports.clock.sleep(ASKED_FOR)).collect::<()>().await;
+        let own = self.faces.own.get().map(|faces| (self.me, faces.clone()));
+        lock(&self.faces.others).iter().map(|((peer, _), faces)| (*peer, faces.clone())).chain(own).collect()
+    }
+
+    async fn learn_faces(&self, member: (PeerId, u64)) {
+        if lock(&self.faces.others).contains_key(&member) {
+            return;
+        }
+        let faces = match self.call(member.0, Request::Faces).await {
+            Ok(Response::Faces(Some(faces))) => faces,
+            // A peer of an older build does not understand the question.
+            Err(Error::BadFrame { .. }) => Faces::new(),
+            Ok(_) | Err(_) => return,
+        };
+        lock(&self.faces.others).insert(member, faces);
+    }
+}

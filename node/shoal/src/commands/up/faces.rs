@@ -1,0 +1,186 @@
+//! The faces of a peer: the listeners at which clients reach it.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use axum::Router;
+use clap::Args;
+use futures::future::join_all;
+use shoal_cli::failure::Failure;
+use shoal_cli::home::Home;
+use shoal_gateway::{Api, LocalAccess};
+use shoal_host::{Running, host_name};
+use shoal_listener::{Limits, Listener, Serving, Tls};
+use shoal_runtime::Peer;
+use shoal_types::Faces;
+
+use super::certificates::{self, CertificateFiles};
+use super::ports;
+
+/// The options of `shoal up` about clients.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Clients")]
+pub(super) struct FaceArgs {
+    /// Who may use the gateway on loopback without a key: 'all' accounts of this machine, or only the 'owner' of the
+    /// peer's process and root.
+    #[arg(long, env = "SHOAL_LOCAL_ACCESS", value_name = "WHO", default_value = "all")]
+    pub(super) local_access: LocalAccess,
+
+    /// Also serve the HTTP API and the page here, for other machines: with TLS, and only to keys. See 'shoal login'.
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
+    https: Option<SocketAddr>,
+
+    /// A name or address by which clients reach this machine. All are put into its certificate, and the first is told
+    /// to clients [default: the address at which peers reach it].
+    #[arg(long, value_name = "HOST", value_parser = parse_host)]
+    public_host: Vec<String>,
+
+    /// Use TLS for other protocols than the gateway's on loopback too. Beyond loopback it is always used.
+    #[arg(long)]
+    tls: bool,
+
+    /// A certificate chain as PEM, read again when it changes [default: one from the mesh's own authority].
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_cert: Option<PathBuf>,
+
+    /// The private key of that certificate, as PEM.
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
+}
+
+/// A protocol that the peer can serve.
+struct Face {
+    /// Its option, and its name in the status.
+    name: &'static str,
+    address: Option<SocketAddr>,
+    always_tls: bool,
+    limits: Limits,
+    /// Gets the peer, and whether the listener speaks TLS.
+    router: Box<dyn FnOnce(Peer, bool) -> Router>,
+}
+
+impl FaceArgs {
+    /// One row for each face.
+    fn wanted(&self, api: Api) -> Vec<Face> {
+        vec![Face {
+            name: "https",
+            address: self.https,
+            always_tls: true,
+            limits: Api::limits(),
+            router: Box::new(move |peer, _| api.router(peer)),
+        }]
+    }
+
+    /// Opens the sockets and reads the user's certificate, so that mistakes show before the peer starts.
+    pub(super) async fn bind(&self) -> Result<Bound, Failure> {
+        let (tls, mut faces) = (Tls::default(), Vec::new());
+        let api = Api::new(self.local_access)?;
+        for face in self.wanted(api.clone()) {
+            let Some(address) = face.address else { continue };
+            let is_tls = face.always_tls || self.tls || !address.ip().is_loopback();
+            let listener = Listener::bind(address, is_tls.then(|| tls.clone())).await.map_err(|error| {
+                let hint = match error.kind() {
+                    ErrorKind::AddrInUse => "another peer may run here (shoal status); port 0 takes a free one",
+                    _ => "choose an address of this machine; 0.0.0.0:PORT is all of them",
+                };
+                Failure::request(format!("--{} cannot listen on {address}: {error}", face.name), hint)
+            })?;
+            faces.push((face, listener));
+        }
+        let tls = faces.iter().any(|(_, listener)| listener.is_tls()).then_some(tls);
+        let files = match (&tls, self.tls_cert.clone().zip(self.tls_key.clone())) {
+            (Some(tls), Some((chain, key))) => Some(CertificateFiles::present(tls, chain, key)?),
+            (None, None) if !self.tls => None,
+            (Some(_), None) => None,
+            (None, _) => return Err(Failure::usage("nothing is served with TLS", "add --https 0.0.0.0:7443")),
+        };
+        if let Some(tls) = &tls {
+            api.show_authority_of(tls.clone());
+        }
+        Ok(Bound { api, faces, tls, files, public_hosts: self.public_host.clone() })
+    }
+}
+
+/// Faces that listen and do not serve yet.
+pub(super) struct Bound {
+    pub(super) api: Api,
+    faces: Vec<(Face, Listener)>,
+    tls: Option<Tls>,
+    files: Option<CertificateFiles>,
+    public_hosts: Vec<String>,
+}
+
+impl Bound {
+    /// Serves each face, and publishes their URLs to the other members.
+    pub(super) fn serve(self, running: &Running, home: &Home) -> Served {
+        let mut hosts = self.public_hosts.clone();
+        hosts.extend(running.addresses.iter().filter_map(|address| parse_host(address.rsplit_once(':')?.0).ok()));
+        hosts.extend(parse_host(&host_name()));
+        hosts.extend(["localhost", "127.0.0.1", "::1"].map(String::from));
+        let mut served = Served { urls: Faces::new(), servings: Vec::new() };
+        for (face, listener) in self.faces {
+            let (ip, is_tls) = (listener.address().ip(), listener.is_tls());
+            let is_public = ip.is_unspecified() || (is_tls && !self.public_hosts.is_empty());
+            let host = if is_public { hosts[0].clone() } else { ip.to_string() };
+            served.urls.insert(face.name.into(), url(is_tls, &host, listener.address().port()));
+            hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
+            served.servings.push(listener.serve((face.router)(running.peer.clone(), is_tls), face.limits));
+        }
+        hosts.sort();
+        hosts.dedup();
+        match (self.tls, self.files) {
+            (Some(tls), Some(files)) => drop(tokio::spawn(files.follow(tls))),
+            (Some(tls), None) => {
+                tokio::spawn(certificates::issue_from_mesh(tls, running.peer.clone(), home.clone(), hosts));
+            }
+            (None, _) => {}
+        }
+        running.peer.publish_faces(served.urls.clone());
+        served
+    }
+}
+
+/// Faces that serve.
+pub(super) struct Served {
+    pub(super) urls: Faces,
+    servings: Vec<Serving>,
+}
+
+impl Served {
+    /// Waits at most `grace` for the requests under way.
+    pub(super) async fn stop(self, grace: Duration) {
+        join_all(self.servings.into_iter().map(|serving| serving.stop(grace))).await;
+    }
+}
+
+fn url(is_tls: bool, host: &str, port: u16) -> String {
+    let scheme = if is_tls { "https" } else { "http" };
+    if host.contains(':') { format!("{scheme}://[{host}]:{port}") } else { format!("{scheme}://{host}:{port}") }
+}
+
+/// Parses a host name or an IP address, as a certificate can hold it.
+fn parse_host(text: &str) -> Result<String, String> {
+    let is_label = |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    match text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(address) => Ok(address.to_string()),
+        Err(_) if text.len() <= 253 && text.split('.').all(is_label) => Ok(text.to_ascii_lowercase()),
+        Err(_) => Err("a host name or an IP address is wanted, without a port".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_is_a_name_or_an_address_and_goes_into_a_url() {
+        let url = |host| parse_host(host).map(|host| url(true, &host, 7443)).ok();
+        assert_eq!(url("Data-7.example").as_deref(), Some("https://data-7.example:7443"));
+        assert_eq!(url("[::1]").as_deref(), Some("https://[::1]:7443"));
+        for bad in ["", "a:1", "https://a", "a..b", "ü.example", "a/b"] {
+            assert_eq!(url(bad), None, "{bad}");
+        }
+    }
+}
