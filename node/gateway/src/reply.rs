@@ -53,6 +53,8 @@ impl IntoResponse for Failure {
 pub(crate) fn status_of(error: &Error) -> StatusCode {
     match error {
         Error::Invalid { .. } => StatusCode::BAD_REQUEST,
+        Error::Unauthenticated { .. } => StatusCode::UNAUTHORIZED,
+        Error::Forbidden { .. } => StatusCode::FORBIDDEN,
         Error::NotFound { .. } => StatusCode::NOT_FOUND,
         // A condition that did not hold would say that nothing was changed.
         Error::Conflict { .. } if error.is_in_doubt() => StatusCode::GATEWAY_TIMEOUT,

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
-    ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob, ProgramLog,
-    ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result, TaskReport, TaskSpec,
-    shown_url,
+    Caller, ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob,
+    ProgramLog, ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result, TaskReport,
+    TaskSpec, shown_url,
 };
 
 use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableStore};
@@ -174,6 +174,18 @@ pub trait Planning: Send + Sync {
     /// that a statement makes while it is planned.
     fn is_repeated(&self) -> bool {
         false
+    }
+
+    /// Who has submitted the job. [`Planning::resolve`], [`Planning::retain`] and the
+    /// [store](Planning::table_store) check its rights by themselves.
+    fn caller(&self) -> Caller {
+        Caller::Owner
+    }
+
+    /// Checks that the caller may change a folder, and logs that. Tasks check no rights, so a plan that
+    /// writes must have asked.
+    fn check_write(&self, folder: &str) -> Result<()> {
+        self.caller().check_write(folder)
     }
 
     /// Where tables and views are kept; `None` where there are none.

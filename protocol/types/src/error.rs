@@ -88,6 +88,12 @@ pub enum Error {
     /// ([`Error::for_users`]).
     #[error("{object}: {what}")]
     WrongGuess { object: String, what: String, hint: String, notes: Bytes },
+    /// The caller has shown no valid key where one is needed.
+    #[error("{what}")]
+    Unauthenticated { what: String, hint: String },
+    /// The caller's key does not allow it.
+    #[error("{what}")]
+    Forbidden { what: String, hint: String },
 }
 
 /// What the receiver of an [`Error`] can do about it.
@@ -108,6 +114,14 @@ impl Error {
 
     pub fn not_found(what: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::NotFound { what: what.into(), hint: hint.into() }
+    }
+
+    pub fn unauthenticated(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::Unauthenticated { what: what.into(), hint: hint.into() }
+    }
+
+    pub fn forbidden(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::Forbidden { what: what.into(), hint: hint.into() }
     }
 
     /// If the cause is `Exhausted` itself, its own cause is used.
@@ -165,6 +179,8 @@ impl Error {
             | Self::OutOfMemory { .. }
             | Self::Cancelled
             | Self::OtherReplicas { .. }
+            | Self::Unauthenticated { .. }
+            | Self::Forbidden { .. }
             | Self::WrongGuess { .. } => ErrorClass::User,
             Self::Unreachable { .. }
             | Self::NoQuorum { .. }
@@ -188,6 +204,8 @@ impl Error {
             Self::Invalid { hint, .. }
             | Self::NotFound { hint, .. }
             | Self::BadData { hint, .. }
+            | Self::Unauthenticated { hint, .. }
+            | Self::Forbidden { hint, .. }
             | Self::WrongGuess { hint, .. } => hint.clone(),
             Self::Conflict { .. } if self.is_lost_sight_of() => {
                 "look at the object: asked for again, it may be made twice".into()

@@ -135,6 +135,10 @@ id!(
     /// is made once.
     RequestId, 16, "request id", "hex", to_hex, from_hex
 );
+id!(
+    /// A key of a client, drawn at random when it is made. It is no secret.
+    KeyId, 10, "key id", "base32", to_base32, from_base32
+);
 
 impl RequestId {
     /// The prefix of ids that a peer draws. Earlier builds use another one, and treat these

@@ -18,6 +18,7 @@ mod former_names;
 mod hashed;
 mod ids;
 mod job;
+mod key;
 mod layout;
 mod live;
 mod merkle_tree;
@@ -43,12 +44,13 @@ pub use disaster::{RecoveryRecord, Survivor};
 pub use error::{Error, ErrorClass, Result};
 pub use former_names::*;
 pub use hashed::HashedChunk;
-pub use ids::{ChunkId, FragmentId, JobId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId};
+pub use ids::{ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId};
 pub use job::{
     Fingerprint, InputPin, JobDetails, JobEvent, JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobWait,
     JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, Suspect,
     TaskReport, TaskSpec, TaskTerms,
 };
+pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Rights};
 pub use layout::{Layout, LayoutId, Member};
 pub use live::{
     AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,

@@ -190,6 +190,10 @@ pub enum Request {
     },
     /// Where the receiver serves clients. Answered by [`Response::Faces`].
     Faces,
+    /// The keys that have submitted this job, or all jobs that the receiver coordinates or remembers.
+    JobKeys {
+        job: Option<JobId>,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -247,6 +251,8 @@ pub enum Response {
     Survivor(Box<Survivor>),
     /// `None` until the receiver has published them.
     Faces(Option<crate::Faces>),
+    /// `None` for a job that was submitted without a key.
+    JobKeys(Vec<(JobId, Option<crate::KeyLabel>)>),
 }
 
 /// The answer to [`Request::Examine`].

@@ -51,6 +51,8 @@ pub fn kind(error: &Error) -> &'static str {
     match error {
         Error::Invalid { .. } => "invalid",
         Error::NotFound { .. } => "not_found",
+        Error::Unauthenticated { .. } => "unauthenticated",
+        Error::Forbidden { .. } => "forbidden",
         Error::Conflict { .. } => "conflict",
         Error::BadData { .. } | Error::WrongGuess { .. } => "bad_data",
         Error::OutOfMemory { .. } => "out_of_memory",
