@@ -148,7 +148,7 @@ const ROOM_CRATES: [&str; 3] = ["cluster", "objects", "runtime"];
 
 /// Each room of a peer, and which others it may use. A room uses only rooms
 /// above it, so that it can be read, tested and changed with those alone.
-const ROOMS: [(&str, &[&str]); 14] = [
+const ROOMS: [(&str, &[&str]); 15] = [
     ("common", &[]),
     ("consensus", &["common"]),
     ("membership", &["common"]),
@@ -158,7 +158,8 @@ const ROOMS: [(&str, &[&str]); 14] = [
     ("gc", &["common", "layout", "chunks"]),
     ("repair", &["common", "layout", "metadata", "chunks"]),
     ("objects", &["common", "consensus", "metadata", "chunks", "gc"]),
-    ("jobs", &["common", "metadata", "chunks", "gc", "objects"]),
+    ("keys", &["common", "metadata", "objects"]),
+    ("jobs", &["common", "metadata", "chunks", "gc", "objects", "keys"]),
     ("transfers", &["common", "metadata", "objects"]),
     (
         "services",
@@ -172,6 +173,7 @@ const ROOMS: [(&str, &[&str]); 14] = [
             "gc",
             "repair",
             "objects",
+            "keys",
             "jobs",
             "transfers",
         ],
@@ -189,6 +191,7 @@ const ROOMS: [(&str, &[&str]); 14] = [
             "gc",
             "repair",
             "objects",
+            "keys",
             "jobs",
             "services",
             "admin",

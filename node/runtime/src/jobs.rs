@@ -5,7 +5,7 @@ pub(crate) mod coordinator;
 mod exchange;
 pub(crate) mod executors;
 mod follower;
-mod lookup;
+pub(crate) mod lookup;
 mod messages;
 pub(crate) mod output;
 pub(crate) mod output_retention;
@@ -16,10 +16,12 @@ pub(crate) mod publication;
 mod queue;
 mod record;
 pub(crate) mod remote;
+mod rights;
 pub(crate) mod serve;
 mod standby;
 mod stored_answer;
 mod submission;
+mod submitter;
 mod sweep;
 mod table_store;
 pub(crate) mod tables;
@@ -43,7 +45,9 @@ use shoal_objects::chunks::Chunks;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
-use shoal_types::{Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, OutputId, ProgramReport, Result};
+use shoal_types::{
+    Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, KeyLabel, OutputId, ProgramReport, Result,
+};
 
 use crate::jobs::coordinator::{Coordinator, CoordinatorMsg, Start};
 use crate::jobs::follower::Seat;
@@ -59,6 +63,7 @@ use crate::jobs::worker::slots::express_slots;
 struct Running {
     actor: ActorRef<CoordinatorMsg>,
     fragments: BTreeMap<FragmentId, Bytes>,
+    key: Option<KeyLabel>,
 }
 
 #[derive(Default)]
@@ -295,11 +300,12 @@ impl Jobs {
     fn start(&self, start: Start, submitter: Option<Seat>) -> Result<ActorRef<CoordinatorMsg>> {
         let supervisor = self.supervisor.get().cloned().ok_or_else(|| self.not_ready("it is starting"))?;
         let (job, priority, may_wait) = (start.record.job, start.record.options.priority, start.may_wait());
+        let key = start.record.key();
         // It may finish at once, and must be registered before that.
         let mut inner = lock(&self.inner);
         let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, (start, submitter), supervisor)
             .map_err(|error| Error::bug(format!("a coordinator does not start: {error}")))?;
-        inner.running.insert(job, Running { actor: actor.clone(), fragments: BTreeMap::new() });
+        inner.running.insert(job, Running { actor: actor.clone(), fragments: BTreeMap::new(), key });
         let has_room = inner.queue.waiting() < QUEUED_JOBS_MAX;
         if !inner.queue.try_admit(job, self.config.bounds.running_jobs) && may_wait && has_room {
             inner.queue.enqueue(job, priority);

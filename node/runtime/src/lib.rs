@@ -5,6 +5,7 @@
 //! (`tests/layering.rs`):
 //!
 //! ```text
+//! keys        recognizes clients, and logs what they change
 //! jobs        runs queries
 //! transfers   copies files from and to URLs
 //! admin       what operators see
@@ -25,6 +26,7 @@
 
 mod admin;
 mod jobs;
+mod keys;
 mod node;
 mod services;
 mod transfers;

@@ -17,6 +17,7 @@ use shoal_objects::repair::Repair;
 use shoal_ports::Ports;
 
 use crate::jobs::Jobs;
+use crate::keys::Keys;
 use crate::node::faces::KnownFaces;
 use crate::transfers::Transfers;
 
@@ -32,6 +33,7 @@ pub(crate) struct Services {
     pub(crate) gc: Arc<Gc>,
     pub(crate) repair: Arc<Repair>,
     pub(crate) objects: Arc<Objects>,
+    pub(crate) keys: Arc<Keys>,
     pub(crate) jobs: Arc<Jobs>,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) faces: KnownFaces,
@@ -48,6 +50,7 @@ impl Services {
         let gc = Arc::new(Gc::new(&layouts, &chunks));
         let repair = Arc::new(Repair::new(&layouts, &metadata, &chunks));
         let objects = Arc::new(Objects::new(&consensus, &metadata, &chunks, &gc));
+        let keys = Arc::new(Keys::new(&metadata, &objects));
         let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects));
         let transfers = Arc::new(Transfers::new(&node, &metadata, &objects));
         let faces = KnownFaces::default();
@@ -61,6 +64,7 @@ impl Services {
             gc,
             repair,
             objects,
+            keys,
             jobs,
             transfers,
             faces,

@@ -102,6 +102,7 @@ pub(crate) async fn refuse_lake_folder(pattern: &str, files: &[TableFile], plann
         folders.extend(Some(parent(folder)).filter(|above| above.len() > base.len()));
     }
     let mut folders: Vec<_> = folders.into_iter().map(|folder| if folder.is_empty() { "." } else { folder }).collect();
+    folders.retain(|folder| planning.caller().may_read(folder));
     folders.sort_by_key(|folder| folder.matches('/').count());
     let store = &store;
     let check = |folder: String| async move {

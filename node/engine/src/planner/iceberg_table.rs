@@ -57,6 +57,10 @@ impl Catalog<'_> {
             let Some(remote) = &self.planner.remote else {
                 return Err(Error::invalid("this peer cannot reach a catalogue", "name the table's folder instead"));
             };
+            if !self.planning.caller().has_all_buckets() {
+                let what = "a key for some buckets has no access to catalogues outside the mesh";
+                return Err(Error::forbidden(what, "name the table's folder instead"));
+            }
             return catalog.load(remote.as_ref(), store, &name).await;
         }
         let name = self.folder_of(request).unwrap_or(name);

@@ -35,6 +35,13 @@ pub(super) async fn plan(
     statement: &TableStatement,
     task_memory_bytes: u64,
 ) -> Result<JobPlan> {
+    let only_reads = matches!(
+        statement.action,
+        TableAction::History { .. } | TableAction::ShowCreate | TableAction::Vacuum { is_dry_run: true, .. }
+    );
+    if !only_reads {
+        catalog.planning.check_write(&statement.name.folder)?;
+    }
     let id = repeated::transaction_id(catalog.planning);
     let request = &Request { catalog, source, text, name: &statement.name, task_memory_bytes, id };
     if let Some(answer) = Box::pin(repeated::earlier_commit(request, &statement.action)).await? {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use shoal_types::{
-    Error, ErrorClass, JobDetails, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, PeerId,
+    Error, ErrorClass, JobDetails, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, KeyLabel, PeerId,
     ProgramReport, Request, Response, Result,
 };
 
@@ -40,7 +40,7 @@ impl Jobs {
         let now_ms = self.ports.clock.wall_ms();
         let record = self.read_record(job).await?.map(|(record, _)| record);
         let record = record.filter(|record| record.job == job && !record.is_expired(now_ms));
-        record.map(|record| record.details(now_ms)).ok_or_else(|| not_found(job))
+        record.map(|record| record.details(now_ms)).ok_or_else(|| no_such_job(job))
     }
 
     /// Like [`Jobs::find`]. It also asks the workers which tasks wait for a slot.
@@ -79,10 +79,10 @@ impl Jobs {
         all
     }
 
-    /// Like [`Jobs::recent`], with the newest records, as far as they can be read in time.
-    pub(crate) async fn recent_and_recorded(&self) -> Vec<JobSummary> {
-        let mut all = self.recent().await;
-        let known: BTreeSet<String> = all.iter().map(|job| format!("{RECORDS}{}", key_of(job.id))).collect();
+    /// Like [`Jobs::recent_with_keys`], with the newest records, as far as they can be read in time.
+    pub(crate) async fn recent_and_recorded(&self) -> Vec<(JobSummary, Option<KeyLabel>)> {
+        let mut all = self.recent_with_keys().await;
+        let known: BTreeSet<String> = all.iter().map(|(job, _)| format!("{RECORDS}{}", key_of(job.id))).collect();
         let now_ms = self.ports.clock.wall_ms();
         let recorded = async {
             let mut entries = self.list_system(RECORDS).await?;
@@ -96,11 +96,14 @@ impl Jobs {
         };
         match self.timeout("listing the records of jobs", self.config.timing.name, recorded).await {
             Ok(records) => all.extend(
-                records.iter().flatten().map(|it| JobSummary { events: Vec::new(), ..it.details(now_ms).summary }),
+                records
+                    .iter()
+                    .flatten()
+                    .map(|it| (JobSummary { events: Vec::new(), ..it.details(now_ms).summary }, it.key())),
             ),
             Err(error) => tracing::warn!(%error, "only the jobs that peers remember are listed"),
         }
-        all.sort_by_key(|job| Reverse(job.submitted_ms));
+        all.sort_by_key(|(job, _)| Reverse(job.submitted_ms));
         all
     }
 
@@ -164,7 +167,7 @@ impl Jobs {
                     None => self.ensure_coordinator(record, etag).await.map(Located::Running),
                 };
             }
-            Ok(_) => not_found(job),
+            Ok(_) => no_such_job(job),
             Err(error) => error,
         };
         let details = self.find_in_memory(job).await.ok_or(missing.clone())?;
@@ -176,7 +179,8 @@ impl Jobs {
             JobState::Cancelled => Some(Error::Cancelled),
             JobState::Failed(error) => Some(error.clone()),
         };
-        Ok(Located::Ended(Arc::new(Ending { details, report: ProgramReport::default(), failure, answer: None })))
+        let report = ProgramReport::default();
+        Ok(Located::Ended(Arc::new(Ending { details, report, failure, answer: None, key: None })))
     }
 
     /// The job as its latest coordinator remembers it.
@@ -209,7 +213,7 @@ impl Jobs {
         })
     }
 
-    async fn ask_everyone(&self, request: impl Fn() -> Request) -> Vec<Response> {
+    pub(super) async fn ask_everyone(&self, request: impl Fn() -> Request) -> Vec<Response> {
         let live: Vec<PeerId> = self.members.look(|table| table.live().map(|(peer, _)| peer).collect());
         join_all(live.into_iter().map(|peer| self.call(peer, request()))).await.into_iter().flatten().collect()
     }
@@ -224,7 +228,7 @@ fn has_ended(state: &JobState) -> bool {
     !matches!(state, JobState::Planning | JobState::Running)
 }
 
-fn not_found(job: JobId) -> Error {
+pub(crate) fn no_such_job(job: JobId) -> Error {
     let hint = "see the jobs with: shoal job ls; one that has ended is forgotten after the time of --keep";
     Error::not_found(format!("there is no job {job} on any peer that answers"), hint)
 }

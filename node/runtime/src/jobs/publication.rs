@@ -180,7 +180,9 @@ impl Jobs {
         let Some(manifest) = self.metadata.read(list).await? else { return Ok(None) };
         let mut length = self.bytes_of(&manifest, 0, 8).await?;
         let length = bytes::Buf::try_get_u64(&mut length).unwrap_or(0);
-        let publication = wire::decode(&self.bytes_of(&manifest, 8, length).await?)?;
+        let mut publication: Publication = wire::decode(&self.bytes_of(&manifest, 8, length).await?)?;
+        // Any writer of the folder can put such a list. It must not reach beyond that.
+        publication.objects.retain(|name, _| name.as_str().starts_with(list.as_str().trim_end_matches(LIST)));
         Ok(Some((manifest.etag, publication)))
     }
 

@@ -7,12 +7,12 @@ mod writer;
 
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use shoal_types::{
-    Error, Etag, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Manifest, ObjectName,
-    PeerId, ProgramReport, Result, wire,
+    Caller, Error, Etag, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key, KeyLabel,
+    Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
 };
 
 pub(crate) use self::writer::{RecordWriter, Written};
@@ -42,6 +42,13 @@ pub(crate) struct JobRecord {
     /// The number of coordinators before this one.
     pub(crate) epoch: u32,
     pub(crate) progress: Progress,
+    /// With the rights that it had then. A key is stored behind the rest: see [`JobRecord::encode`].
+    #[serde(skip, default = "owner")]
+    pub(crate) caller: Caller,
+}
+
+fn owner() -> Caller {
+    Caller::Owner
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -70,9 +77,29 @@ pub(crate) struct Ending {
     /// The error for its followers; `None` if it is done.
     pub(crate) failure: Option<Error>,
     pub(crate) answer: Option<StoredAnswer>,
+    /// The key that has submitted it. Only the coordinator's own copy has it.
+    #[serde(skip)]
+    pub(crate) key: Option<KeyLabel>,
 }
 
 impl JobRecord {
+    /// A peer of a release without keys cannot read the record of a key's job, and so does not take it over.
+    fn encode(&self) -> Result<Bytes> {
+        match self.caller.key() {
+            None => wire::encode(self),
+            Some(key) => wire::encode(&(self, key)),
+        }
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self> {
+        let with_key = |(record, key): (Self, Key)| Self { caller: Caller::Key(Arc::new(key)), ..record };
+        wire::decode(bytes).or_else(|_| wire::decode(bytes).map(with_key))
+    }
+
+    pub(crate) fn key(&self) -> Option<KeyLabel> {
+        self.caller.key().map(Key::label)
+    }
+
     pub(crate) fn work(&self) -> Option<&Arc<JobWork>> {
         match &self.progress {
             Progress::Planning { work, .. } | Progress::Running { work, .. } => Some(work),
@@ -165,6 +192,6 @@ impl Jobs {
     }
 
     pub(super) async fn decode_record(&self, manifest: &Manifest) -> Result<JobRecord> {
-        wire::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)
+        JobRecord::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)
     }
 }

@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unnamed::Unnamed;
 use shoal_types::{
-    Error, ErrorClass, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
+    Caller, Error, ErrorClass, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
 };
 
 use crate::jobs::Jobs;
@@ -14,11 +14,14 @@ use crate::jobs::answer::Answer;
 use crate::jobs::coordinator::{Origin, Start};
 use crate::jobs::follower::Follower;
 use crate::jobs::record::{JobRecord, KEY_BYTES, Progress, RecordWriter, Written};
+use crate::jobs::tables::PlannedJob;
+use crate::keys::audit;
 
 impl Jobs {
     /// Starts a job here, unless its request has one. `files` are kept for as long as it runs here.
     pub(crate) async fn submit(
         self: &Arc<Self>,
+        caller: Caller,
         work: JobWork,
         mut options: JobOptions,
         files: Vec<Unnamed>,
@@ -30,7 +33,11 @@ impl Jobs {
         if self.has_injected(InjectedBug::IgnoresRequestId) {
             options.request_id = None;
         }
-        let record = self.new_record(work, options)?;
+        if caller.key().is_some() && self.ports.files.is_some() {
+            return Err(Error::forbidden("this peer serves local files, which no key reaches", "ask a peer of a mesh"));
+        }
+        let record = self.new_record(caller, work, options)?;
+        audit::job(&record.caller, "submit a job", record.job);
         if !record.is_durable
             && options.is_resent
             && let Ok(Some((earlier, _))) = self.read_record(record.job).await
@@ -54,17 +61,18 @@ impl Jobs {
     }
 
     /// Runs a part of a query, whose plan is given. It has no record, and does not wait in the queue.
-    pub(crate) fn submit_subquery(self: &Arc<Self>, plan: JobPlan, query: Query, priority: i32) -> Result<Answer> {
+    pub(crate) fn submit_subquery(self: &Arc<Self>, plan: JobPlan, query: Query, whole: &PlannedJob) -> Result<Answer> {
         let work = Arc::new(JobWork::Query(query));
         let record = JobRecord {
             job: self.new_job_id(None),
-            options: JobOptions { priority, ..JobOptions::default() },
+            options: JobOptions { priority: whole.priority, ..JobOptions::default() },
             digest: [0; 32],
             submitted_ms: self.ports.clock.wall_ms(),
             is_durable: false,
             coordinator: self.me,
             epoch: 0,
             progress: Progress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
+            caller: whole.caller.clone(),
         };
         let origin = Origin::Subquery;
         self.start_followed(Start { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
@@ -91,17 +99,18 @@ impl Jobs {
         }
     }
 
-    fn new_record(&self, work: JobWork, options: JobOptions) -> Result<JobRecord> {
+    fn new_record(&self, caller: Caller, work: JobWork, options: JobOptions) -> Result<JobRecord> {
         let submitted_ms = self.ports.clock.wall_ms();
         Ok(JobRecord {
-            job: self.new_job_id(options.request_id),
+            job: self.new_job_id(options.request_id.map(|request| caller.scoped(request))),
             options,
-            digest: options.request_id.map(|_| digest(&work)).transpose()?.unwrap_or_default(),
+            digest: options.request_id.map(|_| digest(&caller, &work)).transpose()?.unwrap_or_default(),
             submitted_ms,
             is_durable: self.keeps_records() && (options.is_detached || self.is_write(&work)),
             coordinator: self.me,
             epoch: 0,
             progress: Progress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
+            caller,
         })
     }
 
@@ -142,8 +151,8 @@ fn detached(job: JobId) -> Answer {
     Answer { job, updates: stream::empty().boxed() }
 }
 
-/// The hash of what a request asks for. Files count by their content, not by when they were sent.
-fn digest(work: &JobWork) -> Result<[u8; 32]> {
+/// The hash of what a request asks for, and of its key. Files count by their content, not by when they were sent.
+fn digest(caller: &Caller, work: &JobWork) -> Result<[u8; 32]> {
     // A client uploads the tables of a query anew for each request, under other names.
     let names = |query: &Query| query.tables.keys().cloned().collect::<Vec<_>>();
     let bytes = match work {
@@ -154,5 +163,6 @@ fn digest(work: &JobWork) -> Result<[u8; 32]> {
             wire::encode(&(&job.input, &job.map, &job.combine, &job.reduce, &job.output, files, options))?
         }
     };
-    Ok(*blake3::hash(&bytes).as_bytes())
+    let key = caller.key().map_or(&[][..], |key| key.id.as_bytes().as_slice());
+    Ok(*blake3::Hasher::new().update(&bytes).update(key).finalize().as_bytes())
 }

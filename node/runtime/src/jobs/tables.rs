@@ -11,12 +11,14 @@ use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
-    ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result,
+    Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result,
     is_remote_url,
 };
 
 use crate::jobs::remote::RemoteFiles;
+use crate::jobs::rights::{GuardedStore, check_file, check_pattern};
 use crate::jobs::{self, Jobs};
+use crate::keys::audit;
 
 /// Objects listed in one page.
 const PAGE: u32 = 1_000;
@@ -36,12 +38,13 @@ pub(crate) struct Tables {
 }
 
 /// The job whose tables are asked for.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct PlannedJob {
     pub(crate) id: JobId,
     pub(crate) priority: i32,
     /// See [`Planning::is_repeated`].
     pub(crate) is_repeated: bool,
+    pub(crate) caller: Caller,
 }
 
 /// What was found out about the tables so far.
@@ -63,16 +66,21 @@ impl Tables {
 
     /// The files that a name stands for in the mesh, on this machine, or in another store.
     fn look_up(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
+        let caller = self.caller();
         if is_remote_url(&table) {
             let remote = self.remote.clone();
-            return async move { remote.resolve(&table).await }.boxed();
+            return async move {
+                caller.check_read(&table)?;
+                remote.resolve(&table).await
+            }
+            .boxed();
         }
         let (jobs, known) = (self.jobs.clone(), self.known.clone());
         async move {
             if let Some(files) = jobs.ports.files.clone() {
                 return jobs.blocking(move || files.resolve(&table)).await;
             }
-            let found = jobs.resolve_table(&table).await?;
+            let found = jobs.resolve_table(&caller, &table).await?;
             jobs.retain_files(&found, &known).await?;
             Ok(found)
         }
@@ -107,16 +115,20 @@ impl Planning for Tables {
     }
 
     fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<Bytes>> {
-        let (remote, file) = (self.remote.clone(), file.clone());
-        async move { remote.read(&file, range).await.map(|(bytes, _)| bytes) }.boxed()
+        let (remote, file, allowed) = (self.remote.clone(), file.clone(), self.planned.caller.check_read(&file.url));
+        async move {
+            allowed?;
+            remote.read(&file, range).await.map(|(bytes, _)| bytes)
+        }
+        .boxed()
     }
 
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>> {
         let (jobs, query, known) = (self.jobs.clone(), self.query.clone(), self.known.clone());
-        let priority = self.planned.priority;
+        let whole = self.planned.clone();
         async move {
             let bound = jobs.config.bounds.subquery_bytes;
-            let jobs::answer::Answer { job, mut updates } = jobs.submit_subquery(plan, query, priority)?;
+            let jobs::answer::Answer { job, mut updates } = jobs.submit_subquery(plan, query, &whole)?;
             let (mut frames, mut bytes) = (Vec::new(), 0);
             while let Some(update) = updates.next().await {
                 if let crate::jobs::answer::Update::Frame(frame) = update? {
@@ -145,8 +157,16 @@ impl Planning for Tables {
         self.planned.is_repeated
     }
 
+    fn caller(&self) -> Caller {
+        self.planned.caller.clone()
+    }
+
+    fn check_write(&self, folder: &str) -> Result<()> {
+        audit::check_write(&self.planned.caller, &format!("write in job {}", self.planned.id), folder)
+    }
+
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        self.remote.table_store()
+        Some(Arc::new(GuardedStore { store: self.remote.table_store()?, caller: self.caller() }))
     }
 
     fn alias_target(&self, table: &str) -> Option<String> {
@@ -155,7 +175,13 @@ impl Planning for Tables {
 
     fn retain(&self, files: Vec<TableFile>) -> BoxFuture<'static, Result<()>> {
         let (jobs, known) = (self.jobs.clone(), self.known.clone());
-        async move { jobs.retain_files(&files, &known).await }.boxed()
+        // The log of a table may name files anywhere.
+        let allowed = files.iter().try_for_each(|file| check_file(&self.planned.caller, file));
+        async move {
+            allowed?;
+            jobs.retain_files(&files, &known).await
+        }
+        .boxed()
     }
 }
 
@@ -189,9 +215,11 @@ impl Jobs {
     /// The objects that `table` names: one by its exact name; all that match a glob;
     /// all under a prefix (`trips/`, or `trips` for short); or one whose ending was
     /// left out. Globs and prefixes skip hidden objects ([`TableFile::is_hidden`]).
-    async fn resolve_table(&self, table: &str) -> Result<Vec<TableFile>> {
+    async fn resolve_table(&self, caller: &Caller, table: &str) -> Result<Vec<TableFile>> {
         let table = table.trim_start_matches("shoal://");
+        check_pattern(caller, table)?;
         if let Ok(name) = ObjectName::new(table)
+            && caller.may_read(table)
             && let Some(manifest) = self.metadata.read(&name).await?
         {
             return Ok(vec![TableFile { name: table.into(), source: TableSource::Object(name, manifest) }]);
@@ -203,10 +231,14 @@ impl Jobs {
             // A pattern such as `_*` includes them.
             let all = has_hidden_part(&table[folder..]);
             let is_meant = |name: &str| glob.is_match(name) && (all || !has_hidden_part(&name[folder..]));
-            return some(self.list_files(&table[..literal], is_meant).await?, table);
+            return some(self.list_files(caller, &table[..literal], is_meant).await?, table);
         }
         let folder = format!("{}/", table.trim_end_matches('/'));
-        let inside = self.list_files(&folder, |name| !has_hidden_part(&name[folder.len()..])).await?;
+        if !caller.may_read(table) {
+            // The planner tries `schema.table` as a bucket first, and goes on only if there is none.
+            return some(Vec::new(), table);
+        }
+        let inside = self.list_files(caller, &folder, |name| !has_hidden_part(&name[folder.len()..])).await?;
         if !inside.is_empty() {
             return Ok(inside);
         }
@@ -220,11 +252,11 @@ impl Jobs {
         some(inside, table)
     }
 
-    async fn list_files(&self, prefix: &str, wanted: impl Fn(&str) -> bool) -> Result<Vec<TableFile>> {
+    async fn list_files(&self, caller: &Caller, prefix: &str, wanted: impl Fn(&str) -> bool) -> Result<Vec<TableFile>> {
         let mut files = Vec::new();
         let mut after: Option<String> = None;
         loop {
-            let (entries, more) = self.list(prefix, after.as_deref(), PAGE).await?;
+            let (entries, more) = self.list_for(caller, prefix, after.as_deref(), PAGE).await?;
             after = entries.last().map(|entry| entry.name.to_string());
             for entry in entries.into_iter().filter(|entry| wanted(entry.name.as_str())) {
                 if files.len() >= self.config.bounds.table_files {

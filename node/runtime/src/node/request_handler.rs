@@ -11,6 +11,7 @@ use shoal_ports::Flow;
 use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, Request, Response, Result, TaskTerms, wire};
 
 use crate::jobs::worker::WorkerMsg;
+use crate::keys::is_register_of_keys;
 use crate::services::Services;
 
 impl RequestHandler for Services {
@@ -29,8 +30,9 @@ impl Services {
             }
             Request::Register { layout, key, op } => {
                 self.layouts.fetch_if_newer(from, layout)?;
-                // No client waits for a register of the layout.
-                let _request = (!matches!(key, RegisterKey::Layout(..))).then(|| ClientRequest::begin(&self.node));
+                // No client waits for a register of the layout, nor for that of the keys, which peers poll.
+                let is_awaited = !matches!(key, RegisterKey::Layout(..)) && !is_register_of_keys(&key);
+                let _request = is_awaited.then(|| ClientRequest::begin(&self.node));
                 self.consensus.accept(layout, key, op).await.map(Response::Register)
             }
             Request::RegisterScan { layout, span, after, limit } => {
@@ -93,6 +95,7 @@ impl Services {
                 Ok(Response::Done)
             }
             Request::WaitingTasks { job } => self.jobs.tasks_waiting(job).await.map(Response::WaitingTasks),
+            Request::JobKeys { job } => Ok(Response::JobKeys(self.jobs.keys_here(job))),
             Request::RecoverySurvey => Ok(Response::Survivor(Box::new(self.layouts.survey()))),
             Request::RecoveryLearn(record) => {
                 self.layouts.learn_record(record).await?;

@@ -36,7 +36,7 @@ pub(crate) struct State {
     /// In the order in which they were started.
     children: Vec<(&'static str, ActorCell)>,
     /// The maintenance tasks.
-    background: [TaskHandle; 11],
+    background: Vec<TaskHandle>,
     reason: Stopped,
 }
 
@@ -77,7 +77,7 @@ impl Actor for Supervisor {
             ("layouts", layouts.get_cell()),
             ("router", router.get_cell()),
         ];
-        let background = [
+        let background = vec![
             services.spawn("replicate", services.repair.clone().run_rounds()),
             services.spawn("surplus", services.repair.clone().run_surplus_removal()),
             services.spawn("collect", services.gc.clone().run()),
@@ -86,6 +86,7 @@ impl Actor for Supervisor {
             services.spawn("compare", services.metadata.clone().run_anti_entropy()),
             services.spawn("scrub", services.repair.clone().run_scrub()),
             services.spawn("disk", services.clone().watch_disk()),
+            services.spawn("keys", services.keys.clone().run_refresh()),
             services.spawn("standby", services.jobs.clone().watch_coordinators()),
             services.spawn("sweep", services.jobs.clone().run_sweeps()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),

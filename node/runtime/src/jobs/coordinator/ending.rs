@@ -45,7 +45,7 @@ impl State {
         details.kept_until_ms = kept_for_ms.map(|ms| now_ms.saturating_add(ms));
         let mut report = self.program_reports.total();
         report.merge(&self.planning_report);
-        let ending = Arc::new(Ending { details, report, failure, answer });
+        let ending = Arc::new(Ending { details, report, failure, answer, key: self.record.key() });
         (self.record.progress, self.phase) = (Progress::Ended(ending.clone()), Phase::Ended(ending));
         if !self.recording.has_begun() {
             return self.close();

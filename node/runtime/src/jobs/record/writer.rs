@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use shoal_objects::metadata::terms::PutCondition;
-use shoal_types::{Error, ErrorClass, Etag, Format, Result, wire};
+use shoal_types::{Error, ErrorClass, Etag, Format, Result};
 use tokio::sync::Mutex;
 
 use super::{JobRecord, Progress, UNTIL, name_of};
@@ -81,7 +81,7 @@ impl RecordWriter {
 impl Last {
     /// One compare-and-set. `None` if it is to be tried again on the version that was found.
     async fn replace(&mut self, jobs: &Jobs, record: &JobRecord) -> Result<Option<Written>> {
-        let (name, body) = (name_of(record.job)?, stream::iter([wire::encode(record)]).boxed());
+        let (name, body) = (name_of(record.job)?, stream::iter([record.encode()]).boxed());
         let stored = jobs.objects.store_unnamed_as(&name, Format::Bytes.into(), body).await?;
         let mut manifest = stored.content.clone();
         if let Some(until_ms) = record.ending().and_then(|ending| ending.details.kept_until_ms) {

@@ -1,0 +1,117 @@
+//! Holds a planner to the rights of its caller.
+//!
+//! A plan names every file that its tasks read and the folder that they write, so rights are checked while it is
+//! made. The planner learns of files only through here, whatever view, pattern or log has named them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{FutureExt, TryFutureExt};
+use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
+use shoal_types::{Caller, JobId, Manifest, ObjectEntry, Result};
+
+use crate::jobs::Jobs;
+
+impl Jobs {
+    /// Like [`Jobs::list`], within the caller's buckets.
+    pub(crate) async fn list_for(
+        &self,
+        caller: &Caller,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
+        let mut entries = Vec::new();
+        for prefix in caller.prefixes_to_list(prefix)? {
+            let room = limit.max(1).saturating_sub(entries.len() as u32);
+            if room == 0 {
+                return Ok((entries, true));
+            }
+            let (page, more) = self.list(&prefix, after, room).await?;
+            entries.extend(page);
+            if more {
+                return Ok((entries, true));
+            }
+        }
+        Ok((entries, false))
+    }
+}
+
+/// Checks the buckets that a name or pattern spells out. A wildcard for the bucket matches only the caller's.
+pub(super) fn check_pattern(caller: &Caller, pattern: &str) -> Result<()> {
+    // Each of `{a,b}/x` and `{a/x,b/y}` is asked for by name: leaving one out would be a wrong answer.
+    let choice = pattern.split_once('{').filter(|(before, _)| !before.contains('/'));
+    let spellings = match choice.and_then(|(before, rest)| Some((before, rest.split_once('}')?))) {
+        Some((before, (choices, after))) => choices.split(',').map(|it| format!("{before}{it}{after}")).collect(),
+        None => vec![pattern.to_owned()],
+    };
+    let buckets = spellings.iter().filter_map(|spelling| Some(spelling.split_once('/')?.0));
+    buckets.filter(|bucket| !bucket.contains(['*', '?', '[', '{', '}'])).try_for_each(|it| caller.check_read(it))
+}
+
+pub(super) fn check_file(caller: &Caller, file: &TableFile) -> Result<()> {
+    caller.check_read(place_of(file))
+}
+
+fn place_of(file: &TableFile) -> &str {
+    match &file.source {
+        TableSource::Object(name, _) => name.as_str(),
+        TableSource::Remote(file) => &file.url,
+        TableSource::Local { path, .. } => path,
+    }
+}
+
+/// The store of tables as one caller may use it.
+pub(super) struct GuardedStore {
+    pub(super) store: Arc<dyn TableStore>,
+    pub(super) caller: Caller,
+}
+
+impl TableStore for GuardedStore {
+    fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
+        when(self.caller.check_read(folder), || self.store.list(folder, after))
+    }
+
+    fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
+        if !folder.is_empty() {
+            return when(self.caller.check_read(folder), || self.store.folders(folder));
+        }
+        let caller = self.caller.clone();
+        let readable = move |buckets: Vec<String>| buckets.into_iter().filter(|it| caller.may_read(it)).collect();
+        self.store.folders(folder).map_ok(readable).boxed()
+    }
+
+    fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>> {
+        when(self.caller.check_read(name), || self.store.find(name))
+    }
+
+    fn read(&self, file: &StoredFile) -> BoxFuture<'static, Result<Bytes>> {
+        when(check_file(&self.caller, &file.file), || self.store.read(file))
+    }
+
+    fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
+        when(self.caller.check_write(name), || self.store.create(name, content))
+    }
+
+    fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {
+        when(self.caller.check_write(name), || self.store.replace(name, content))
+    }
+
+    fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
+        when(self.caller.check_write(place_of(&file.file)), || self.store.remove(file))
+    }
+
+    fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
+        when(self.caller.check_write(folder), || self.store.publish(job, folder, name, content))
+    }
+}
+
+fn when<T: Send + 'static>(
+    allowed: Result<()>,
+    request: impl FnOnce() -> BoxFuture<'static, Result<T>>,
+) -> BoxFuture<'static, Result<T>> {
+    match allowed {
+        Ok(()) => request(),
+        Err(error) => futures::future::err(error).boxed(),
+    }
+}

@@ -1,0 +1,99 @@
+//! What operators see and do.
+
+use futures::StreamExt;
+use futures::stream::{self, BoxStream};
+use shoal_cluster::common::gauge::Gauge;
+use shoal_cluster::common::meters::Meters;
+use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
+use shoal_types::{ClusterRecoveryStats, PeerCondition, PeerId, RecoveryStats, Request, Result, RoleChange, Status};
+
+use super::Peer;
+use crate::admin::disaster::{Recover, RecoveryUpdate};
+use crate::admin::doctor::Examination;
+use crate::admin::health::CheckupUpdate;
+
+impl Peer {
+    /// The mesh as this peer sees it. Asks no other peer.
+    pub async fn status(&self) -> Result<Status> {
+        self.services.status().await
+    }
+
+    /// The progress of repair on all peers together; `here` is that of this peer's
+    /// status, so that both agree. `None` if no peer sends anything. Takes a second at
+    /// most.
+    pub async fn moving(&self, here: Option<RecoveryStats>) -> Result<Option<ClusterRecoveryStats>> {
+        self.services.cluster_recovery(here).await
+    }
+
+    /// Changes the role of a member: its zone or weight, or that it leaves. Returns
+    /// once that member has stored it; the layout follows. A peer that has handed over
+    /// all data stops as [`Stopped::Left`].
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for an impossible role, or if no other member could take over
+    /// the data; [`Error::Unreachable`] if the member is.
+    pub async fn change_role(&self, member: PeerId, change: RoleChange) -> Result<()> {
+        self.check_admin(&format!("change the role of peer {}", member.short()))?;
+        self.services.call(member, Request::RoleChange(change)).await.map(|_| ())
+    }
+
+    /// Checks whether everything is at full replication: see
+    /// [`Checkup`](crate::Checkup). A quick check takes a few seconds at most and trusts
+    /// the members' own counts. Dropping the stream ends it.
+    pub fn checkup(&self, is_quick: bool) -> BoxStream<'static, Result<CheckupUpdate>> {
+        if let Err(error) = self.caller.check_admin("check the health of all data") {
+            return stream::iter([Err(error)]).boxed();
+        }
+        self.services.checkup(is_quick)
+    }
+
+    /// Lets the survivors of a disaster go on without the lost members, or tells what
+    /// that would cost. Dropping the stream ends a preview, but not a recovery.
+    pub fn recover(&self, asked: Recover) -> BoxStream<'static, Result<RecoveryUpdate>> {
+        if let Err(error) = self.check_admin("recover the mesh") {
+            return stream::iter([Err(error)]).boxed();
+        }
+        self.services.recover(asked)
+    }
+
+    /// Has members read all of their copies, at so many bytes a second at most, and
+    /// replaces bad ones. A member that cannot reports its error once, and the others
+    /// go on. Dropping the stream stops all of them within a second or so.
+    pub fn scrub(&self, members: Vec<PeerId>, bytes_per_second: u64) -> BoxStream<'static, ScrubUpdate> {
+        if let Err(error) = self.check_admin("scrub disks") {
+            return stream::iter([ScrubUpdate { peer: self.id(), outcome: Err(error) }]).boxed();
+        }
+        self.services.repair.scrub(members, bytes_per_second)
+    }
+
+    /// Has every live member check whether it can reach this peer, and how far the
+    /// clocks are apart. Only an admin is told anything.
+    pub async fn examine(&self) -> Vec<Examination> {
+        if self.caller.is_admin() { self.services.examine().await } else { Vec::new() }
+    }
+
+    /// Replaces the mesh's secret. Returns once this peer has stored the new one. The
+    /// old one is valid until all members know the new one.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] while a change is in progress.
+    pub async fn rotate_secret(&self) -> Result<()> {
+        self.check_admin("rotate the secret")?;
+        self.services.membership.rotate_secret().await
+    }
+
+    /// What this peer has done since it started.
+    pub fn meters(&self) -> &Meters {
+        &self.services.meters
+    }
+
+    /// The condition of this peer's disk and the replicas on it.
+    pub async fn condition(&self) -> Result<PeerCondition> {
+        self.services.condition().await
+    }
+
+    /// The queues and caches of this peer, with their bounds.
+    pub fn gauges(&self) -> Vec<Gauge> {
+        self.services.gauges()
+    }
+}

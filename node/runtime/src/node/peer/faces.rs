@@ -1,0 +1,26 @@
+//! Where peers serve clients, and the authority of their certificates.
+
+use std::collections::BTreeMap;
+
+use shoal_types::{Faces, PeerId, Result, SecretText};
+
+use super::Peer;
+
+impl Peer {
+    /// The mesh's certificate authority with its private key. A mesh that has none takes `proposal`.
+    /// It is for the hosting process, and checks no rights.
+    pub async fn certificate_authority(&self, proposal: Option<SecretText>) -> Result<Option<SecretText>> {
+        self.services.certificate_authority(proposal).await
+    }
+
+    /// Tells the other members where this peer serves clients. Only the first call counts.
+    pub fn publish_faces(&self, faces: Faces) {
+        self.services.faces.own.get_or_init(|| faces);
+    }
+
+    /// Where the live members serve clients. Each is asked once; one that does not answer
+    /// within a second is left out.
+    pub async fn faces(&self) -> BTreeMap<PeerId, Faces> {
+        self.services.live_faces().await
+    }
+}

@@ -1,0 +1,191 @@
+//! Queries and programs. A key sees only its own jobs, unless it is an admin.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::join_all;
+use futures::stream::BoxStream;
+use shoal_objects::objects::unnamed::Unnamed;
+use shoal_types::{
+    JobDetails, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob, ProgramLog,
+    ProgramOptions, ProgramReport, Query, QuerySource, Request, Response, Result,
+};
+
+use super::Peer;
+use crate::jobs::answer::Answer;
+use crate::jobs::lookup::no_such_job;
+use crate::keys::audit;
+
+impl Peer {
+    /// Submits a job. This peer coordinates it, unless its request has a job already. `files`
+    /// are those that go along with programs. A detached job has no updates.
+    ///
+    /// # Errors
+    /// [`Error::Busy`] while the queue is full; [`Error::Invalid`] if the request's id was used for other work.
+    pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<Unnamed>) -> Result<Answer> {
+        if let JobWork::Program { job, options } = &work {
+            self.check_exec()?;
+            options.check(job)?;
+            if let Some(output) = &job.output {
+                self.check_write("store the output of programs", &output.folder)?;
+            }
+            self.services.jobs.check_output(job.output.as_ref())?;
+        }
+        self.services.require_layout()?;
+        self.services.jobs.submit(self.caller.clone(), work, options, files).await
+    }
+
+    /// Runs a query. This peer coordinates it.
+    pub async fn query(&self, query: Query) -> Result<Answer> {
+        self.submit(JobWork::Query(query), JobOptions::default(), Vec::new()).await
+    }
+
+    /// Runs a query of any front end that the engine has. This peer coordinates it.
+    pub async fn query_source(&self, source: QuerySource, task_memory_bytes: u64) -> Result<Answer> {
+        let title = format!("a query of the front end {}", source.front_end);
+        self.query_source_with(source, Query { task_memory_bytes, ..Query::new(title) }).await
+    }
+
+    /// Like [`Peer::query_source`], with the memory and the tables of `query`. Its text is only the job's title.
+    pub async fn query_source_with(&self, source: QuerySource, query: Query) -> Result<Answer> {
+        self.submit(JobWork::Source { source, query }, JobOptions::default(), Vec::new()).await
+    }
+
+    /// Runs programs. This peer coordinates it; `files` are those that go along.
+    pub async fn run(&self, job: ProgramJob, files: Vec<Unnamed>) -> Result<Answer> {
+        self.run_with(job, ProgramOptions::default(), files).await
+    }
+
+    /// Like [`Peer::run`], with further options.
+    pub async fn run_with(&self, job: ProgramJob, options: ProgramOptions, files: Vec<Unnamed>) -> Result<Answer> {
+        self.submit(JobWork::Program { job: Arc::new(job), options }, JobOptions::default(), files).await
+    }
+
+    /// Stores a file of a program without a name, for as long as what comes back lives.
+    pub async fn store_unnamed(&self, body: BoxStream<'static, Result<Bytes>>) -> Result<Unnamed> {
+        self.caller.check_exec()?;
+        self.services.require_layout()?;
+        self.services.objects.store_unnamed(&ObjectName::new("programs/file")?, body).await
+    }
+
+    /// The live peers that run programs: those whose owners allow it. Takes a second
+    /// at most.
+    pub async fn program_peers(&self) -> Vec<PeerId> {
+        self.services.jobs.program_peers().await
+    }
+
+    /// What programs of a job have written to their standard error, by peer. Each keeps
+    /// some of its last jobs.
+    pub async fn program_logs(&self, job: JobId) -> Vec<(PeerId, Vec<ProgramLog>)> {
+        if self.check_job(job).await.is_err() {
+            return Vec::new();
+        }
+        let ask = |peer| async move {
+            match self.services.call(peer, Request::ProgramLogs { job }).await {
+                Ok(Response::ProgramLogs(logs)) if !logs.is_empty() => Some((peer, logs)),
+                _ => None,
+            }
+        };
+        join_all(self.live().into_iter().chain([self.id()]).map(ask)).await.into_iter().flatten().collect()
+    }
+
+    /// What the programs of a finished job have reported, wherever it was coordinated.
+    pub async fn program_report(&self, job: JobId) -> Result<ProgramReport> {
+        self.check_job(job).await?;
+        self.services.jobs.find_report(job).await
+    }
+
+    /// The names and patterns of the tables that a statement reads, as it
+    /// names them; none where it is wrong.
+    pub async fn tables_of(&self, sql: String) -> Result<Vec<String>> {
+        self.services.ports.compute.tables(sql).await
+    }
+
+    /// The jobs of all peers that answer, and the newest recorded ones, newest first. It lists all records.
+    pub async fn jobs(&self) -> Result<Vec<JobSummary>> {
+        Ok(self.jobs_with_keys().await.into_iter().map(|(job, _)| job).collect())
+    }
+
+    /// Like [`Peer::jobs`], without those that only a record knows. Cheap enough for polling.
+    pub async fn recent_jobs(&self) -> Result<Vec<JobSummary>> {
+        if self.caller.is_admin() {
+            return Ok(self.services.jobs.recent().await);
+        }
+        Ok(self.recent_jobs_with_keys().await.into_iter().map(|(job, _)| job).collect())
+    }
+
+    /// Like [`Peer::jobs`], each with the name of the key that has submitted it.
+    pub async fn jobs_with_keys(&self) -> Vec<(JobSummary, Option<KeyName>)> {
+        self.visible(self.services.jobs.recent_and_recorded().await)
+    }
+
+    /// Like [`Peer::recent_jobs`], each with the name of the key that has submitted it.
+    pub async fn recent_jobs_with_keys(&self) -> Vec<(JobSummary, Option<KeyName>)> {
+        self.visible(self.services.jobs.recent_with_keys().await)
+    }
+
+    /// The name of the key that has submitted a job; `None` if it came without one.
+    pub async fn job_key(&self, id: JobId) -> Result<Option<KeyName>> {
+        let key = self.services.jobs.find_key(id).await?;
+        if self.sees(key.as_ref()) { Ok(key.map(|key| key.name)) } else { Err(no_such_job(id)) }
+    }
+
+    /// The jobs that this peer coordinates now.
+    pub fn coordinated_jobs(&self) -> Vec<JobId> {
+        self.services.jobs.coordinated()
+    }
+
+    /// A job, wherever it is coordinated or recorded.
+    pub async fn job(&self, id: JobId) -> Result<JobSummary> {
+        self.check_job(id).await?;
+        self.services.jobs.find(id).await.map(|details| details.summary)
+    }
+
+    /// Like [`Peer::job`], with its options and what it waits for.
+    pub async fn job_details(&self, id: JobId) -> Result<JobDetails> {
+        self.check_job(id).await?;
+        self.services.jobs.find_with_waits(id).await
+    }
+
+    /// Follows a job to its end, and gives its stored answer. Dropping that cancels nothing.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such job, or its answer is not kept.
+    pub async fn job_result(&self, id: JobId) -> Result<Answer> {
+        self.check_job(id).await?;
+        self.services.jobs.result(id).await
+    }
+
+    /// Cancels a job, wherever it is coordinated. Nothing happens if it is over.
+    pub async fn cancel(&self, id: JobId) -> Result<()> {
+        self.check_job(id).await?;
+        audit::job(&self.caller, "cancel a job", id);
+        self.services.jobs.cancel_anywhere(id).await
+    }
+
+    /// Call it before a stopping peer drops its clients: their jobs are then left to other peers, not cancelled.
+    pub fn hand_over_jobs(&self) {
+        self.services.jobs.begin_to_stop();
+    }
+
+    /// Calls back when a job has ended that this peer coordinated. Only the first
+    /// callback counts; it must not block.
+    pub fn on_job_end(&self, callback: impl Fn(JobId) + Send + Sync + 'static) {
+        self.services.jobs.ended.connect(callback);
+    }
+
+    /// The job of another is answered like one that does not exist.
+    async fn check_job(&self, id: JobId) -> Result<()> {
+        if self.caller.is_admin() { Ok(()) } else { self.job_key(id).await.map(drop) }
+    }
+
+    fn visible(&self, jobs: Vec<(JobSummary, Option<KeyLabel>)>) -> Vec<(JobSummary, Option<KeyName>)> {
+        let visible = jobs.into_iter().filter(|(_, key)| self.sees(key.as_ref()));
+        visible.map(|(job, key)| (job, key.map(|key| key.name))).collect()
+    }
+
+    /// Whether the caller sees the jobs of this submitter.
+    fn sees(&self, submitter: Option<&KeyLabel>) -> bool {
+        self.caller.is_admin() || self.caller.key().map(|key| key.id) == submitter.map(|key| key.id)
+    }
+}

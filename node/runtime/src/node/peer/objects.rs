@@ -1,0 +1,228 @@
+//! Objects and their versions.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use shoal_cluster::common::client_load::ClientRequest;
+use shoal_objects::metadata::terms::{PutCondition, Terms};
+use shoal_objects::metadata::versions::NoncurrentVersion;
+use shoal_objects::objects::put::Stored;
+use shoal_objects::objects::request::{CopyVersion, Said};
+use shoal_types::{
+    ChunkId, Error, Etag, Format, Manifest, ObjectEntry, ObjectName, PeerInfo, RegisterPlace, RequestId, Result,
+};
+
+use super::Peer;
+
+impl Peer {
+    /// Stores `body` under `name`. Returns when every live owner has each chunk synced
+    /// and the name is written. Chunks that the owners have already are not sent again.
+    /// After an error the name is unchanged, unless the error [is in
+    /// doubt](Error::is_in_doubt): then the write may take effect.
+    pub async fn put(
+        &self,
+        name: ObjectName,
+        said: impl Into<Said>,
+        terms: impl Into<Terms>,
+        body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<Stored> {
+        self.check_write("put", name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.objects.put(name, said.into(), None, self.scoped(terms), body).await
+    }
+
+    /// Like [`Peer::put`], with the options by which queries read the object as a table
+    /// ([`Manifest::reading`]). An append keeps them, and another put does not.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for options that the format does not have, and while a live
+    /// peer runs another version, which might read the object without them.
+    pub async fn put_read_as(
+        &self,
+        name: ObjectName,
+        said: impl Into<Said>,
+        reading: String,
+        terms: impl Into<Terms>,
+        body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<Stored> {
+        self.check_write("put", name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.require_one_version()?;
+        self.services.objects.put(name, said.into(), Some(reading), self.scoped(terms), body).await
+    }
+
+    /// Refuses while a live peer runs another version.
+    fn require_one_version(&self) -> Result<()> {
+        let ours = self.services.info().version.clone();
+        let is_other = |info: &PeerInfo| info.version != ours;
+        let other = self.services.members.look(|table| {
+            table.live().find(|(_, entry)| entry.info.as_deref().is_some_and(is_other)).map(|(peer, _)| peer)
+        });
+        match other {
+            None => Ok(()),
+            Some(peer) => Err(Error::invalid(
+                format!("peer {} runs another version, and might read the object without its options", peer.short()),
+                "update that peer first, or say the options in each query: read_csv('…', delim => ';')",
+            )),
+        }
+    }
+
+    /// Appends `body` to an object, or creates it: all of it or nothing, behind all
+    /// that is there at that moment. A repeated append with the same `id` is made once.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if it is not that `version`, or others were faster for too
+    /// long; [`Error::Invalid`] if it would break the object's format.
+    pub async fn append(
+        &self,
+        name: ObjectName,
+        format: Option<Format>,
+        id: RequestId,
+        version: Option<Etag>,
+        body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<Manifest> {
+        self.check_write("append", name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.objects.append(name, format, self.caller.scoped(id), version, body).await
+    }
+
+    /// An id for an append whose client has none.
+    pub fn new_append_id(&self) -> RequestId {
+        let mut id = [0; 16];
+        self.services.ports.rng.fill(&mut id);
+        RequestId::from_bytes(id)
+    }
+
+    /// Gives the content of `from` the name `to` as well; no data moves. With a
+    /// version, only if `from` has or had that one.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no `from`, [`Error::Conflict`] if it has another
+    /// version or the condition on `to` does not hold.
+    pub async fn copy(
+        &self,
+        from: ObjectName,
+        to: ObjectName,
+        version: CopyVersion,
+        terms: impl Into<Terms>,
+    ) -> Result<Manifest> {
+        self.check_read(from.as_str())?;
+        self.check_write("copy", to.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.objects.copy(&from.for_clients()?, &to.for_clients()?, &version, &self.scoped(terms)).await
+    }
+
+    pub async fn stat(&self, name: ObjectName) -> Result<Manifest> {
+        self.check_read(name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.metadata.require(&name).await
+    }
+
+    /// Whether a live member has each chunk of an object. Free for content inside the
+    /// manifest, otherwise mostly a call to some of its owners.
+    pub async fn is_whole(&self, manifest: &Manifest) -> Result<bool> {
+        let _request = ClientRequest::begin(&self.services.node);
+        let chunks: BTreeSet<ChunkId> = manifest.chunks.iter().map(|chunk| chunk.id).collect();
+        Ok(chunks.is_empty() || self.services.chunks.all_available(chunks).await?)
+    }
+
+    /// The bytes of `range` (offset, length), verified, in order.
+    pub async fn get(
+        &self,
+        name: ObjectName,
+        range: Option<(u64, u64)>,
+    ) -> Result<(Manifest, BoxStream<'static, Result<Bytes>>)> {
+        self.check_read(name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        let manifest = self.services.metadata.require(&name).await?;
+        let bytes = self.services.objects.read(&manifest, range);
+        Ok((manifest, bytes))
+    }
+
+    /// A verified chunk, from any holder. It needs no name and no quorum: one reachable
+    /// holder is enough. `ChunkLost` if there is none.
+    pub async fn chunk(&self, chunk: ChunkId) -> Result<Bytes> {
+        if !self.caller.has_all_buckets() {
+            let what = "a key for some buckets may not read chunks, which belong to no bucket";
+            return Err(Error::forbidden(what, "read the object by its name"));
+        }
+        let _request = ClientRequest::begin(&self.services.node);
+        Ok(self.services.chunks.read(chunk, None).await?.0)
+    }
+
+    /// Objects whose name begins with `prefix`, in byte order, after `after`; and
+    /// whether there may be more. A key sees only its buckets.
+    pub async fn list(&self, prefix: String, after: Option<String>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.jobs.list_for(&self.caller, &prefix, after.as_deref(), limit).await
+    }
+
+    /// Removes a name; returns whether it existed, or was removed by this very request.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if it has another version.
+    pub async fn remove(&self, name: ObjectName, terms: impl Into<Terms>) -> Result<bool> {
+        self.check_write("remove", name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.metadata.remove(&name, &self.scoped(terms), false).await
+    }
+
+    /// Removes a name with all of its versions; returns how many there were. Versions
+    /// that others write meanwhile may stay.
+    pub async fn purge(&self, name: ObjectName) -> Result<u64> {
+        self.check_write("purge", name.as_str())?;
+        let was_there = self.services.metadata.remove(&name, &PutCondition::Always.into(), true).await?;
+        Ok(u64::from(was_there) + self.services.metadata.purge_versions(&name, None).await?)
+    }
+
+    /// Deletes the old versions of a name whose ETag begins with `version`; returns how
+    /// many. The current version stays.
+    pub async fn purge_version(&self, name: ObjectName, version: String) -> Result<u64> {
+        self.check_write("purge a version", name.as_str())?;
+        self.services.metadata.purge_versions(&name, Some(&version)).await
+    }
+
+    /// The version of a name whose ETag begins with `version`: the current one, or else
+    /// the latest in its bucket's history.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is none, [`Error::Invalid`] if several ETags begin
+    /// so.
+    pub async fn stat_version(&self, name: ObjectName, version: String) -> Result<Manifest> {
+        self.check_read(name.as_str())?;
+        self.services.metadata.find_version(&name, &version).await
+    }
+
+    /// The bytes of a version; see [`Peer::stat_version`].
+    pub async fn get_version(
+        &self,
+        name: ObjectName,
+        version: String,
+        range: Option<(u64, u64)>,
+    ) -> Result<(Manifest, BoxStream<'static, Result<Bytes>>)> {
+        self.check_read(name.as_str())?;
+        let manifest = self.services.metadata.find_version(&name, &version).await?;
+        let bytes = self.services.objects.read(&manifest, range);
+        Ok((manifest, bytes))
+    }
+
+    /// Old versions of objects whose name begins with `prefix`, by name, in no order of
+    /// time, after `after`; and whether there may be more. One that is still current
+    /// may be among them.
+    pub async fn versions(
+        &self,
+        prefix: String,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    ) -> Result<(Vec<NoncurrentVersion>, bool)> {
+        let mut prefixes = self.caller.prefixes_to_list(&prefix)?.into_iter();
+        while let Some(prefix) = prefixes.next() {
+            let (versions, more) = self.services.metadata.list_versions(&prefix, after.clone(), limit).await?;
+            if more || !versions.is_empty() {
+                return Ok((versions, more || prefixes.len() > 0));
+            }
+        }
+        Ok((Vec::new(), false))
+    }
+}

@@ -1,0 +1,79 @@
+//! The caller that a handle acts for, and the checks with which its methods begin.
+
+use std::net::IpAddr;
+
+use shoal_objects::metadata::terms::Terms;
+use shoal_types::{Caller, KeyId, Result, SecretText};
+
+use super::Peer;
+use crate::keys::audit;
+
+impl Peer {
+    /// Who this handle acts for. That of [`Peer::start`] is the owner's.
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// A handle that acts for another caller.
+    #[must_use]
+    pub fn as_caller(&self, caller: Caller) -> Self {
+        Self { caller, ..self.clone() }
+    }
+
+    /// A handle that acts for the key of a token. A known key costs no request; a wrong one is answered late,
+    /// and logged with its `source`.
+    ///
+    /// # Errors
+    /// [`Error::Unauthenticated`](shoal_types::Error::Unauthenticated) for a wrong key. An error that may pass if
+    /// this peer does not know the key and cannot read the keys.
+    pub async fn authenticate(&self, token: &str, source: Option<IpAddr>) -> Result<Self> {
+        Ok(self.as_caller(Caller::Key(self.services.keys.authenticate(token, source).await?)))
+    }
+
+    /// The caller and the secret of an S3 access key id. It proves nothing: check the signature first. Errors are
+    /// those of [`Peer::authenticate`], without its delay; see [`Peer::slow_down_wrong_key`].
+    pub async fn access_key(&self, access_key_id: &str) -> Result<(Caller, SecretText)> {
+        let (key, token) = self.services.keys.require(KeyId::of_access_key_id(access_key_id)).await?;
+        Ok((Caller::Key(key), token.secret().clone()))
+    }
+
+    /// Waits as a wrong token does, up to two seconds. Call it before refusing an access key or a signature.
+    pub async fn slow_down_wrong_key(&self, source: Option<IpAddr>) {
+        self.services.keys.slow_down(source).await;
+    }
+
+    /// Checks that the caller's key is neither removed nor expired. For requests that have no end.
+    pub async fn check_key_is_valid(&self) -> Result<()> {
+        match self.caller.key() {
+            Some(key) => self.services.keys.require(Some(key.id)).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that the caller may read a place: a bucket, a name or prefix in one, or a URL.
+    pub fn check_read(&self, place: &str) -> Result<()> {
+        self.caller.check_read(place).or_else(|error| audit::log(&self.caller, "read", Some(place), Err(error)))
+    }
+
+    /// Checks that the caller may change a place, and writes the audit log. `action` is a verb, such as `put`.
+    pub fn check_write(&self, action: &str, place: &str) -> Result<()> {
+        audit::check_write(&self.caller, action, place)
+    }
+
+    /// Checks that the caller may change the mesh, and writes the audit log. `action` completes "may not …".
+    pub fn check_admin(&self, action: &str) -> Result<()> {
+        audit::check_admin(&self.caller, action)
+    }
+
+    /// Checks that the caller may run programs, and writes the audit log.
+    pub fn check_exec(&self) -> Result<()> {
+        audit::log(&self.caller, "run programs", None, self.caller.check_exec())
+    }
+
+    /// The terms with their request id [scoped](Caller::scoped) to the caller.
+    pub(crate) fn scoped(&self, terms: impl Into<Terms>) -> Terms {
+        let mut terms = terms.into();
+        terms.request = terms.request.map(|request| self.caller.scoped(request));
+        terms
+    }
+}
