@@ -103,7 +103,11 @@ pub(crate) fn kept(bytes: &[u8]) {
     }
     match decoded::<NameValue>(bytes) {
         Some(NameValue::Object(manifest) | NameValue::Noncurrent { manifest, .. }) => laid_out(&manifest),
-        Some(NameValue::Appended { manifest, appends } | NameValue::Told { manifest, appends, .. }) => {
+        Some(
+            NameValue::Appended { manifest, appends }
+            | NameValue::Told { manifest, appends, .. }
+            | NameValue::Described { manifest, appends, .. },
+        ) => {
             laid_out(&manifest);
             remembered(&appends);
         }

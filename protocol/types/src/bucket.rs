@@ -41,6 +41,14 @@ impl BucketName {
         None
     }
 
+    /// Refuses the mesh's own bucket.
+    pub fn for_clients(&self) -> Result<&Self, Error> {
+        if self.0 != Self::SYSTEM {
+            return Ok(self);
+        }
+        Err(Error::invalid(format!("the bucket '{self}' holds the mesh's own records"), "name another bucket"))
+    }
+
     /// From a text that is known to be valid.
     pub(crate) fn of_checked(text: &str) -> Self {
         Self(text.into())

@@ -140,6 +140,11 @@ id!(
     KeyId, 10, "key id", "base32", to_base32, from_base32
 );
 
+id!(
+    /// An upload in parts. It begins with the time, so later uploads have greater ids.
+    UploadId, 16, "upload id", "hex", to_hex, from_hex
+);
+
 impl RequestId {
     /// The prefix of ids that a peer draws. Earlier builds use another one, and treat these
     /// like any other id.

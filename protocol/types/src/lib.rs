@@ -9,6 +9,7 @@
 //! The crate decides nothing and touches nothing: no clock, socket, disk, task or randomness.
 
 mod applied_requests;
+mod attributes;
 mod bucket;
 mod condition;
 mod disaster;
@@ -20,6 +21,7 @@ mod ids;
 mod job;
 mod key;
 mod layout;
+mod listing;
 mod live;
 mod merkle_tree;
 mod object;
@@ -38,13 +40,14 @@ mod transfer;
 pub mod wire;
 
 pub use applied_requests::AppliedRequests;
+pub use attributes::{Attributes, Checksum, StoredObject};
 pub use bucket::{BucketChange, BucketName, BucketSettings};
 pub use condition::{DiskState, LastScrub, PeerCondition, ScrubProgress};
 pub use disaster::{RecoveryRecord, Survivor};
 pub use error::{Error, ErrorClass, Result};
 pub use former_names::*;
 pub use hashed::HashedChunk;
-pub use ids::{ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId};
+pub use ids::{ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId, UploadId};
 pub use job::{
     Fingerprint, InputPin, JobDetails, JobEvent, JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobWait,
     JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, Suspect,
@@ -52,6 +55,7 @@ pub use job::{
 };
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Rights};
 pub use layout::{Layout, LayoutId, Member};
+pub use listing::{ListEntry, ListPage, ListQuery, ObjectSummary};
 pub use live::{
     AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,
     Segment, ViewMode, WatermarkRule,

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{AppliedRequests, BucketName, ChunkId, Error, Live, RegisterOp};
+use crate::{AppliedRequests, Attributes, BucketName, ChunkId, Error, Live, RegisterOp};
 
 /// The value in the register of a name or of a version. `None` before the first put.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,9 +45,39 @@ pub enum NameValue {
         live: Box<Live>,
         appends: AppliedRequests,
     },
+    /// An object with attributes.
+    Described {
+        manifest: Manifest,
+        reading: Option<String>,
+        attributes: Box<Attributes>,
+        appends: AppliedRequests,
+        /// As in [`NameValue::Told`].
+        replaced_ms: u64,
+    },
 }
 
 impl NameValue {
+    /// The value of a name, or with `replaced_ms` that of a version. Without attributes it is
+    /// one that earlier releases read.
+    pub fn described(
+        manifest: Manifest,
+        attributes: Attributes,
+        appends: AppliedRequests,
+        replaced_ms: Option<u64>,
+    ) -> Self {
+        match (attributes.is_empty(), replaced_ms) {
+            (true, None) => Self::of(manifest, appends),
+            (true, Some(replaced_ms)) => Self::former(manifest, replaced_ms),
+            (false, _) => Self::Described {
+                reading: manifest.reading.clone(),
+                manifest,
+                attributes: Box::new(attributes),
+                appends,
+                replaced_ms: replaced_ms.unwrap_or(0),
+            },
+        }
+    }
+
     /// The value of a name with this object, which these requests led to.
     pub fn of(manifest: Manifest, appends: AppliedRequests) -> Self {
         match manifest.reading.clone() {
@@ -71,9 +101,38 @@ impl NameValue {
             Self::Object(manifest)
             | Self::Appended { manifest, .. }
             | Self::Noncurrent { manifest, .. }
-            | Self::Told { manifest, .. } => Some(manifest),
+            | Self::Told { manifest, .. }
+            | Self::Described { manifest, .. } => Some(manifest),
             Self::Tombstone { .. } | Self::TombstoneWithRequests { .. } | Self::Live { .. } => None,
         }
+    }
+
+    /// The object, if there is one, with the reader's options and its attributes.
+    pub fn into_object(self) -> Option<(Manifest, Attributes)> {
+        match self {
+            Self::Object(manifest) | Self::Appended { manifest, .. } | Self::Noncurrent { manifest, .. } => {
+                Some((manifest, Attributes::default()))
+            }
+            Self::Told { manifest, reading, .. } => {
+                Some((Manifest { reading: Some(reading), ..manifest }, Attributes::default()))
+            }
+            Self::Described { manifest, reading, attributes, .. } => {
+                Some((Manifest { reading, ..manifest }, *attributes))
+            }
+            Self::Tombstone { .. } | Self::TombstoneWithRequests { .. } | Self::Live { .. } => None,
+        }
+    }
+
+    /// Only what an [`ObjectSummary`](crate::ObjectSummary) needs, some 130 bytes. What is no
+    /// object becomes a tombstone.
+    #[must_use]
+    pub fn abridged(self) -> Self {
+        let Some((manifest, Attributes { s3_etag, is_folder, .. })) = self.into_object() else {
+            return Self::Tombstone { nonce: 0 };
+        };
+        let manifest = Manifest { chunks: Vec::new(), inline: None, reading: None, ..manifest };
+        let attributes = Attributes { s3_etag, is_folder, ..Attributes::default() };
+        Self::described(manifest, attributes, AppliedRequests::default(), None)
     }
 
     /// The chunks that it keeps from garbage collection.
@@ -95,9 +154,35 @@ pub struct ObjectName(String);
 impl ObjectName {
     pub const KEY_BYTES_MAX: usize = 1024;
 
+    /// The end of the name of a folder marker.
+    const MARKER_END: &str = "/ ";
+
     /// A name that clients may use.
     pub fn new(text: impl Into<String>) -> Result<Self, Error> {
         Self::try_from(text.into())?.for_clients()
+    }
+
+    /// The name for a key of S3, which may end in `/`.
+    ///
+    /// Such a key stands for a *folder marker*: an object that keeps an empty folder in
+    /// existence. Its name is the key and a space, which sorts before all else in the folder.
+    pub fn of_key(bucket: &BucketName, key: &str) -> Result<Self, Error> {
+        if key.ends_with(Self::MARKER_END) {
+            let what = format!("the key '{}' ends in a slash and a space", key.chars().take(120).collect::<String>());
+            return Err(Error::invalid(what, "that name is kept for the folder's marker; choose another"));
+        }
+        Self::new(format!("{bucket}/{key}{}", if key.ends_with('/') { " " } else { "" }))
+    }
+
+    /// Whether it is the name that a [folder marker](ObjectName::of_key) has.
+    pub fn is_folder_marker(&self) -> bool {
+        self.key().ends_with(Self::MARKER_END)
+    }
+
+    /// The key from which [`ObjectName::of_key`] makes this name.
+    pub fn folder_key(&self) -> &str {
+        let key = self.key();
+        key.strip_suffix(' ').filter(|_| self.is_folder_marker()).unwrap_or(key)
     }
 
     /// A name in [the mesh's own bucket](BucketName::SYSTEM).
@@ -107,11 +192,8 @@ impl ObjectName {
 
     /// Refuses a name in the mesh's own bucket.
     pub fn for_clients(self) -> Result<Self, Error> {
-        if self.bucket() != BucketName::SYSTEM {
-            return Ok(self);
-        }
-        let what = format!("the bucket '{}' holds the mesh's own records", BucketName::SYSTEM);
-        Err(Error::invalid(what, "name another bucket"))
+        self.bucket_name().for_clients()?;
+        Ok(self)
     }
 
     fn check(text: String) -> Result<Self, Error> {
@@ -239,6 +321,11 @@ impl Format {
         if name.to_ascii_lowercase().ends_with(".tsv") { b'\t' } else { b',' }
     }
 
+    /// Whether scans take each chunk for whole records, so that chunks must be cut at them.
+    pub const fn is_text(self) -> bool {
+        matches!(self, Self::Csv | Self::Json | Self::Text)
+    }
+
     /// Whether more bytes at the end extend an object of the format, rather than break it.
     pub const fn grows(self) -> bool {
         match self {
@@ -300,6 +387,15 @@ impl Etag {
         Self(format!("{}-{appends}", hash.finalize().to_hex()))
     }
 
+    /// The ETag of content that was joined from `parts` parts, which have these chunks.
+    pub fn of_parts(chunks: &[ChunkRef], parts: usize) -> Self {
+        let mut hash = blake3::Hasher::new_derive_key("shoal etag of parts");
+        for chunk in chunks {
+            hash.update(chunk.id.as_bytes());
+        }
+        Self(format!("{}-{parts}", hash.finalize().to_hex()))
+    }
+
     /// The BLAKE3 hash of the content, in hex, if this is one.
     pub fn content_hash(&self) -> Option<&str> {
         (!self.0.contains('-')).then_some(&self.0)
@@ -337,8 +433,8 @@ pub struct Manifest {
     /// Wall-clock time of the put, in ms since the epoch. For people only.
     pub modified_ms: u64,
     pub chunks: Vec<ChunkRef>,
-    /// The content of an object of at most [`Manifest::INLINE_BYTES_MAX`] bytes, which has no
-    /// chunks.
+    /// The content of a short object, which has no chunks. Every object of at most
+    /// [`Manifest::INLINE_BYTES_MAX`] bytes has it.
     pub inline: Option<Bytes>,
     /// The reader's options that the put set for a CSV, JSON or text file, in the words of SQL:
     /// `delim => ';', header => false`. They are no part of an encoded manifest, but stand
@@ -423,6 +519,18 @@ mod tests {
         assert_eq!(wire::decode::<ObjectName>(&wire::encode(&name).unwrap()).unwrap(), name);
         assert!(wire::decode::<ObjectName>(&wire::encode(&"b/../x").unwrap()).is_err());
         assert_eq!((name.bucket(), name.key()), ("trips", "2026/a b.parquet"));
+    }
+
+    #[test]
+    fn the_marker_of_a_folder_sorts_before_all_else_in_it() {
+        let of = |key| ObjectName::of_key(&"b".parse().unwrap(), key);
+        let keys = ["a", "a.", "a/", "a/ x", "a/!", "a/b/", "a0"];
+        let names = keys.map(|key| of(key).unwrap());
+        assert!(names.is_sorted() && names.iter().map(ObjectName::folder_key).eq(keys));
+        assert!(!of(" ").unwrap().is_folder_marker());
+        for bad in ["", "/", "a//", "a/ "] {
+            assert!(of(bad).is_err(), "{bad:?}");
+        }
     }
 
     /// Of a bucket it was said that it has none.

@@ -194,6 +194,13 @@ pub enum Request {
     JobKeys {
         job: Option<JobId>,
     },
+    /// Like [`Request::RegisterScan`]. The values are [abridged](crate::NameValue::abridged).
+    ListNames {
+        layout: LayoutId,
+        span: RegisterSpan,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
