@@ -2,7 +2,9 @@
 //! anti-entropy and the removal of tombstones.
 
 pub(crate) mod anti_entropy;
+pub(crate) mod attributes;
 pub(crate) mod buckets;
+pub(crate) mod delimited_listing;
 pub(crate) mod key_locks;
 pub(crate) mod lifecycle;
 pub(crate) mod listing;
@@ -33,7 +35,7 @@ pub struct Metadata {
     /// The node that it runs on.
     pub node: Arc<Node>,
     consensus: Arc<Consensus>,
-    layouts: Arc<Layouts>,
+    pub(crate) layouts: Arc<Layouts>,
     /// Cached settings of buckets.
     buckets: Buckets,
     /// Locks a name while it is written.

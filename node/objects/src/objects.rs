@@ -2,12 +2,16 @@
 
 pub(crate) mod append;
 pub(crate) mod append_payload;
+pub mod bucket_records;
 pub(crate) mod copy;
 pub(crate) mod format_detection;
 pub(crate) mod ingest;
+pub(crate) mod md5_hasher;
+pub mod multipart;
 pub mod put;
-pub(crate) mod read;
+pub mod read;
 pub mod request;
+pub mod staged;
 pub(crate) mod tail_merge;
 pub mod unnamed;
 pub(crate) mod upload;
@@ -22,6 +26,7 @@ use crate::chunks::Chunks;
 use crate::gc::Gc;
 use crate::metadata::Metadata;
 use crate::metadata::key_locks::KeyLocks;
+use crate::objects::bucket_records::KnownBuckets;
 
 /// Puts, appends, copies and reads objects for the clients of this peer.
 pub struct Objects {
@@ -32,6 +37,7 @@ pub struct Objects {
     gc: Arc<Gc>,
     /// Locks a name during an append.
     append_locks: KeyLocks,
+    known_buckets: KnownBuckets,
 }
 
 impl Objects {
@@ -43,6 +49,7 @@ impl Objects {
             chunks: chunks.clone(),
             gc: gc.clone(),
             append_locks: KeyLocks::default(),
+            known_buckets: KnownBuckets::default(),
         }
     }
 }

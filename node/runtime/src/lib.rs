@@ -51,8 +51,13 @@ pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::remembered_secrets;
 pub use shoal_objects::metadata::terms::{PutCondition, Terms};
 pub use shoal_objects::metadata::versions::NoncurrentVersion;
+pub use shoal_objects::objects::bucket_records::BucketRemoval;
+pub use shoal_objects::objects::multipart::Upload;
+pub use shoal_objects::objects::multipart::part::{Part, StagedPart};
 pub use shoal_objects::objects::put::Stored;
+pub use shoal_objects::objects::read::Block;
 pub use shoal_objects::objects::request::{ContentMd5, CopyVersion, Said};
+pub use shoal_objects::objects::staged::Staged;
 pub use shoal_objects::objects::unnamed::Unnamed;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 

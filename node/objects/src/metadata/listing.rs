@@ -9,11 +9,11 @@ use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_placement::Owners;
 use shoal_types::{
     Ballot, BucketName, Error, Layout, LayoutId, ObjectEntry, PeerId, RegisterEntry, RegisterKey, RegisterKind,
-    RegisterPlace, RegisterSpan, Request, Response, Result,
+    RegisterPlace, RegisterSpan, Request, Response, Result, StoredObject,
 };
 
 use crate::metadata::Metadata;
-use crate::metadata::names::manifest;
+use crate::metadata::names::NameRecord;
 
 /// Registers without an agreed value that are read at once. 8–64.
 const SETTLED_AT_ONCE: usize = 32;
@@ -26,6 +26,14 @@ pub(crate) struct Page {
     pub(crate) next: Option<RegisterPlace>,
 }
 
+/// How much of each value a scan needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Detail {
+    Whole,
+    /// [Abridged](shoal_types::NameValue::abridged) values are enough.
+    Abridged,
+}
+
 impl Metadata {
     /// Registers of a span in key order, after `after`: about `limit` of them, perhaps
     /// none though more follow. Includes every write that was complete when this began.
@@ -36,10 +44,21 @@ impl Metadata {
     /// # Errors
     /// [`Error::NoQuorum`] if too few members answer for the list to be complete.
     pub(crate) async fn scan(&self, span: &RegisterSpan, after: Option<&RegisterPlace>, limit: u32) -> Result<Page> {
+        self.scan_in(Detail::Whole, span, after, limit).await
+    }
+
+    /// Like [`Metadata::scan`], with so much of each value.
+    pub(super) async fn scan_in(
+        &self,
+        detail: Detail,
+        span: &RegisterSpan,
+        after: Option<&RegisterPlace>,
+        limit: u32,
+    ) -> Result<Page> {
         let until = self.ports.clock.now() + self.config.timing.name;
         loop {
             let layout = self.require_layout()?;
-            match self.scan_under(&layout, span, after, limit).await {
+            match self.scan_under(&layout, detail, span, after, limit).await {
                 Err(Error::StaleLayout { .. }) if self.ports.clock.now() < until => {
                     self.ports.clock.sleep(self.config.timing.tick).await;
                 }
@@ -53,13 +72,17 @@ impl Metadata {
     async fn scan_under(
         &self,
         layout: &ClusterMap,
+        detail: Detail,
         span: &RegisterSpan,
         after: Option<&RegisterPlace>,
         limit: u32,
     ) -> Result<Page> {
         let asked = join_all(layout.everyone().into_iter().map(|peer| {
             let (span, after, limit) = (span.clone(), after.cloned(), limit.max(1));
-            let request = Request::RegisterScan { layout: layout.id(), span, after, limit };
+            let request = match detail == Detail::Abridged && !self.is_of_earlier_release(peer) {
+                true => Request::ListNames { layout: layout.id(), span, after, limit },
+                false => Request::RegisterScan { layout: layout.id(), span, after, limit },
+            };
             async move { (peer, self.call(peer, request).await) }
         }));
         let mut pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)> = BTreeMap::new();
@@ -95,7 +118,7 @@ impl Metadata {
 
     /// Objects whose name begins with `prefix`, in byte order, after `after`: at most
     /// `limit`, and whether there may be more. See [`Metadata::scan`] for its
-    /// guarantees. The mesh's own bucket is left out.
+    /// guarantees. The mesh's own bucket and folder markers are left out.
     pub async fn list(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
         let is_system = |entry: &ObjectEntry| entry.name.bucket() == BucketName::SYSTEM;
         let (mut entries, mut more) = self.list_any(prefix, after, limit).await?;
@@ -115,6 +138,17 @@ impl Metadata {
     }
 
     async fn list_any(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
+        let (objects, more) = self.list_stored(prefix, after, limit).await?;
+        Ok((objects.into_iter().map(|it| ObjectEntry { name: it.name, manifest: it.manifest }).collect(), more))
+    }
+
+    /// Objects of any bucket with their attributes, without folder markers.
+    pub(crate) async fn list_stored(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<StoredObject>, bool)> {
         let span = RegisterSpan::under(RegisterKind::Object, prefix);
         let mut after = after.map(RegisterPlace::of_name);
         loop {
@@ -122,14 +156,16 @@ impl Metadata {
             let mut more = page.next.is_some();
             let mut entries = Vec::new();
             for (key, value) in page.entries {
-                let (RegisterKey::Object(name), Some(manifest)) = (key, manifest(value.as_ref())?) else {
+                let RegisterKey::Object(name) = key else { continue };
+                let Some(object) = NameRecord::of(value)?.into_object(name).filter(|it| !it.attributes.is_folder)
+                else {
                     continue;
                 };
                 if entries.len() >= limit.max(1) as usize {
                     more = true;
                     break;
                 }
-                entries.push(ObjectEntry { name, manifest });
+                entries.push(object);
             }
             // A page of removed names only: look behind it.
             if !entries.is_empty() || page.next.is_none() {

@@ -7,7 +7,8 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::consensus::proposer::{Acceptors, Begin, Proposing};
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_types::{
-    AppliedRequests, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp, RequestId, Result, wire,
+    AppliedRequests, Attributes, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp, RequestId, Result,
+    StoredObject, wire,
 };
 
 use crate::metadata::terms::{PutCondition, Terms};
@@ -81,7 +82,7 @@ impl Metadata {
     ) -> Result<Swapped> {
         let Appending { id, appends, begin } = appending;
         Manifest::check_chunks(written.chunks.len())?;
-        let value = wire::encode(&NameValue::of(written.clone(), appends))?;
+        let value = put_by(written, &before.attributes.after_append(), appends)?;
         let mut change = |found: Option<&Bytes>| {
             if found == before.value.as_ref() && !is_too_late() {
                 return Decision::Write(Some(value.clone()));
@@ -133,10 +134,12 @@ impl Metadata {
         &self,
         name: &ObjectName,
         written: &Manifest,
+        attributes: &Attributes,
         terms: &Terms,
         is_too_late: impl Fn() -> bool + Send + Sync,
     ) -> Result<Listed> {
         Manifest::check_chunks(written.chunks.len())?;
+        self.check_attributes(attributes)?;
         let drawn = self.draw_id(&terms.condition);
         let (lists_chunks, mut is_late) = (!written.chunks.is_empty(), false);
         // If it is found later on, an earlier attempt of this write was committed.
@@ -153,7 +156,7 @@ impl Metadata {
             if is_late || !holds(&terms.condition, found) {
                 return Decision::Refuse;
             }
-            put_by(written, there.appends.put_by_drawn(drawn, terms.request))
+            put_by(written, attributes, there.appends.put_by_drawn(drawn, terms.request))
                 .map_or(Decision::Refuse, |value| Decision::Write(Some(value)))
         };
         let outcome = self.change_name(name, true, begin_under(&terms.condition), &mut change).await?;
@@ -241,13 +244,15 @@ pub(super) fn manifest(value: Option<&Bytes>) -> Result<Option<Manifest>> {
 #[derive(Default)]
 pub(crate) struct NameRecord {
     pub(crate) manifest: Option<Manifest>,
+    pub(crate) attributes: Attributes,
     pub(crate) appends: AppliedRequests,
     /// All that the register holds.
     value: Option<Bytes>,
 }
 
 impl NameRecord {
-    fn of(value: Option<Bytes>) -> Result<Self> {
+    pub(super) fn of(value: Option<Bytes>) -> Result<Self> {
+        let mut attributes = Attributes::default();
         let (manifest, appends) = match value.as_deref().map(wire::decode::<NameValue>).transpose()? {
             Some(NameValue::Object(manifest)) => (Some(manifest), AppliedRequests::default()),
             Some(NameValue::Appended { manifest, appends }) => (Some(manifest), appends),
@@ -255,13 +260,22 @@ impl NameRecord {
                 (Some(Manifest { reading: Some(reading), ..manifest }), appends)
             }
             Some(NameValue::Live { live, appends }) => (Some(live.stand_in()), appends),
+            Some(NameValue::Described { manifest, reading, attributes: kept, appends, .. }) => {
+                attributes = *kept;
+                (Some(Manifest { reading, ..manifest }), appends)
+            }
             Some(NameValue::TombstoneWithRequests { appends, .. }) => (None, appends),
             // Old versions have registers of their own.
             Some(NameValue::Tombstone { .. } | NameValue::Noncurrent { .. }) | None => {
                 (None, AppliedRequests::default())
             }
         };
-        Ok(Self { manifest, appends, value })
+        Ok(Self { manifest, attributes, appends, value })
+    }
+
+    /// The object, if there is one.
+    pub(crate) fn into_object(self, name: ObjectName) -> Option<StoredObject> {
+        Some(StoredObject { name, manifest: self.manifest?, attributes: self.attributes })
     }
 
     /// Whether the name is unchanged since `other` was read.
@@ -306,7 +320,7 @@ pub(crate) fn removed_since(name: &ObjectName, done: &str) -> Error {
     )
 }
 
-fn missing(name: &ObjectName) -> Error {
+pub(crate) fn missing(name: &ObjectName) -> Error {
     let folder = name.as_str().rsplit_once('/').map_or("", |(folder, _)| folder);
     Error::not_found(format!("there is no object '{name}'"), format!("see what there is with: shoal ls {folder}/"))
 }
@@ -329,8 +343,8 @@ pub(crate) struct Earlier {
 }
 
 /// The record's value for an object that was put.
-fn put_by(manifest: &Manifest, appends: AppliedRequests) -> Result<Bytes> {
-    wire::encode(&NameValue::of(manifest.clone(), appends))
+pub(super) fn put_by(manifest: &Manifest, attributes: &Attributes, appends: AppliedRequests) -> Result<Bytes> {
+    wire::encode(&NameValue::described(manifest.clone(), attributes.clone(), appends, None))
 }
 
 /// The error for a name with another version than expected.
@@ -356,9 +370,9 @@ fn holds(condition: &PutCondition, found: Option<&Bytes>) -> bool {
         // An unreadable value counts as an object.
         PutCondition::IfAbsent => matches!(manifest(found), Ok(None)),
         PutCondition::IfPresent => !matches!(manifest(found), Ok(None)),
-        PutCondition::IfMatch(etag) => {
-            matches!(manifest(found), Ok(Some(manifest)) if manifest.etag == *etag)
-        }
+        PutCondition::IfMatch(etag) => NameRecord::of(found.cloned()).is_ok_and(|there| {
+            there.manifest.is_some_and(|it| it.etag == *etag || there.attributes.s3_etag_of(&it) == etag.0)
+        }),
     }
 }
 
@@ -411,7 +425,7 @@ mod tests {
         let before = services.metadata.read_record(&name).await.unwrap();
         let (long, id) = (manifest(Manifest::CHUNKS_MAX + 1), RequestId::drawn(1));
         let terms = Terms { condition: PutCondition::Always, request: None };
-        let put = services.metadata.write(&name, &long, &terms, || false).await;
+        let put = services.metadata.write(&name, &long, &Attributes::default(), &terms, || false).await;
         let appends = before.appends.and(id);
         let appending = Appending { id, appends, begin: Begin::Racing };
         let appended = services.metadata.replace(&name, &before, &long, appending, || false).await;

@@ -1,14 +1,20 @@
 //! Answers a member that lists registers.
 
 use bytes::Bytes;
-use shoal_types::{Error, LayoutId, PeerId, RegisterPlace, RegisterSpan, Response, Result, wire};
+use shoal_types::{
+    Error, LayoutId, NameValue, PeerId, RegisterEntry, RegisterPlace, RegisterSpan, Response, Result, wire,
+};
 
 use crate::metadata::Metadata;
+use crate::metadata::listing::Detail;
 
-/// Entries of one page.
-const ENTRIES_MAX: u32 = 1_000;
+/// Entries of one page: a full page of S3, and the entry that tells whether more follow.
+const ENTRIES_MAX: u32 = 1_001;
 
-/// Bytes of values in one page, so that it fits a frame.
+/// Bytes of an entry beside its name and its value, at most.
+const ENTRY_BYTES: usize = 128;
+
+/// Bytes of entries in one page, so that it fits a frame.
 const BYTES_MAX: usize = wire::FRAME_BYTES_MAX / 2;
 
 impl Metadata {
@@ -25,6 +31,30 @@ impl Metadata {
         after: Option<RegisterPlace>,
         limit: u32,
     ) -> Result<Response> {
+        self.page_here(Detail::Whole, from, layout, span, after, limit).await
+    }
+
+    /// Like [`Metadata::scan_here`], with [abridged](NameValue::abridged) values.
+    pub async fn list_names_here(
+        &self,
+        from: PeerId,
+        layout: LayoutId,
+        span: RegisterSpan,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    ) -> Result<Response> {
+        self.page_here(Detail::Abridged, from, layout, span, after, limit).await
+    }
+
+    async fn page_here(
+        &self,
+        detail: Detail,
+        from: PeerId,
+        layout: LayoutId,
+        span: RegisterSpan,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    ) -> Result<Response> {
         let ours = self.require_layout()?.id();
         if ours.mesh != layout.mesh {
             return Err(self.not_ready("it is a member of another mesh"));
@@ -35,13 +65,22 @@ impl Metadata {
         }
         let store = self.ports.store.clone();
         let limit = limit.clamp(1, ENTRIES_MAX) as usize;
-        let mut entries = self.blocking(move || store.register_scan(&span, after.as_ref(), limit)).await?;
+        let scan = move || {
+            let mut entries = store.register_scan(&span, after.as_ref(), limit)?;
+            if detail == Detail::Abridged {
+                entries.iter_mut().try_for_each(abridge)?;
+            }
+            Ok(entries)
+        };
+        let mut entries = self.blocking(scan).await?;
         let mut more = entries.len() == limit;
         let mut bytes = 0;
         let fits = entries
             .iter()
             .take_while(|entry| {
-                bytes += entry.value.as_ref().map_or(0, Bytes::len) + 256;
+                bytes += entry.value.as_ref().map_or(0, Bytes::len)
+                    + entry.key.placed_by().map_or(0, str::len)
+                    + ENTRY_BYTES;
                 bytes <= BYTES_MAX
             })
             .count()
@@ -52,4 +91,12 @@ impl Metadata {
         }
         Ok(Response::Entries { entries, more })
     }
+}
+
+/// An unreadable value stays as it is: the member that lists reports it, if it is the newest.
+fn abridge(entry: &mut RegisterEntry) -> Result<()> {
+    if let Some(Ok(value)) = entry.value.as_deref().map(wire::decode::<NameValue>) {
+        entry.value = Some(wire::encode(&value.abridged())?);
+    }
+    Ok(())
 }

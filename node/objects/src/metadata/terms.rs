@@ -9,6 +9,7 @@ pub enum PutCondition {
     IfAbsent,
     /// The name exists, with any version.
     IfPresent,
+    /// The name has this ETag, or this one [for S3 clients](shoal_types::StoredObject::s3_etag).
     IfMatch(Etag),
 }
 

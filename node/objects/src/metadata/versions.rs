@@ -15,10 +15,12 @@ use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::consensus::proposer::Begin;
 use shoal_register::{Decision, Ending};
 use shoal_types::{
-    Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan, Result, wire,
+    AppliedRequests, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
+    Result, StoredObject, wire,
 };
 
 use crate::metadata::Metadata;
+use crate::metadata::names::NameRecord;
 
 /// Versions in a page.
 const PAGE: u32 = 500;
@@ -56,6 +58,9 @@ fn former(value: Option<&Bytes>) -> Result<Option<(Manifest, u64)>> {
         Some(NameValue::Told { manifest, reading, replaced_ms, .. }) => {
             Some((Manifest { reading: Some(reading), ..manifest }, replaced_ms))
         }
+        Some(NameValue::Described { manifest, reading, replaced_ms, .. }) => {
+            Some((Manifest { reading, ..manifest }, replaced_ms))
+        }
         Some(
             NameValue::Object(_)
             | NameValue::Appended { .. }
@@ -73,18 +78,14 @@ impl Metadata {
     /// since, the name is read again: the version is archived only if it is still
     /// current.
     pub(crate) async fn archive_version(&self, name: &ObjectName, value: &Bytes, mut read: Timestamp) -> Result<()> {
-        let manifest = match wire::decode(value)? {
-            NameValue::Object(manifest) | NameValue::Appended { manifest, .. } => manifest,
-            NameValue::Told { manifest, reading, .. } => Manifest { reading: Some(reading), ..manifest },
-            NameValue::Tombstone { .. }
-            | NameValue::TombstoneWithRequests { .. }
-            | NameValue::Noncurrent { .. }
-            | NameValue::Live { .. } => {
-                return Ok(());
-            }
+        let NameRecord { manifest, attributes, .. } = NameRecord::of(Some(value.clone()))?;
+        // Folders and live names have no history.
+        let Some(manifest) = manifest.filter(|it| !attributes.is_folder && it.live_kind().is_none()) else {
+            return Ok(());
         };
         let replaced_ms = self.ports.clock.wall_ms().max(manifest.modified_ms);
-        let kept = wire::encode(&NameValue::former(manifest, replaced_ms))?;
+        let kept =
+            wire::encode(&NameValue::described(manifest, attributes, AppliedRequests::default(), Some(replaced_ms)))?;
         let (key, mut removal) = (RegisterKey::Version(name.clone(), number(value)), None);
         for _ in 0..TRIES {
             let is_late = || read.age(self) > self.config.timing.grace / 2;
@@ -174,10 +175,26 @@ impl Metadata {
     /// [`Error::NotFound`] if there is none, [`Error::Invalid`] if several ETags begin
     /// so.
     pub async fn find_version(&self, name: &ObjectName, wanted: &str) -> Result<Manifest> {
-        let now = self.read(name).await?;
-        let all = now.into_iter().chain(self.versions_of(name).await?.into_iter().map(|version| version.manifest));
-        let fitting = one_content(name, wanted, all, |manifest| manifest)?;
-        fitting.into_iter().next().ok_or_else(|| none_of(name, wanted))
+        self.find_object_version(name, wanted).await.map(|object| object.manifest)
+    }
+
+    /// Like [`Metadata::find_version`], with the attributes of that version.
+    pub async fn find_object_version(&self, name: &ObjectName, wanted: &str) -> Result<StoredObject> {
+        let now = self.find_object(name).await?;
+        let old = self.versions_of(name).await?;
+        let old = old.iter().map(|version| (&version.manifest, Some(version.key())));
+        let all = now.iter().map(|object| (&object.manifest, None)).chain(old);
+        let found = one_content(name, wanted, all, |(manifest, _)| *manifest)?.into_iter().next().map(|(_, key)| key);
+        let object = match found {
+            Some(Some(key)) => {
+                let value = self.quorum_read(&key).await?.map(|value| wire::decode(&value)).transpose()?;
+                let kept = value.and_then(NameValue::into_object);
+                kept.map(|(manifest, attributes)| StoredObject { name: name.clone(), manifest, attributes })
+            }
+            Some(None) => now,
+            None => None,
+        };
+        object.ok_or_else(|| none_of(name, wanted))
     }
 
     /// Deletes old versions of a name: all, or those whose ETag begins with `wanted`.

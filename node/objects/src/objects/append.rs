@@ -140,6 +140,20 @@ impl Objects {
         };
         appended.await.map_err(|error| outcome(error, in_doubt))
     }
+
+    /// Appends any bytes, as a file system does. Text stays cut at its records. Everything else
+    /// becomes plain bytes, which queries read by the format of the name: so a Parquet file can
+    /// be written piece by piece.
+    pub async fn append_bytes(
+        self: &Arc<Self>,
+        name: ObjectName,
+        id: RequestId,
+        body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<Manifest> {
+        let there = self.metadata.read(&name).await?.map(|there| there.format);
+        let format = there.unwrap_or_else(|| Format::of_name(name.as_str()));
+        self.append(name, Some(if format.is_text() { format } else { Format::Bytes }), id, None, body).await
+    }
 }
 
 /// The result of an append that ended with `error` after an earlier attempt was

@@ -1,9 +1,12 @@
 //! Copies an object: another name lists the same chunks.
 
-use shoal_types::{Error, Format, Manifest, ObjectName, Result};
+use std::sync::Arc;
 
+use shoal_types::{Attributes, Error, Format, Manifest, ObjectName, Result, StoredObject};
+
+use crate::gc::lease::Lease;
 use crate::metadata::names;
-use crate::metadata::terms::Terms;
+use crate::metadata::terms::{PutCondition, Terms};
 use crate::objects::Objects;
 use crate::objects::request::CopyVersion;
 
@@ -12,7 +15,7 @@ impl Objects {
     /// Both names list the same chunks, so no data moves unless the target bucket wants
     /// more copies.
     ///
-    /// The copy keeps the format by which the content was cut. A CSV whose new name
+    /// The copy keeps the attributes, and the format by which the content was cut. A CSV whose new name
     /// implies another separator becomes plain bytes, which are read as a whole. The
     /// copy's time is that of the copying.
     ///
@@ -31,7 +34,7 @@ impl Objects {
         if from == to && !matches!(version, CopyVersion::Of(_)) {
             return Err(Error::invalid(format!("'{from}' would be copied onto itself"), "give the copy another name"));
         }
-        let found = match self.copy_source(from, version).await {
+        let StoredObject { manifest: found, mut attributes, .. } = match self.copy_source(from, version).await {
             Ok(found) => found,
             Err(error) if terms.request.is_none() => return Err(error),
             // The source may have existed when this very request was first made.
@@ -45,28 +48,98 @@ impl Objects {
         };
         // The target bucket may want more copies; and the source may be removed in a
         // moment.
-        let durability = self.metadata.durability(to).await?;
-        let chunks: Vec<_> = found.chunks.iter().map(|chunk| chunk.id).collect();
-        let lease = self.gc.claim(&chunks, durability).await?;
-        let is_cut_otherwise = found.format == Format::Csv
-            && Format::delimiter_of_name(from.as_str()) != Format::delimiter_of_name(to.as_str());
-        let format = if is_cut_otherwise { Format::Bytes } else { found.format };
+        let lease = self.claim(to, &found).await?;
+        let format = format_under(to, from, &found);
+        attributes.is_folder &= to.is_folder_marker();
         let copy = Manifest { format, modified_ms: self.ports.clock.wall_ms(), ..found };
         // A repeated copy returns the first result, even if the source has changed
         // since.
-        let copied_before = self.write_manifest(to, &copy, terms, lease).await?;
+        let copied_before = self.write_described(to, &copy, &attributes, terms, lease, to).await?;
         Ok(copied_before.map_or(copy, |earlier| earlier.manifest))
     }
 
-    /// The manifest to copy.
-    async fn copy_source(&self, from: &ObjectName, version: &CopyVersion) -> Result<Manifest> {
-        match version {
-            CopyVersion::Of(version) => self.metadata.find_version(from, version).await,
-            CopyVersion::Now => self.metadata.require(from).await,
-            CopyVersion::NowIf(version) => {
-                let found = self.metadata.require(from).await?;
-                if found.etag == *version { Ok(found) } else { Err(names::conflict(from, Some(&found))) }
-            }
+    /// Copies an object that was found before, also onto itself, with the attributes that a
+    /// client has `given` in place of its own.
+    ///
+    /// If the new name says a text format that the old one did not, the copy has that format,
+    /// as if it had been put there. Only then data moves: the content is cut anew.
+    pub async fn copy_object(
+        self: &Arc<Self>,
+        from: &StoredObject,
+        to: ObjectName,
+        given: Option<Attributes>,
+        terms: &Terms,
+    ) -> Result<StoredObject> {
+        let kept = from.attributes.clone();
+        let attributes = match given {
+            Some(given) => kept.with(given),
+            None => kept,
+        };
+        attributes.check()?;
+        let (manifest, lease) = self.content_for(&to, from).await?;
+        let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
+        self.write_object(StoredObject { name: to, manifest, attributes }, terms, lease).await
+    }
+
+    /// Gives an object another name, if the condition on that name holds. It keeps its time.
+    ///
+    /// This is a copy and a removal. For a moment both names exist, and after an error both
+    /// may stay. An object that was put under the old name meanwhile stays.
+    pub async fn rename(
+        self: &Arc<Self>,
+        from: &ObjectName,
+        to: ObjectName,
+        condition: PutCondition,
+    ) -> Result<StoredObject> {
+        if *from == to {
+            return Err(Error::invalid(format!("'{from}' would be renamed to itself"), "give it another name"));
+        }
+        let source = self.copy_source(from, &CopyVersion::Now).await?;
+        let (manifest, lease) = self.content_for(&to, &source).await?;
+        let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
+        let renamed = self.write_object(renamed, &condition.into(), lease).await?;
+        match self.metadata.remove(from, &PutCondition::IfMatch(source.manifest.etag).into(), false).await {
+            Ok(_) => Ok(renamed),
+            Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(renamed),
+            Err(error) => Err(error),
         }
     }
+
+    /// The content of `from` as it is to be under the name `to`, and the lease on its chunks.
+    async fn content_for(self: &Arc<Self>, to: &ObjectName, from: &StoredObject) -> Result<(Manifest, Lease)> {
+        let (wanted, kept) = (Format::of_name(to.as_str()), format_under(to, &from.name, &from.manifest));
+        let is_alike = wanted == Format::of_name(from.name.as_str()) && kept == from.manifest.format;
+        if !wanted.is_text() || wanted == kept || is_alike {
+            return Ok((Manifest { format: kept, ..from.manifest.clone() }, self.claim(to, &from.manifest).await?));
+        }
+        let reading = from.manifest.reading.clone().filter(|_| wanted == from.manifest.format);
+        let manifest = Manifest { format: wanted, reading, ..from.manifest.clone() };
+        if manifest.chunks.len() > 1 {
+            return self.cut_anew(to, manifest).await;
+        }
+        let lease = self.claim(to, &manifest).await?;
+        Ok((manifest, lease))
+    }
+
+    /// The object to copy.
+    async fn copy_source(&self, from: &ObjectName, version: &CopyVersion) -> Result<StoredObject> {
+        if let CopyVersion::Of(version) = version {
+            return self.metadata.find_object_version(from, version).await;
+        }
+        let found = self.metadata.find_object(from).await?.ok_or_else(|| names::missing(from))?;
+        found.manifest.require_object(from.as_str())?;
+        match version {
+            CopyVersion::NowIf(etag) if found.manifest.etag != *etag => {
+                Err(names::conflict(from, Some(&found.manifest)))
+            }
+            CopyVersion::Now | CopyVersion::NowIf(_) | CopyVersion::Of(_) => Ok(found),
+        }
+    }
+}
+
+/// The format for which the chunks of `from` are cut when they have the name `to`.
+fn format_under(to: &ObjectName, from: &ObjectName, manifest: &Manifest) -> Format {
+    let is_cut_otherwise = manifest.format == Format::Csv
+        && Format::delimiter_of_name(from.as_str()) != Format::delimiter_of_name(to.as_str());
+    if is_cut_otherwise { Format::Bytes } else { manifest.format }
 }

@@ -49,6 +49,11 @@ impl Chunker {
         Self { cutter, format, is_guess: said.unwrap_or(Format::of_name(name.as_str())) != format }
     }
 
+    /// Gives up any format that the bytes do not have, also one that the name says.
+    pub(super) fn lenient(self) -> Self {
+        Self { is_guess: true, ..self }
+    }
+
     pub(super) fn push(&mut self, piece: Bytes) -> Result<Vec<Cut>> {
         self.cutter.push(piece)
     }

@@ -1,8 +1,8 @@
-//! Reads the bytes of an object, and hashes and cuts them.
+//! Reads the bytes of an object, and hashes and cuts them while the next ones are gathered.
 //!
 //! ```text
 //!   body ─▶ batch ─▶ hashes and cutter, on another thread ─▶ chunks
-//!             ▲ the next one is gathered meanwhile
+//!             └────▶ MD5, if it is wanted, on a third
 //! ```
 
 use std::sync::Arc;
@@ -11,18 +11,18 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use futures::channel::oneshot;
 use futures::stream::BoxStream;
-use md5::{Digest, Md5};
 use shoal_types::{Format, Result};
 
 use crate::objects::Objects;
 use crate::objects::format_detection::Chunker;
+use crate::objects::md5_hasher::Md5Hasher;
 
 /// The most pieces in a batch: each takes memory besides its bytes.
 const BATCH_PIECES: usize = 4_096;
 
 /// Up to so many bytes are hashed and cut at once, since another thread would cost
 /// more.
-const LIGHT_BYTES: usize = 16 << 10;
+pub(super) const LIGHT_BYTES: usize = 16 << 10;
 
 /// Cuts a body into chunks, and hashes it, while more of it comes.
 pub(super) struct Ingest {
@@ -31,6 +31,7 @@ pub(super) struct Ingest {
     is_over: bool,
     bytes: u64,
     work: Work,
+    md5: Option<Md5Hasher>,
 }
 
 /// Where the state of the hashes and the cutter is.
@@ -43,7 +44,6 @@ enum Work {
 
 struct State {
     chunker: Chunker,
-    md5: Option<Md5>,
     whole: Whole,
 }
 
@@ -59,16 +59,14 @@ pub(super) struct TakenIn {
 
 impl Ingest {
     pub(super) fn new(objects: &Arc<Objects>, chunker: Chunker, body: BoxStream<'static, Result<Bytes>>) -> Self {
-        let state = State { chunker, md5: None, whole: Whole::Nothing };
+        let state = State { chunker, whole: Whole::Nothing };
         let work = Work::Here(Box::new(state));
-        Self { objects: objects.clone(), body, is_over: false, bytes: 0, work }
+        Self { objects: objects.clone(), body, is_over: false, bytes: 0, work, md5: None }
     }
 
     /// Computes the MD5 of the content as well; before any of it has come.
     pub(super) fn with_md5(mut self) -> Self {
-        if let Work::Here(state) = &mut self.work {
-            state.md5 = Some(Md5::new());
-        }
+        self.md5 = Some(Md5Hasher::default());
         self
     }
 
@@ -81,6 +79,9 @@ impl Ingest {
     pub(super) async fn next(&mut self) -> Result<Vec<Bytes>> {
         while !self.is_over {
             let batch = self.gather().await?;
+            if let Some(md5) = &mut self.md5 {
+                md5.update(&self.objects.node, &batch).await?;
+            }
             let (state, mut cuts) = self.state().await?;
             cuts.extend(self.begin(state, batch)?);
             if !cuts.is_empty() {
@@ -110,7 +111,10 @@ impl Ingest {
             Whole::Nothing | Whole::One(_) => None,
             Whole::Many(hasher) => Some(hasher.finalize()),
         };
-        let md5 = state.md5.map(|md5| md5.finalize().into());
+        let md5 = match self.md5 {
+            Some(md5) => Some(md5.finish(&self.objects.node).await?),
+            None => None,
+        };
         Ok(TakenIn { bytes: self.bytes, format: state.chunker.format(), md5, blake3 })
     }
 
@@ -163,9 +167,6 @@ impl State {
     fn push(&mut self, batch: Vec<Bytes>) -> Result<Vec<Bytes>> {
         let mut cuts = Vec::new();
         for piece in batch {
-            if let Some(md5) = &mut self.md5 {
-                md5.update(&piece);
-            }
             cuts.extend(self.chunker.push(piece)?);
         }
         self.whole.extend(&cuts);

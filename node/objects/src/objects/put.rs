@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use shoal_types::{Error, Etag, Manifest, ObjectName, Result};
+use shoal_types::{Attributes, Error, Etag, Manifest, ObjectName, Result};
 
 use crate::gc::lease::Lease;
 use crate::metadata::names::{Earlier, Listed};
@@ -22,6 +22,23 @@ pub struct Stored {
     /// Bytes that were not sent, since all owners had the chunks already: from an
     /// interrupted put, or the same content under another name.
     pub there_bytes: u64,
+}
+
+/// How the bytes of a put are stored.
+pub(super) struct Intake {
+    pub(super) said: Said,
+    pub(super) reading: Option<String>,
+    /// Whether bytes that lack the format of their name are stored as plain bytes, not refused.
+    pub(super) is_lenient: bool,
+    /// Content up to this size is stored in the manifest.
+    pub(super) inline_bytes_max: usize,
+}
+
+impl Intake {
+    /// That of `shoal put`.
+    pub(super) fn of(said: Said, reading: Option<String>) -> Self {
+        Self { said, reading, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX }
+    }
 }
 
 /// How often writing a manifest is retried while the layout changes.
@@ -60,12 +77,22 @@ impl Objects {
         reading: Option<String>,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<(Stored, Lease)> {
+        self.take_in_as(name, Intake::of(said, reading), body).await
+    }
+
+    pub(super) async fn take_in_as(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        intake: Intake,
+        body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<(Stored, Lease)> {
+        let Intake { said, reading, is_lenient, inline_bytes_max } = intake;
         let (recognised, body) = detect_format(name, said.format, body).await?;
         if let Some(reading) = &reading {
             self.ports.compute.check_reading(name.as_str(), recognised, reading)?;
         }
         let chunker = Chunker::new(self, name, said.format, recognised);
-        let mut ingest = Ingest::new(self, chunker, body);
+        let mut ingest = Ingest::new(self, if is_lenient { chunker.lenient() } else { chunker }, body);
         if said.md5 != ContentMd5::Left {
             ingest = ingest.with_md5();
         }
@@ -78,7 +105,7 @@ impl Objects {
             let cuts = ingest.next().await?;
             let is_last = cuts.is_empty();
             small.extend(cuts);
-            if ingest.bytes() > Manifest::INLINE_BYTES_MAX as u64 {
+            if ingest.bytes() > inline_bytes_max as u64 {
                 for cut in small.drain(..) {
                     upload.push(cut).await?;
                 }
@@ -99,7 +126,7 @@ impl Objects {
                 ));
             }
         }
-        let inline = (taken_in.bytes <= Manifest::INLINE_BYTES_MAX as u64).then(|| Bytes::from(small.concat()));
+        let inline = (taken_in.bytes <= inline_bytes_max as u64).then(|| Bytes::from(small.concat()));
         let etag = match (taken_in.blake3, &inline, chunks.as_slice()) {
             (_, Some(content), _) => Etag(blake3::hash(content).to_hex().to_string()),
             (Some(hash), ..) => Etag(hash.to_hex().to_string()),
@@ -126,26 +153,44 @@ impl Objects {
         name: &ObjectName,
         manifest: &Manifest,
         terms: &Terms,
+        lease: Lease,
+    ) -> Result<Option<Earlier>> {
+        self.write_described(name, manifest, &Attributes::default(), terms, lease, name).await
+    }
+
+    /// Like [`Objects::write_manifest`], with attributes. The chunks have as many copies as
+    /// those of `kept_like`.
+    pub(super) async fn write_described(
+        &self,
+        name: &ObjectName,
+        manifest: &Manifest,
+        attributes: &Attributes,
+        terms: &Terms,
         mut lease: Lease,
+        kept_like: &ObjectName,
     ) -> Result<Option<Earlier>> {
         for _ in 0..LISTING_TRIES {
-            match self.metadata.write(name, manifest, terms, lease.expiry(&self.node)).await? {
+            match self.metadata.write(name, manifest, attributes, terms, lease.expiry(&self.node)).await? {
                 Listed::Written => return Ok(None),
                 Listed::WasWritten(earlier) => return Ok(Some(earlier)),
                 Listed::TooLate => {
-                    let chunks: Vec<_> = manifest.chunks.iter().map(|chunk| chunk.id).collect();
-                    let durability = self.metadata.durability(name).await?;
-                    lease = self.gc.claim(&chunks, durability).await?;
+                    lease = self.claim(kept_like, manifest).await?;
                 }
             }
         }
         Err(self.not_ready("members come and go, and what was put could not be listed in between"))
     }
+
+    /// Has the owners keep the chunks of a manifest, with the copies that the bucket of `name` wants.
+    pub(super) async fn claim(&self, name: &ObjectName, manifest: &Manifest) -> Result<Lease> {
+        let chunks: Vec<_> = manifest.chunks.iter().map(|chunk| chunk.id).collect();
+        self.gc.claim(&chunks, self.metadata.durability(name).await?).await
+    }
 }
 
 /// Compares a repeated put with the object that the first one left, as far as that is
 /// possible.
-fn put_before(name: &ObjectName, put: Manifest, earlier: Earlier) -> Result<Manifest> {
+pub(super) fn put_before(name: &ObjectName, put: Manifest, earlier: Earlier) -> Result<Manifest> {
     match earlier {
         // The first object was replaced, so there is nothing to compare.
         Earlier { is_replaced: true, .. } => Ok(put),

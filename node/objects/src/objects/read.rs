@@ -1,4 +1,4 @@
-//! Reads an object, or a range of it.
+//! Reads an object or a range of it, and tells where its bytes lie.
 
 use std::sync::Arc;
 
@@ -6,14 +6,37 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_types::{Manifest, Result};
+use shoal_types::{Manifest, PeerId, Result, StoredObject};
 
 use crate::objects::Objects;
 
 /// Chunks that are fetched ahead of the reader.
 const READ_AHEAD: usize = 2;
 
+/// A range of an object that lies together: a chunk, or the content in its manifest.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Block {
+    pub offset: u64,
+    pub bytes: u64,
+    pub owners: Vec<PeerId>,
+}
+
 impl Objects {
+    /// The blocks of an object in order, with their owners by the layout in force here.
+    pub async fn locate(&self, object: &StoredObject) -> Result<Vec<Block>> {
+        let StoredObject { name, manifest, .. } = object;
+        let (copies, layout) = (self.metadata.durability(name).await?.copies, self.require_layout()?);
+        if manifest.inline.is_some() && manifest.bytes > 0 {
+            return Ok(vec![Block { offset: 0, bytes: manifest.bytes, owners: layout.acceptors(name.as_str()).all() }]);
+        }
+        let blocks = manifest.offsets().map(|(offset, chunk)| Block {
+            offset,
+            bytes: chunk.bytes.into(),
+            owners: layout.owners_of(chunk.id, copies).all(),
+        });
+        Ok(blocks.collect())
+    }
+
     /// The bytes of `range` (offset, length; cut to the object's end), chunk by
     /// chunk, each verified, a few fetched ahead.
     pub fn read(self: &Arc<Self>, manifest: &Manifest, range: Option<(u64, u64)>) -> BoxStream<'static, Result<Bytes>> {

@@ -46,9 +46,7 @@ impl Objects {
 
     /// Gives stored bytes a name, if the condition holds.
     pub async fn name_if(&self, name: &ObjectName, content: &Manifest, condition: PutCondition) -> Result<()> {
-        let durability = self.metadata.durability(name).await?;
-        let chunks: Vec<_> = content.chunks.iter().map(|chunk| chunk.id).collect();
-        let lease = self.gc.claim(&chunks, durability).await?;
+        let lease = self.claim(name, content).await?;
         self.write_manifest(name, content, &condition.into(), lease).await.map(drop)
     }
 }

@@ -14,7 +14,10 @@ use futures::channel::oneshot;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::terms::PutCondition;
-use shoal_types::{Error, ErrorClass, Etag, JobId, Manifest, ObjectEntry, ObjectName, ProgramOutput, Result, wire};
+use shoal_types::{
+    BucketName, Error, ErrorClass, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, ProgramOutput,
+    Result, wire,
+};
 
 use crate::jobs::Jobs;
 use crate::jobs::output::in_folder;
@@ -140,6 +143,17 @@ impl Jobs {
                 }
             }
         }
+    }
+
+    /// A page of a bucket as S3 lists it. Like [`Jobs::list`], it waits for an output that is being published.
+    pub(crate) async fn list_keys(&self, bucket: &BucketName, query: &ListQuery) -> Result<ListPage> {
+        let root = format!("{bucket}/");
+        let page = self.metadata.list_keys(&root, query).await?;
+        let Some(list) = page.entries.iter().find(|entry| entry.key().rsplit('/').next() == Some(LIST)) else {
+            return Ok(page);
+        };
+        self.list(&format!("{root}{}", list.key()), None, 1).await?;
+        self.metadata.list_keys(&root, query).await
     }
 
     /// The list of an output that is being published among these objects. For a prefix

@@ -8,6 +8,8 @@ mod keys;
 mod objects;
 mod remote;
 mod rights;
+mod stored_objects;
+mod uploads;
 
 use std::sync::Arc;
 

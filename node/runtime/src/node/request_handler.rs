@@ -38,6 +38,9 @@ impl Services {
             Request::RegisterScan { layout, span, after, limit } => {
                 self.metadata.scan_here(from, layout, span, after, limit).await
             }
+            Request::ListNames { layout, span, after, limit } => {
+                self.metadata.list_names_here(from, layout, span, after, limit).await
+            }
             Request::ChunkHas { chunks } => {
                 self.chunks.has(chunks.into_iter().map(|chunk| (chunk, None)).collect()).await.map(Response::Has)
             }

@@ -89,6 +89,7 @@ impl Actor for Supervisor {
             services.spawn("keys", services.keys.clone().run_refresh()),
             services.spawn("standby", services.jobs.clone().watch_coordinators()),
             services.spawn("sweep", services.jobs.clone().run_sweeps()),
+            services.spawn("uploads", services.objects.clone().run_upload_expiry()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];
         Ok(State { services, stopped, children, background, reason: Stopped::Asked })

@@ -1,0 +1,146 @@
+//! Uploads in parts.
+//!
+//! An upload and each of its parts are objects in the mesh's own bucket:
+//!
+//! ```text
+//!   .shoal/uploads/BUCKET/ID    the name and the attributes of the object to be
+//!   .shoal/parts/ID/00001       a part
+//! ```
+//!
+//! So parts that arrive at different peers share no register, and garbage collection and
+//! repair treat their chunks like any others.
+
+mod complete;
+mod expiry;
+pub mod part;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use shoal_types::{Attributes, BucketName, Error, Format, ObjectName, Result, StoredObject, UploadId};
+
+use crate::metadata::terms::PutCondition;
+use crate::objects::Objects;
+
+/// The folder of the uploads, in the mesh's own bucket.
+const UPLOADS: &str = "uploads/";
+
+/// Uploads or parts that are read in one page.
+const PAGE: u32 = 1_000;
+
+/// An upload that is under way.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Upload {
+    pub id: UploadId,
+    /// The name of the object to be.
+    pub name: ObjectName,
+    /// Wall-clock time, in ms since the epoch.
+    pub began_ms: u64,
+    pub attributes: Attributes,
+}
+
+impl Upload {
+    /// The key of the object for S3 clients.
+    pub fn key(&self) -> &str {
+        self.name.folder_key()
+    }
+
+    fn of(record: StoredObject) -> Result<Self> {
+        let id = record.name.key().rsplit('/').next().and_then(|id| id.parse().ok());
+        let name = record.manifest.inline.and_then(|name| String::from_utf8(name.into()).ok());
+        let (id, name) = id.zip(name).ok_or_else(|| Error::bug(format!("'{}' is no upload", record.name)))?;
+        Ok(Self {
+            id,
+            name: ObjectName::new(name)?,
+            began_ms: record.manifest.modified_ms,
+            attributes: record.attributes,
+        })
+    }
+}
+
+impl Objects {
+    /// Begins an upload. The name is unchanged until the upload is completed.
+    pub async fn begin_upload(self: &Arc<Self>, name: ObjectName, given: Attributes) -> Result<Upload> {
+        let mut id = [0; 16];
+        self.ports.rng.fill(&mut id);
+        id[..6].copy_from_slice(&self.ports.clock.wall_ms().to_be_bytes()[2..]);
+        let id = UploadId::from_bytes(id);
+        let content = stream::iter([Ok(Bytes::from(name.to_string()))]).boxed();
+        let staged = self.stage(record_of(&name, id)?, Format::Bytes.into(), content).await?;
+        Upload::of(self.commit(staged, given, &PutCondition::Always.into()).await?)
+    }
+
+    /// The upload with this id, if it is under way and is one of this name.
+    pub async fn find_upload(&self, name: &ObjectName, id: UploadId) -> Result<Option<Upload>> {
+        let upload = self.metadata.find_object(&record_of(name, id)?).await?.map(Upload::of).transpose()?;
+        Ok(upload.filter(|upload| upload.name == *name))
+    }
+
+    /// The uploads of a bucket whose keys begin with `prefix`, by key and then by time; and
+    /// whether more follow. They begin after an upload, or without its id after all of its key.
+    /// Each page reads all uploads of the bucket.
+    pub async fn uploads(
+        &self,
+        bucket: &BucketName,
+        prefix: &str,
+        after: Option<(String, Option<UploadId>)>,
+        limit: u32,
+    ) -> Result<(Vec<Upload>, bool)> {
+        let after = after.map(|(key, id)| (key, id.unwrap_or(UploadId::from_bytes([u8::MAX; 16]))));
+        let (mut first, mut more) = (BTreeMap::new(), false);
+        let keep = |upload: Upload| {
+            let place = (upload.key().to_owned(), upload.id);
+            if place.0.starts_with(prefix) && after.as_ref() < Some(&place) {
+                first.insert(place, upload);
+            }
+            if first.len() > limit as usize {
+                more |= first.pop_last().is_some();
+            }
+        };
+        self.each_upload(&format!("{bucket}/"), keep).await?;
+        Ok((first.into_values().collect(), more))
+    }
+
+    /// Ends an upload and removes its parts. A part that is stored later is removed within the hour.
+    pub async fn abort_upload(&self, upload: &Upload) -> Result<()> {
+        self.remove_record(upload).await?;
+        self.remove_parts(upload.id).await
+    }
+
+    pub(super) async fn abort_uploads_of(&self, bucket: &BucketName) -> Result<()> {
+        loop {
+            let (uploads, more) = self.uploads(bucket, "", None, PAGE).await?;
+            for upload in &uploads {
+                self.abort_upload(upload).await?;
+            }
+            if !more {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn remove_record(&self, upload: &Upload) -> Result<()> {
+        self.metadata.remove(&record_of(&upload.name, upload.id)?, &PutCondition::Always.into(), false).await.map(drop)
+    }
+
+    /// Visits the uploads in a folder below [`UPLOADS`].
+    async fn each_upload(&self, folder: &str, mut visit: impl FnMut(Upload) + Send) -> Result<()> {
+        let (prefix, mut after) = (format!("{}/{UPLOADS}{folder}", BucketName::SYSTEM), None::<String>);
+        loop {
+            let (records, more) = self.metadata.list_stored(&prefix, after.as_deref(), PAGE).await?;
+            after = records.last().map(|record| record.name.to_string());
+            for record in records {
+                visit(Upload::of(record)?);
+            }
+            if !more || after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn record_of(name: &ObjectName, id: UploadId) -> Result<ObjectName> {
+    ObjectName::system(&format!("{UPLOADS}{}/{id}", name.bucket()))
+}

@@ -1,0 +1,104 @@
+//! Completes an upload: its parts become one object.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use data_encoding::HEXLOWER;
+use futures::TryStreamExt;
+use md5::{Digest, Md5};
+use shoal_types::{
+    Attributes, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId, Result, StoredObject, UploadId,
+};
+
+use crate::metadata::terms::PutCondition;
+use crate::objects::Objects;
+use crate::objects::multipart::Upload;
+use crate::objects::multipart::part::Part;
+
+impl Objects {
+    /// Makes these parts the object, in this order, if the condition holds, and ends the upload.
+    /// After an error the upload goes on. It may be repeated, at any peer, and is made once.
+    ///
+    /// Mostly the chunk lists are joined and no data moves. But scans take each chunk of CSV,
+    /// JSON and text for whole records, and parts end anywhere: these formats are read and cut anew.
+    pub async fn complete_upload(
+        self: &Arc<Self>,
+        upload: &Upload,
+        parts: Vec<Part>,
+        given: Attributes,
+        condition: PutCondition,
+    ) -> Result<StoredObject> {
+        if parts.is_empty() {
+            return Err(Error::invalid("an upload is completed with at least one part", "put a part, or abort it"));
+        }
+        let (name, part_bytes) = (upload.name.clone(), parts.iter().map(Part::bytes).collect());
+        let attributes =
+            Attributes { s3_etag: Some(s3_etag(&parts)?), part_bytes, ..Attributes::default() }.with(given);
+        let joined = self.join(&name, &parts).await?;
+        let (manifest, lease) = if joined.format.is_text() || joined.bytes <= Manifest::INLINE_BYTES_MAX as u64 {
+            self.cut_anew(&name, joined).await?
+        } else {
+            let lease = self.claim(&name, &joined).await?;
+            (joined, lease)
+        };
+        let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
+        let terms = condition.asked_as(request_of(upload.id));
+        let object = self.write_object(StoredObject { name, manifest, attributes }, &terms, lease).await?;
+        self.remove_record(upload).await?;
+        let (objects, id) = (self.clone(), upload.id);
+        self.spawn("remove parts", async move {
+            if let Err(error) = objects.remove_parts(id).await {
+                tracing::info!(%error, upload = %id, "the parts of a completed upload are removed later");
+            }
+        });
+        Ok(object)
+    }
+
+    /// The object that this upload has become, if the name still has it.
+    pub async fn completed_upload(&self, name: &ObjectName, id: UploadId) -> Result<Option<StoredObject>> {
+        let record = self.metadata.read_record(name).await?;
+        let is_its = record.is_latest(Some(request_of(id)));
+        Ok(record.into_object(name.clone()).filter(|_| is_its))
+    }
+
+    /// The chunks of all parts, one after the other.
+    async fn join(self: &Arc<Self>, name: &ObjectName, parts: &[Part]) -> Result<Manifest> {
+        let mut chunks = Vec::new();
+        for Part { content, .. } in parts {
+            chunks.extend_from_slice(&content.chunks);
+            if let Some(short) = content.inline.clone().filter(|short| !short.is_empty()) {
+                let (bytes, durability) = (short.len() as u32, self.metadata.durability(name).await?);
+                chunks.push(ChunkRef { id: self.chunks.put(short, durability).await?.id, bytes });
+            }
+        }
+        let mut joined = Manifest {
+            bytes: parts.iter().map(Part::bytes).sum(),
+            etag: Etag::of_parts(&chunks, parts.len()),
+            md5: None,
+            format: Format::of_name(name.as_str()),
+            modified_ms: 0,
+            chunks,
+            inline: None,
+            reading: None,
+        };
+        if joined.format.has_magic() {
+            let head: BytesMut = self.read(&joined, Some((0, Format::HEAD_BYTES as u64))).try_collect().await?;
+            joined.format = Format::of(name.as_str(), &head);
+        }
+        Ok(joined)
+    }
+}
+
+/// The MD5 of the parts' MD5s, and their number.
+fn s3_etag(parts: &[Part]) -> Result<String> {
+    let mut md5 = Md5::new();
+    for part in parts {
+        md5.update(HEXLOWER.decode(part.md5().as_bytes()).map_err(|_| Error::bug("the MD5 of a part is not hex"))?);
+    }
+    Ok(format!("{}-{}", HEXLOWER.encode(&md5.finalize()), parts.len()))
+}
+
+/// The id of the write that completes an upload.
+fn request_of(upload: UploadId) -> RequestId {
+    RequestId::from_bytes(*upload.as_bytes())
+}
