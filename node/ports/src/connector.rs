@@ -1,13 +1,10 @@
 //! Other systems as the input of a source and as the output of a sink.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use shoal_types::Result;
-
-use crate::CredentialSource;
 
 /// Reads records from brokers and writes rows to them, where the peer's owner allows it.
 ///
@@ -25,9 +22,6 @@ pub trait Connector: Send + Sync {
     fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>>;
 
     fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>>;
-
-    /// Takes named credentials from `source` from now on. `None` releases the source.
-    fn use_credentials(&self, _source: Option<Arc<dyn CredentialSource>>) {}
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,7 +86,7 @@ pub struct Record {
 pub trait RowWriter: Send {
     /// Returns when the other system has taken all rows. After an error it may have any of them.
     ///
-    /// `frames` are an Arrow IPC stream of whole appends in the order of the log, with the column
-    /// `_append`. A row's id is made of the endpoint's id, its append and its place in that.
-    fn deliver(&mut self, frames: Vec<Bytes>) -> BoxFuture<'_, Result<()>>;
+    /// `rows` is an Arrow IPC stream of whole appends in the order of the log, with the hidden
+    /// columns. A row's id is made of the endpoint's id, its append and its place in that.
+    fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>>;
 }
