@@ -88,14 +88,23 @@ pub struct LocalMesh {
 impl LocalMesh {
     /// Starts the peers and waits until they are one mesh.
     pub async fn start(options: &MeshOptions, machine_memory_bytes: u64) -> Result<Self, Failure> {
+        Self::start_with_faces(options, &[], machine_memory_bytes).await
+    }
+
+    /// Like [`Self::start`]. Each peer also serves these protocols, such as `s3`, at free ports on loopback.
+    pub async fn start_with_faces(
+        options: &MeshOptions,
+        faces: &[&str],
+        machine_memory_bytes: u64,
+    ) -> Result<Self, Failure> {
         let place = MeshDir::new(options.dir.clone())?;
         // Dropping the mesh kills the children, on any return path.
         let mut mesh = Self { children: Vec::new(), place };
-        mesh.spawn(options, machine_memory_bytes).await?;
+        mesh.spawn(options, faces, machine_memory_bytes).await?;
         Ok(mesh)
     }
 
-    async fn spawn(&mut self, options: &MeshOptions, machine_memory_bytes: u64) -> Result<(), Failure> {
+    async fn spawn(&mut self, options: &MeshOptions, faces: &[&str], machine_memory_bytes: u64) -> Result<(), Failure> {
         let time = options.timeout.unwrap_or(READY_TIME + READY_TIME_PER_PEER * u32::from(options.peers));
         let deadline = tokio::time::Instant::now() + time;
         let secret = Home::locate(Some(&self.place.dir))?;
@@ -109,6 +118,7 @@ impl LocalMesh {
             memory_bytes: options.memory_bytes.unwrap_or(machine_memory_bytes / u64::from(options.peers.max(1))),
             writing: options.writing,
             allow_exec: options.allow_exec,
+            faces: faces.iter().map(|face| format!("--{face}=127.0.0.1:0")).collect(),
         };
         for number in 1..=options.peers {
             let dir = self.place.dir.join(format!("peer-{number}"));
@@ -131,6 +141,11 @@ impl LocalMesh {
     /// The gateways of all peers.
     pub fn gateways(&self) -> Vec<String> {
         self.children.iter().filter_map(Child::gateway).collect()
+    }
+
+    /// The URLs at which the peers serve a protocol.
+    pub fn urls(&self, face: &str) -> Vec<String> {
+        self.children.iter().filter_map(|child| child.url(face)).collect()
     }
 
     /// Returns a client of the peer with this index.

@@ -29,6 +29,8 @@ pub(crate) struct Options {
     pub(crate) memory_bytes: u64,
     pub(crate) writing: WriteMode,
     pub(crate) allow_exec: bool,
+    /// The options for other protocols than the gateway's.
+    pub(crate) faces: Vec<String>,
 }
 
 /// A peer that this process started. Dropping it kills the process.
@@ -80,6 +82,7 @@ impl Child {
         if options.allow_exec {
             command.arg("--allow-exec");
         }
+        command.args(&options.faces);
         // A variable, because not every release has the option.
         if std::env::var_os(ALLOW_REMOTE_VAR).is_none() {
             command.env(ALLOW_REMOTE_VAR, "*");
@@ -114,6 +117,11 @@ impl Child {
 
     pub fn gateway(&self) -> Option<String> {
         self.announced.as_ref().map(|peer| peer.gateway.clone())
+    }
+
+    /// The URL at which the child serves a protocol.
+    pub fn url(&self, face: &str) -> Option<String> {
+        self.announced.as_ref()?.faces.get(face).cloned()
     }
 
     /// The address at which other peers reach the child.
