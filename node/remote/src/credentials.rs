@@ -42,6 +42,7 @@ fn known_settings(service: Service) -> &'static [&'static str] {
         ],
         Service::Google => &["service_account_key", "token", "endpoint", "anonymous"],
         Service::Web => &["token", "user", "password"],
+        Service::Broker => &["user", "password", "mechanism", "token"],
         Service::Hdfs => &[],
     }
 }
@@ -61,6 +62,10 @@ pub fn check_credential(credential: &Credential) -> Result<()> {
         Prefix::Scheme(Service::Web, _) => {
             let hint = "name the server: https://data.example.org";
             return Err(Error::invalid(format!("the scope '{scope}' would send the secret to every server"), hint));
+        }
+        Prefix::Scheme(Service::Broker, _) => {
+            let hint = format!("name the broker: {scope}HOST:PORT");
+            return Err(Error::invalid(format!("the scope '{scope}' would send the secret to every broker"), hint));
         }
         _ if prefix.service() == Service::Hdfs => {
             let hint = "set HADOOP_USER_NAME for each peer, or give it a Kerberos ticket";
@@ -128,6 +133,9 @@ pub(crate) fn choose<'a>(named: &'a [Credential], location: &Location) -> Option
 
 /// The settings that the environment gives for a location.
 pub(crate) fn of_environment(location: &Location, environment: &Environment) -> Result<Settings> {
+    if location.service == Service::Broker {
+        return of_broker(location, environment);
+    }
     if location.service != Service::Web {
         return of_service(location.service, location.account(), environment);
     }
@@ -141,12 +149,26 @@ pub(crate) fn of_environment(location: &Location, environment: &Environment) -> 
     settings.checked()
 }
 
+/// `SHOAL_KAFKA_USER` and its like. A statement can name any host, so they go only to those in `SHOAL_KAFKA_BROKERS`.
+fn of_broker(location: &Location, environment: &Environment) -> Result<Settings> {
+    let scheme = location.host.split(':').next().unwrap_or_default();
+    let variable = |name: &str| environment.get(&[&format!("SHOAL_{scheme}_{name}").to_ascii_uppercase()]);
+    let mut bound = variable("brokers").unwrap_or_default().split(',');
+    let mut settings = Settings::default();
+    if bound.any(|it| Location::parse(&format!("{scheme}://{}", it.trim())).is_ok_and(|it| it.host == location.host)) {
+        for key in known_settings(Service::Broker) {
+            settings.fill(key, variable(key));
+        }
+    }
+    settings.checked()
+}
+
 fn of_service(service: Service, account: Option<&str>, environment: &Environment) -> Result<Settings> {
     match service {
         Service::S3 => aws::settings(environment)?,
         Service::Azure => azure::settings(account, environment)?,
         Service::Google => google::settings(environment)?,
-        Service::Hdfs | Service::Web => Settings::default(),
+        Service::Hdfs | Service::Web | Service::Broker => Settings::default(),
     }
     .checked()
 }

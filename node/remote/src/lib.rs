@@ -9,11 +9,14 @@
 //!
 //! Every HTTP request for data passes `http`, which checks its address and retries it. `reader`
 //! resumes a body that breaks, and `fault` turns what is left into an error with a remedy.
+//!
+//! [`Dialer`] lends the guard, the credentials and the threads to the connectors of streams.
 
 mod backoff;
 mod config;
 mod context;
 mod credentials;
+mod dialer;
 mod fault;
 mod guard;
 mod http;
@@ -31,6 +34,7 @@ use shoal_types::Result;
 
 pub use config::{Environment, RemoteConfig};
 pub use credentials::{CredentialFile, check_credential, settings_from_environment};
+pub use dialer::{Dialer, Login};
 pub use guard::Allowed;
 pub use remote::Remote;
 

@@ -19,6 +19,8 @@ pub(crate) enum Service {
     Google,
     Hdfs,
     Web,
+    /// Kafka, NATS or MQTT, which only connectors reach.
+    Broker,
 }
 
 impl Service {
@@ -29,8 +31,19 @@ impl Service {
             "gs" | "gcs" => Some(Self::Google),
             "hdfs" => Some(Self::Hdfs),
             "http" | "https" => Some(Self::Web),
+            scheme if default_port(scheme).is_some() => Some(Self::Broker),
             _ => None,
         }
+    }
+}
+
+/// The usual port of a broker's scheme; `None` for any other scheme.
+fn default_port(scheme: &str) -> Option<u16> {
+    match scheme {
+        "kafka" => Some(9092),
+        "nats" => Some(4222),
+        "mqtt" => Some(1883),
+        _ => None,
     }
 }
 
@@ -42,7 +55,7 @@ pub(crate) struct Location {
     /// The URL up to the key, with the slash.
     pub(crate) base: String,
     pub(crate) service: Service,
-    /// A web server's origin, a NameNode, or `ACCOUNT.blob.DOMAIN`. Empty if the URL names none.
+    /// The origin of a web server or broker, a NameNode, or `ACCOUNT.blob.DOMAIN`. Empty if the URL names none.
     pub(crate) host: String,
     /// The bucket or container. Empty for HDFS and the web.
     pub(crate) bucket: String,
@@ -53,7 +66,7 @@ pub(crate) struct Location {
 impl Location {
     pub(crate) fn parse(url: &str) -> Result<Self> {
         let location = Self::parse_prefix(url)?;
-        if location.bucket.is_empty() && !matches!(location.service, Service::Hdfs | Service::Web) {
+        if location.bucket.is_empty() && !matches!(location.service, Service::Hdfs | Service::Web | Service::Broker) {
             return Err(malformed(url, "it names no bucket"));
         }
         Ok(location)
@@ -66,6 +79,9 @@ impl Location {
             return Self::parse_web(url);
         }
         refuse_secrets(url, service, rest)?;
+        if service == Service::Broker {
+            return Self::parse_broker(url);
+        }
         let (authority, mut key) = rest.split_once('/').unwrap_or((rest, ""));
         let mut base = format!("{scheme}://{authority}/");
         let (host, bucket) = match (service, authority.split_once('@')) {
@@ -102,6 +118,22 @@ impl Location {
         let path = parsed.path().strip_prefix('/').unwrap_or(parsed.path());
         let key = path.strip_suffix('/').unwrap_or(path).into();
         Ok(Self { url: url.into(), base: format!("{host}/"), service: Service::Web, host, bucket: String::new(), key })
+    }
+
+    fn parse_broker(url: &str) -> Result<Self> {
+        let parsed = Url::parse(url).ok().filter(|parsed| {
+            matches!(parsed.path(), "" | "/") && parsed.query().is_none() && parsed.fragment().is_none()
+        });
+        let origin = parsed.and_then(|parsed| {
+            let port = parsed.port().or(default_port(parsed.scheme()))?;
+            Some(format!("{}://{}:{port}", parsed.scheme(), url::Host::parse(parsed.host_str()?).ok()?))
+        });
+        let host = origin.ok_or_else(|| {
+            let what = format!("'{}' is not the address of a broker", shown_url(url).escape_debug());
+            Error::invalid(what, "it is a host and a port, without a path: kafka://k1.example.org:9092")
+        })?;
+        let (bucket, key) = Default::default();
+        Ok(Self { url: url.into(), base: host.clone(), service: Service::Broker, host, bucket, key })
     }
 
     /// The Azure account that the URL names.
@@ -149,7 +181,8 @@ impl Prefix {
     pub(crate) fn covers(&self, location: &Location) -> bool {
         self.service() == location.service
             && match self {
-                Self::Scheme(service, scheme) => *service != Service::Web || location.host.starts_with(scheme.as_str()),
+                Self::Scheme(Service::Web | Service::Broker, scheme) => location.host.starts_with(scheme.as_str()),
+                Self::Scheme(..) => true,
                 Self::Below(top) => {
                     let rest = location.key.strip_prefix(top.key.as_str());
                     let is_below = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));

@@ -15,7 +15,7 @@ use crate::reader::Reader;
 use crate::stores::Stores;
 use crate::threads::run;
 use crate::web::Web;
-use crate::{RemoteConfig, check_credential};
+use crate::{Dialer, RemoteConfig, check_credential};
 
 /// The size of the pieces of a stream.
 const PIECE_BYTES: u64 = 1 << 20;
@@ -37,6 +37,11 @@ impl Remote {
         let context = Arc::new(Context::new(config)?);
         let (stores, web) = (Arc::new(Stores::new(context.clone())), Arc::new(Web::new(context.clone())));
         Ok(Arc::new(Self { context, stores, web }))
+    }
+
+    /// Reaches brokers and web hooks, with the same guard and credentials.
+    pub fn dialer(&self) -> Dialer {
+        Dialer(self.context.clone())
     }
 
     /// The location of a URL that is to be listed or written, which the web cannot be.

@@ -27,7 +27,7 @@ use crate::reader::Body;
 use answer::Answer;
 use spool::{BY_HASH, Download, Spool};
 
-const REDIRECTS_MAX: usize = 10;
+pub(crate) const REDIRECTS_MAX: usize = 10;
 
 pub(crate) struct Web {
     context: Arc<Context>,
@@ -152,7 +152,8 @@ impl Web {
     }
 }
 
-fn request(url: &Url, range: Option<&Range<u64>>, settings: &Settings) -> Option<HttpRequest> {
+/// A GET, with the credential of `settings`.
+pub(crate) fn request(url: &Url, range: Option<&Range<u64>>, settings: &Settings) -> Option<HttpRequest> {
     let mut request = HttpRequest::new(HttpRequestBody::empty());
     *request.uri_mut() = url.as_str().parse().ok()?;
     let headers = request.headers_mut();

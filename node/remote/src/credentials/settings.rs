@@ -24,7 +24,7 @@ const KEYS: [&str; 10] = [
 ];
 
 /// The settings that an error may quote.
-const PUBLIC: [&str; 5] = ["region", "endpoint", "account", "url_style", "anonymous"];
+const PUBLIC: [&str; 6] = ["region", "endpoint", "account", "url_style", "anonymous", "mechanism"];
 
 /// Each setting that is useless without another.
 const NEEDS: [(&str, &str); 6] = [
@@ -108,6 +108,10 @@ impl Settings {
                 ),
                 "anonymous" => (matches!(value.as_str(), "true" | "false"), "true or false"),
                 "url_style" => (matches!(value.as_str(), "path" | "virtual"), "path or virtual"),
+                "mechanism" => (
+                    matches!(value.as_str(), "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"),
+                    "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
+                ),
                 "endpoint" => (complete_endpoint(value), "a URL such as https://HOST:PORT, without a user or a query"),
                 "service_account_key" => {
                     (super::google::is_service_account(value), "the JSON of a service account's key")
@@ -143,7 +147,12 @@ impl Settings {
             Service::Azure => "AZURE_STORAGE_CONNECTION_STRING",
             Service::Google => "GOOGLE_APPLICATION_CREDENTIALS",
             Service::Hdfs => return "check the file's permissions, and HADOOP_USER_NAME where the peer starts".into(),
-            Service::Web if self.has_keys() => return format!("check that {} is valid and may do this", self.origin),
+            Service::Web | Service::Broker if self.has_keys() => {
+                return format!("check that {} is valid and may do this", self.origin);
+            }
+            Service::Broker => {
+                return "store a user and a password for the broker with: shoal credentials add".into();
+            }
             Service::Web => {
                 return "renew a signed URL, or store a token or password with: shoal credentials add".into();
             }

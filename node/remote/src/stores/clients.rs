@@ -28,6 +28,7 @@ pub(super) async fn connect(context: &Context, target: &Target, region: &str) ->
         Service::Hdfs => super::hdfs::connect(&target.host).await,
         #[cfg(not(feature = "hdfs"))]
         Service::Hdfs => Err(Error::invalid("this build has no HDFS", "build it with the feature 'hdfs'").into()),
+        Service::Broker => Err(Error::invalid("a broker has no files", "read it with CREATE SOURCE").into()),
         Service::Web => Err(Error::bug("a web URL was taken for a bucket").into()),
     }
 }

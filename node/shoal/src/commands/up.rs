@@ -170,7 +170,8 @@ pub(crate) struct UpArgs {
     allow_exec: bool,
 
     /// Let everybody who can use the mesh read and write URLs through this peer, with its credentials: those below
-    /// these prefixes, or all. Link-local and metadata addresses are never fetched.
+    /// these prefixes, or all. Sources and sinks need it for their brokers: kafka://HOST:PORT. Link-local and
+    /// metadata addresses are never fetched.
     #[arg(long, env = ALLOW_REMOTE_VAR, value_name = "PREFIX", num_args = 0.., value_delimiter = ',')]
     #[arg(default_missing_value = "*")]
     allow_remote: Vec<String>,
