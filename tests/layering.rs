@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 32] = [
+const ALLOWED: [(&str, &[&str]); 33] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -41,6 +41,7 @@ const ALLOWED: [(&str, &[&str]); 32] = [
     ),
     ("shoal-programs", &["shoal-types", "shoal-ports"]),
     ("shoal-remote", &["shoal-types", "shoal-ports"]),
+    ("shoal-connectors", &["shoal-types", "shoal-ports", "shoal-remote"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     ("shoal-cluster", &["shoal-types", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"]),
     ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
@@ -55,6 +56,7 @@ const ALLOWED: [(&str, &[&str]); 32] = [
             "shoal-engine",
             "shoal-programs",
             "shoal-remote",
+            "shoal-connectors",
             "shoal-runtime",
         ],
     ),
@@ -85,6 +87,7 @@ const ALLOWED: [(&str, &[&str]); 32] = [
             "shoal-net",
             "shoal-engine",
             "shoal-remote",
+            "shoal-connectors",
             "shoal-runtime",
             "shoal-host",
             "shoal-listener",

@@ -1,1 +1,33 @@
 //! Connectors of streams: Kafka, NATS JetStream, MQTT and HTTP.
+//!
+//! [`Connectors`] implements the port [`Connector`](shoal_ports::Connector). Each kind is a cargo
+//! feature. A connector only moves bytes: positions, retries and bad records are the runtime's.
+//!
+//! | module | job |
+//! |---|---|
+//! | `connectors` | chooses the kind, and runs it on the threads for other systems |
+//! | `options` | reads the options of a statement, and refuses unknown ones |
+//! | `brokers` | dials brokers through the guard, with or without TLS |
+//! | `rows` | turns the rows for a sink into JSON, each with its id |
+//! | `kafka`, `nats`, `mqtt`, `http` | one kind each |
+
+// What the kinds share is unused in a build without some of them.
+#![cfg_attr(
+    not(all(feature = "http", feature = "kafka", feature = "mqtt", feature = "nats")),
+    allow(dead_code, unused_imports)
+)]
+
+mod brokers;
+mod connectors;
+#[cfg(feature = "http")]
+mod http;
+#[cfg(feature = "kafka")]
+mod kafka;
+#[cfg(feature = "mqtt")]
+mod mqtt;
+#[cfg(feature = "nats")]
+mod nats;
+mod options;
+mod rows;
+
+pub use connectors::Connectors;

@@ -1,0 +1,130 @@
+//! [`Connectors`] implements the [`Connector`] port.
+
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt, ready};
+use shoal_ports::{Connector, Direction, Endpoint, Fetched, Offsets, RecordReader, RowWriter};
+use shoal_remote::Dialer;
+use shoal_types::{Error, Result};
+
+use crate::options::Options;
+
+/// All connectors of this build. It starts nothing until it is used.
+pub struct Connectors {
+    dialer: Dialer,
+}
+
+/// A connector with the options of one source or sink.
+pub(crate) trait Configured: Send {
+    /// What it dials first.
+    fn urls(&self) -> &[String];
+
+    fn read(self: Box<Self>, _: Dialer, _from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
+        ready(Err(Error::bug("a sink's connector was asked to read"))).boxed()
+    }
+
+    fn write(self: Box<Self>, _: Dialer) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
+        ready(Err(Error::bug("a source's connector was asked to write"))).boxed()
+    }
+}
+
+type Configure = fn(&Options<'_>, Direction) -> Result<Box<dyn Configured>>;
+
+/// The kinds in this build.
+const KINDS: &[(&str, Configure)] = &[
+    #[cfg(feature = "http")]
+    ("http", crate::http::configure),
+    #[cfg(feature = "kafka")]
+    ("kafka", crate::kafka::configure),
+    #[cfg(feature = "mqtt")]
+    ("mqtt", crate::mqtt::configure),
+    #[cfg(feature = "nats")]
+    ("nats", crate::nats::configure),
+];
+
+impl Connectors {
+    pub fn new(dialer: Dialer) -> Self {
+        Self { dialer }
+    }
+}
+
+impl Connector for Connectors {
+    fn check(&self, endpoint: &Endpoint, direction: Direction) -> Result<()> {
+        configure(endpoint, direction).map(drop)
+    }
+
+    fn check_allowed(&self, endpoint: &Endpoint, direction: Direction) -> Result<()> {
+        configure(endpoint, direction)?.urls().iter().try_for_each(|url| self.dialer.check(url))
+    }
+
+    fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
+        let (configured, dialer) = (configure(endpoint, Direction::In), self.dialer.clone());
+        Dialer::run(async move {
+            let reader = configured?.read(dialer, from).await?;
+            Ok(Box::new(Elsewhere(Some(reader))) as Box<dyn RecordReader>)
+        })
+    }
+
+    fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
+        let (configured, dialer) = (configure(endpoint, Direction::Out), self.dialer.clone());
+        Dialer::run(async move {
+            let writer = configured?.write(dialer).await?;
+            Ok(Box::new(Elsewhere(Some(writer))) as Box<dyn RowWriter>)
+        })
+    }
+}
+
+fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn Configured>> {
+    let kind = endpoint.connector.as_str();
+    let (is_known, hint) = match direction {
+        Direction::In => (["kafka", "nats", "mqtt"].contains(&kind), "sources have: kafka, nats, mqtt, files"),
+        Direction::Out => (["kafka", "nats", "http"].contains(&kind), "sinks have: kafka, nats, http, delta"),
+    };
+    if !is_known {
+        let what = if direction == Direction::In { "source" } else { "sink" };
+        return Err(Error::invalid(format!("a {what} has no connector '{kind}'"), hint));
+    }
+    let Some((_, configure)) = KINDS.iter().find(|(name, _)| *name == kind) else {
+        let hint = format!("build it with the feature '{kind}'");
+        return Err(Error::invalid(format!("this build has no connector '{kind}'"), hint));
+    };
+    let options = Options::new(endpoint);
+    let configured = configure(&options, direction)?;
+    configured.urls().iter().try_for_each(|url| Dialer::check_form(url))?;
+    Ok(configured)
+}
+
+/// A reader or writer that works on the threads for other systems, so that decoding delays no
+/// heartbeat of the peer. It is `None` after an error.
+struct Elsewhere<T>(Option<T>);
+
+impl<T: Send + 'static> Elsewhere<T> {
+    async fn run<R: Send + 'static>(
+        &mut self,
+        work: impl for<'a> FnOnce(&'a mut T) -> BoxFuture<'a, Result<R>> + Send + 'static,
+    ) -> Result<R> {
+        let mut inner = self.0.take().ok_or_else(|| Error::bug("a connector was used after it failed"))?;
+        let done = Dialer::run(async move {
+            let outcome = work(&mut inner).await?;
+            Ok((inner, outcome))
+        });
+        let (inner, outcome) = done.await?;
+        self.0 = Some(inner);
+        Ok(outcome)
+    }
+}
+
+impl RecordReader for Elsewhere<Box<dyn RecordReader>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>> {
+        self.run(|reader| reader.fetch()).boxed()
+    }
+
+    fn acknowledge(&mut self) -> BoxFuture<'_, Result<()>> {
+        self.run(|reader| reader.acknowledge()).boxed()
+    }
+}
+
+impl RowWriter for Elsewhere<Box<dyn RowWriter>> {
+    fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
+        self.run(move |writer| writer.deliver(rows)).boxed()
+    }
+}

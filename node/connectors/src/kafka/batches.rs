@@ -1,0 +1,137 @@
+//! Reads the record batches of one partition as `read_committed` sees them.
+//!
+//! The broker sends every batch below the last stable offset, also those of aborted transactions,
+//! and lists where each of those begins. One ends with the next control batch of its producer.
+//!
+//! The records are parsed here because the library reserves memory by the counts that a batch claims.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use bytes::{Buf, Bytes};
+use kafka_protocol::records::{BatchDecodeInfo, RecordBatchDecoder};
+use shoal_ports::Record;
+
+use super::compression::decompress;
+
+/// The base offset and the length, which does not count these.
+const PREFIX_BYTES: usize = 12;
+const MAGIC_AT: usize = 16;
+const LAST_OFFSET_DELTA_AT: usize = 23;
+const HEADER_BYTES: usize = 61;
+
+/// A transaction that was aborted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Aborted {
+    pub(super) first_offset: i64,
+    pub(super) producer: i64,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Committed {
+    pub(super) records: Vec<Record>,
+    /// The offset behind the last batch that was read.
+    pub(super) next: u64,
+    /// What could not be read, as a sentence. It is skipped, so that it stops nothing.
+    pub(super) lost: Option<String>,
+}
+
+/// Reads from offset `from`, until `budget` bytes are decompressed. A last batch may be cut short.
+///
+/// Tombstones, which have no value, are no records.
+pub(super) fn read(
+    mut bytes: Bytes,
+    from: u64,
+    mut aborted: Vec<Aborted>,
+    budget: &mut usize,
+) -> io::Result<Committed> {
+    let mut committed = Committed { next: from, ..Committed::default() };
+    aborted.sort_unstable();
+    let mut aborted = aborted.into_iter().peekable();
+    let mut aborting = BTreeSet::new();
+    while *budget > 0
+        && committed.lost.is_none()
+        && let Some(batch) = split_batch(&mut bytes)
+    {
+        let (header, last) = header(&batch)?;
+        while let Some(transaction) = aborted.next_if(|it| it.first_offset <= last.cast_signed()) {
+            aborting.insert(transaction.producer);
+        }
+        if header.control {
+            aborting.remove(&header.producer_id);
+        }
+        let is_hidden = header.control || header.transactional && aborting.contains(&header.producer_id);
+        if !is_hidden && last >= committed.next {
+            match records(&batch, &header, budget) {
+                // A fetch starts with the whole batch that holds its offset.
+                Ok(records) => committed.records.extend(records.into_iter().filter(|it| it.offset >= committed.next)),
+                Err(why) => {
+                    committed.lost = Some(format!("offsets {} to {last} cannot be read: {why}", header.min_offset));
+                }
+            }
+        }
+        // Compaction may have removed a batch's last records, or all. Its header still spans them.
+        committed.next = committed.next.max(last + 1);
+    }
+    Ok(committed)
+}
+
+fn split_batch(bytes: &mut Bytes) -> Option<Bytes> {
+    let length = PREFIX_BYTES + bytes.get(8..PREFIX_BYTES)?.get_u32() as usize;
+    (length <= bytes.len()).then(|| bytes.split_to(length))
+}
+
+/// The header of a batch whose checksum is right, and its last offset.
+fn header(batch: &Bytes) -> io::Result<(BatchDecodeInfo, u64)> {
+    if batch.len() < HEADER_BYTES || batch[MAGIC_AT] != 2 {
+        return Err(io::Error::other("its messages are in a format from before Kafka 0.11"));
+    }
+    let headers = RecordBatchDecoder::decode_batch_info(&mut batch.clone());
+    let header = headers.map_err(|error| io::Error::other(error.to_string()))?.pop().ok_or_else(malformed)?;
+    let last = header.min_offset.checked_add((&batch[LAST_OFFSET_DELTA_AT..]).get_i32().into());
+    Ok((header, last.and_then(|last| u64::try_from(last).ok()).ok_or_else(malformed)?))
+}
+
+fn records(batch: &Bytes, header: &BatchDecodeInfo, budget: &mut usize) -> io::Result<Vec<Record>> {
+    let mut records = Vec::new();
+    if header.record_count == 0 {
+        return Ok(records);
+    }
+    let mut plain = decompress(batch.slice(HEADER_BYTES..), header.compression)?;
+    *budget = budget.saturating_sub(plain.len());
+    for _ in 0..header.record_count {
+        let mut record = sized(&mut plain)?.ok_or_else(malformed)?;
+        let (_attributes, _timestamp_delta) = (record.try_get_u8()?, varint(&mut record)?);
+        let offset = header.min_offset.checked_add(varint(&mut record)?);
+        let offset = offset.and_then(|offset| u64::try_from(offset).ok()).ok_or_else(malformed)?;
+        let (_key, value) = (sized(&mut record)?, sized(&mut record)?);
+        records.extend(value.map(|payload| Record { offset, payload }));
+    }
+    Ok(records)
+}
+
+/// Bytes behind their length; `None` for the length -1.
+fn sized(bytes: &mut Bytes) -> io::Result<Option<Bytes>> {
+    match usize::try_from(varint(bytes)?) {
+        Ok(length) if length <= bytes.len() => Ok(Some(bytes.split_to(length))),
+        Ok(_) => Err(malformed()),
+        Err(_) => Ok(None),
+    }
+}
+
+/// A zigzag varint, as in Protocol Buffers.
+fn varint(bytes: &mut Bytes) -> io::Result<i64> {
+    let mut value = 0_u64;
+    for shift in (0..64).step_by(7) {
+        let byte = bytes.try_get_u8()?;
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
+        }
+    }
+    Err(malformed())
+}
+
+fn malformed() -> io::Error {
+    io::Error::other("a record batch is malformed")
+}

@@ -1,0 +1,106 @@
+//! One connection to one broker, with one request at a time.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::RangeInclusive;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
+use shoal_types::{Error, Result};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::sasl;
+use crate::brokers::{ANSWER_TIME_MAX, Broker, Socket};
+
+/// The longest answer. It is also what brokers take as a request by default.
+const ANSWER_BYTES_MAX: u32 = 100 << 20;
+
+pub(super) struct Connection {
+    pub(super) broker: Broker,
+    socket: Socket,
+    /// The versions that the broker has of each request.
+    versions: BTreeMap<i16, RangeInclusive<i16>>,
+    correlation: i32,
+}
+
+impl Connection {
+    pub(super) async fn open(broker: Broker) -> Result<Self> {
+        let socket = broker.dial().await?;
+        let mut connection = Self { broker, socket, versions: BTreeMap::new(), correlation: 0 };
+        let answer = connection.exchange(&ApiVersionsRequest::default(), 0).await?;
+        connection.check(answer.error_code, "its versions")?;
+        connection.versions = answer.api_keys.iter().map(|it| (it.api_key, it.min_version..=it.max_version)).collect();
+        sasl::authenticate(&mut connection).await?;
+        Ok(connection)
+    }
+
+    /// Sends a request in the newest of these versions that the broker has.
+    pub(super) async fn ask<R: Request + Sync>(
+        &mut self,
+        request: &R,
+        ours: RangeInclusive<i16>,
+    ) -> Result<R::Response> {
+        let theirs = self.versions.get(&R::KEY);
+        let version = ours.rev().find(|version| theirs.is_some_and(|theirs| theirs.contains(version)));
+        let version = version.ok_or_else(|| {
+            let what = format_args!("has no version of the request {} that Shoal speaks", R::KEY);
+            self.broker.error(what, "Shoal needs the protocol of Kafka 1.0 or later")
+        })?;
+        self.exchange(request, version).await
+    }
+
+    /// Turns the error code in an answer about something into an error.
+    pub(super) fn check(&self, code: i16, about: &str) -> Result<()> {
+        use ResponseError as E;
+        let Some(error) = E::try_from_code(code) else { return Ok(()) };
+        let hint = match error {
+            E::TopicAuthorizationFailed | E::ClusterAuthorizationFailed | E::SaslAuthenticationFailed => {
+                return Err(self.broker.refuses_login(format_args!("{error} for {about}")));
+            }
+            E::UnknownTopicOrPartition => "create the topic, or check its name",
+            E::MessageTooLarge | E::RecordListTooLarge => "raise max.message.bytes of the topic",
+            _ => "",
+        };
+        Err(self.broker.error(format_args!("answers {error} for {about}"), hint))
+    }
+
+    async fn exchange<R: Request + Sync>(&mut self, request: &R, version: i16) -> Result<R::Response> {
+        self.correlation = self.correlation.wrapping_add(1);
+        let header = RequestHeader::default()
+            .with_request_api_key(R::KEY)
+            .with_request_api_version(version)
+            .with_correlation_id(self.correlation)
+            .with_client_id(Some("shoal".into()));
+        let mut frame = BytesMut::new();
+        frame.put_u32(0);
+        header
+            .encode(&mut frame, R::header_version(version))
+            .and_then(|()| request.encode(&mut frame, version))
+            .map_err(|error| Error::bug(format!("encoding a request to Kafka: {error}")))?;
+        let length = (frame.len() - 4) as u32;
+        frame[..4].copy_from_slice(&length.to_be_bytes());
+        let mut answer = self.broker.within(ANSWER_TIME_MAX, round_trip(&mut self.socket, &frame)).await?;
+        let header = ResponseHeader::decode(&mut answer, R::Response::header_version(version));
+        if !header.is_ok_and(|header| header.correlation_id == self.correlation) {
+            return Err(self.broker.away(NOT_KAFKA));
+        }
+        R::Response::decode(&mut answer, version)
+            .map_err(|error| self.broker.error(format_args!("sends an answer that cannot be read: {error}"), ""))
+    }
+}
+
+const NOT_KAFKA: &str = "the answer is not in Kafka's protocol";
+
+async fn round_trip(socket: &mut Socket, frame: &[u8]) -> io::Result<Bytes> {
+    socket.write_all(frame).await?;
+    socket.flush().await?;
+    let length = socket.read_u32().await?;
+    if length > ANSWER_BYTES_MAX {
+        return Err(io::Error::other(NOT_KAFKA));
+    }
+    let mut answer = vec![0; length as usize];
+    socket.read_exact(&mut answer).await?;
+    Ok(answer.into())
+}
