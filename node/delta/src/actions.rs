@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::Progress;
 use crate::protocol::Protocol;
 
 /// The actions of one version, or of a checkpoint.
@@ -15,6 +16,7 @@ pub(crate) struct Actions {
     pub changes_metadata: bool,
     pub added: Vec<FileAction>,
     pub removed: Vec<FileAction>,
+    pub progress: Vec<Progress>,
 }
 
 /// Who committed a version, and why. Writers may put any JSON here.
@@ -55,6 +57,7 @@ struct Line {
     meta_data: Option<serde::de::IgnoredAny>,
     add: Option<FileAction>,
     remove: Option<FileAction>,
+    txn: Option<Progress>,
 }
 
 impl Actions {
@@ -68,12 +71,17 @@ impl Actions {
             actions.changes_metadata |= line.meta_data.is_some();
             actions.added.extend(line.add);
             actions.removed.extend(line.remove);
+            actions.progress.extend(line.txn);
         }
         Ok(actions)
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = &FileAction> {
         self.added.iter().chain(&self.removed)
+    }
+
+    pub(crate) fn progress_of(&self, app_id: &str) -> Option<i64> {
+        self.progress.iter().find(|progress| progress.app_id == app_id).map(|progress| progress.version)
     }
 
     pub(crate) fn drops_table(&self) -> bool {

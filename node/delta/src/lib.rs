@@ -13,6 +13,7 @@
 //! | `metadata`, `schema`, `protocol` | describe columns, and the features that a table needs |
 //! | `statistics`, `partition` | describe a new data file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
+//! | `progress` | tells how far a stream has been written |
 //! | `drop_table`, `vacuum` | delete tables and unused files |
 
 mod actions;
@@ -25,6 +26,7 @@ mod kernel;
 mod log;
 mod metadata;
 mod partition;
+mod progress;
 mod protocol;
 mod replay;
 mod schema;
@@ -41,6 +43,7 @@ pub use history::{AsOf, HistoryEntry};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_folder, plain_partition_value};
+pub use progress::Progress;
 pub use protocol::ColumnMapping;
 pub use schema::storable_type;
 pub use snapshot::Snapshot;

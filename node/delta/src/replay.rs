@@ -80,7 +80,7 @@ impl DeltaLog {
     }
 }
 
-fn open(kernel: &Kernel, version: u64) -> KernelResult<SnapshotRef> {
+pub(crate) fn open(kernel: &Kernel, version: u64) -> KernelResult<SnapshotRef> {
     delta_kernel::Snapshot::builder_for(ROOT).at_version(version).build(kernel)
 }
 

@@ -10,7 +10,7 @@ use shoal_types::Result;
 use crate::actions::Actions;
 use crate::log::Anchor;
 use crate::protocol::Protocol;
-use crate::{DataFile, DeltaLog, NewFile, Snapshot, TableMetadata};
+use crate::{DataFile, DeltaLog, NewFile, Progress, Snapshot, TableMetadata};
 
 /// All of a commit that is known before its files are written.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -23,6 +23,8 @@ pub struct Transaction {
     pub metadata: Option<TableMetadata>,
     pub removed: Vec<DataFile>,
     pub isolation: Isolation,
+    /// How far a stream is with this commit. Another commit of the same stream rules this one out.
+    pub progress: Option<Progress>,
     /// `None` if it creates the table.
     pub(crate) read: Option<ReadVersion>,
 }
@@ -66,7 +68,16 @@ impl Transaction {
             has_in_commit_timestamps: snapshot.protocol.has_in_commit_timestamps(&snapshot.metadata),
         });
         let (parameters, removed) = Default::default();
-        Self { id, operation: operation.to_owned(), parameters, metadata: None, removed, isolation, read }
+        Self {
+            id,
+            operation: operation.to_owned(),
+            parameters,
+            metadata: None,
+            removed,
+            isolation,
+            progress: None,
+            read,
+        }
     }
 
     pub(crate) fn first_version(&self) -> u64 {
@@ -92,6 +103,8 @@ impl Transaction {
             Some("created the table")
         } else if winner.changes_metadata || winner.protocol.is_some() {
             Some("changed the table's definition")
+        } else if self.progress.as_ref().is_some_and(|ours| winner.progress_of(&ours.app_id).is_some()) {
+            Some("delivered rows of the same stream")
         } else if changes_what_was_read {
             Some("changed the table's rows")
         } else {
@@ -113,6 +126,9 @@ impl Transaction {
             // A table that is replaced stays the same table.
             action["id"] = json!(self.read.as_ref().map_or(&metadata.id, |read| &read.table_id));
             lines.push(json!({ "metaData": action }));
+        }
+        if let Some(Progress { app_id, version }) = &self.progress {
+            lines.push(json!({ "txn": { "appId": app_id, "version": version, "lastUpdated": timestamp_ms } }));
         }
         let removes = self.removed.iter().map(|file| {
             let mut remove = json!({

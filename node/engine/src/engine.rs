@@ -12,7 +12,7 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
 use shoal_exec::operators::Cancellation;
-use shoal_ports::{Compute, Cutter, FrameStream, Planning, RemoteStores, TaskIo};
+use shoal_ports::{Compute, Cutter, FrameStream, Planning, RemoteStores, TableDelivery, TaskIo};
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
@@ -29,7 +29,7 @@ use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::planner::{Fragment, PlanCache, Planner, Sessions, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
-use crate::statements::plan_statement;
+use crate::statements::{plan_delivery, plan_statement};
 use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
@@ -243,6 +243,15 @@ impl Compute for Engine {
                 false => worker.planner.plan_source(source, task_memory_bytes, &planning).await,
             }
         })
+    }
+
+    fn plan_delivery(
+        &self,
+        delivery: TableDelivery,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { plan_delivery(&worker.planner, delivery, &planning).await })
     }
 
     fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {

@@ -5,6 +5,7 @@ mod change_rows;
 mod copy;
 mod create_table;
 mod create_view;
+mod delivery;
 mod describe;
 mod drop;
 mod explain;
@@ -29,6 +30,7 @@ use crate::catalog::Catalog;
 use crate::front_end::Derivation;
 use crate::planner::Planner;
 
+pub(crate) use delivery::plan_delivery;
 pub(crate) use summarize::summarize;
 
 /// Plans the job that answers a statement.

@@ -11,7 +11,7 @@ use shoal_types::{
     TaskSpec, shown_url,
 };
 
-use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableStore};
+use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableDelivery, TableStore};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -41,6 +41,12 @@ pub trait Compute: Send + Sync {
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let what = format!("this engine has no front end '{}'", source.front_end);
         futures::future::ready(Err(Error::invalid(what, "send the query as SQL"))).boxed()
+    }
+
+    /// The plan that adds appends to a Delta table, which it creates if need be. Each append gets
+    /// there once, however often and by however many peers it is delivered.
+    fn plan_delivery(&self, _: TableDelivery, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+        futures::future::ready(Err(Error::invalid("this engine writes no tables", ""))).boxed()
     }
 
     /// The plan of a job that runs a program, as [`Compute::plan`] of a query.

@@ -90,3 +90,16 @@ pub trait RowWriter: Send {
     /// columns. A row's id is made of the endpoint's id, its append and its place in that.
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>>;
 }
+
+/// Appends of a live name that are to be added to a Delta table. See [`Compute::plan_delivery`](crate::Compute::plan_delivery).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableDelivery {
+    /// The table's folder.
+    pub table: String,
+    /// The name under which the table's log records how far the sink is.
+    pub sink: String,
+    pub input: String,
+    /// The rows are those with `after < _append <= until`.
+    pub after: u64,
+    pub until: u64,
+}

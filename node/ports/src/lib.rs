@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub use clock::Clock;
 pub use compute::{Compute, Cut, Cutter, FrameStream, LocalFiles, Planning, TableFile, TableSource, TaskIo};
 pub use connector::{
-    Connector, Direction, Endpoint, Fetched, Offsets, PartitionRecords, Record, RecordReader, RowWriter,
+    Connector, Direction, Endpoint, Fetched, Offsets, PartitionRecords, Record, RecordReader, RowWriter, TableDelivery,
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;

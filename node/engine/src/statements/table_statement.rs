@@ -4,7 +4,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
-use shoal_delta::{DataFile, Isolation, Snapshot, TableMetadata, Transaction};
+use shoal_delta::{DataFile, Isolation, Progress, Snapshot, TableMetadata, Transaction};
 use shoal_sql::{QueryPart, TableAction, TableName, TableStatement};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
@@ -25,6 +25,8 @@ pub(super) struct Request<'a> {
     pub task_memory_bytes: u64,
     /// The id of its transaction.
     pub id: String,
+    /// What its commit records of a sink.
+    pub progress: Option<Progress>,
 }
 
 /// Plans a statement. One that writes no rows takes effect here, and its job only answers.
@@ -43,7 +45,7 @@ pub(super) async fn plan(
         catalog.planning.check_write(&statement.name.folder)?;
     }
     let id = repeated::transaction_id(catalog.planning);
-    let request = &Request { catalog, source, text, name: &statement.name, task_memory_bytes, id };
+    let request = &Request { catalog, source, text, name: &statement.name, task_memory_bytes, id, progress: None };
     if let Some(answer) = Box::pin(repeated::earlier_commit(request, &statement.action)).await? {
         return Ok(answer);
     }
@@ -88,7 +90,9 @@ impl Request<'_> {
 
     /// Begins the transaction, on the version that the statement has read.
     pub(super) fn begin(&self, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Transaction {
-        Transaction::new(self.id.clone(), operation, read, isolation)
+        let mut transaction = Transaction::new(self.id.clone(), operation, read, isolation);
+        transaction.progress.clone_from(&self.progress);
+        transaction
     }
 
     /// Prepares one of the statement's queries.

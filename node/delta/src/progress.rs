@@ -1,0 +1,33 @@
+//! Delta's `txn` action: how far an application has written its stream into the table.
+
+use serde::{Deserialize, Serialize};
+use shoal_types::Result;
+
+use crate::replay::open;
+use crate::{DeltaLog, Snapshot};
+
+/// The latest entries that are searched before the whole log is replayed. A sink usually wrote the last.
+const RECENT_ENTRIES: u64 = 4;
+
+/// A place in an application's stream. It is committed together with the rows up to there.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Progress {
+    pub app_id: String,
+    pub version: i64,
+}
+
+impl DeltaLog {
+    /// The last [`Progress::version`] of an application as of a snapshot; `None` if it wrote nothing.
+    pub async fn progress(&self, snapshot: &Snapshot, app_id: &str) -> Result<Option<i64>> {
+        let latest = snapshot.version;
+        for version in (latest.saturating_sub(RECENT_ENTRIES - 1)..=latest).rev() {
+            let Some(entry) = self.find_entry(version).await? else { break };
+            if let Some(found) = entry.actions.progress_of(app_id) {
+                return Ok(Some(found));
+            }
+        }
+        let (files, app_id) = (self.list().await?.files, app_id.to_owned());
+        self.with_kernel(files, move |kernel| open(kernel, latest)?.get_app_id_version(&app_id, kernel)).await
+    }
+}

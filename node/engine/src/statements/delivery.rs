@@ -1,0 +1,65 @@
+//! Adds a sink's appends to a Delta table, exactly once.
+//!
+//! Each commit records the last append in a `txn` action, and conflicts with every other commit of
+//! the sink. So the table says where to go on, whatever the sink's register says.
+
+use std::sync::Arc;
+
+use serde_json::json;
+use shoal_delta::Progress;
+use shoal_ports::{Planning, TableDelivery};
+use shoal_sql::{Parameters, TableAction, TableStatement, parse_table_statement};
+use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
+use uuid::Uuid;
+
+use super::table_statement::Request;
+use super::{create_table, insert};
+use crate::catalog::{Catalog, Entry};
+use crate::planner::Planner;
+use crate::writer::{RowCounts, change_summary};
+
+const CREATE: &str = "CREATE TABLE $table AS SELECT * FROM $input WHERE _append > $after AND _append <= $until";
+const INSERT: &str = "INSERT INTO $table BY NAME SELECT * FROM $input WHERE _append > $after AND _append <= $until";
+
+pub(crate) async fn plan_delivery(
+    planner: &Planner,
+    mut delivery: TableDelivery,
+    planning: &Arc<dyn Planning>,
+) -> Result<JobPlan> {
+    // The catalogue looks a name up once, so the commit builds on the version that is read here.
+    let catalog = Catalog::new(planner, planning);
+    let mut text = CREATE;
+    if let Some(Entry::Table(table)) = catalog.entry(&delivery.table).await? {
+        let written = table.log.progress(&table.snapshot, &delivery.sink).await?;
+        delivery.after = delivery.after.max(written.unwrap_or(0).cast_unsigned());
+        text = INSERT;
+        if delivery.after >= delivery.until {
+            let summary = change_summary(&delivery.table, Some(table.snapshot.version), RowCounts::default())?;
+            return planner.constant_job(text, &summary, planning);
+        }
+    }
+    let (source, statement) = bind(text, &delivery)?;
+    let request = &Request {
+        catalog: &catalog,
+        source: &source,
+        text,
+        name: &statement.name,
+        task_memory_bytes: Query::TASK_MEMORY_BYTES,
+        id: Uuid::new_v4().to_string(),
+        progress: Some(Progress { app_id: delivery.sink, version: delivery.until.cast_signed() }),
+    };
+    match &statement.action {
+        TableAction::CreateTable(create) => Box::pin(create_table::plan(request, create)).await,
+        TableAction::Insert(insert) => Box::pin(insert::plan(request, insert)).await,
+        _ => Err(Error::bug("a sink's statement writes no rows")),
+    }
+}
+
+fn bind(text: &str, delivery: &TableDelivery) -> Result<(QuerySource, TableStatement)> {
+    let TableDelivery { table, input, after, until, .. } = delivery;
+    let request = json!({ "sql": text, "params": { "table": table, "input": input, "after": after, "until": until } });
+    let source = QuerySource { front_end: Parameters::FRONT_END.into(), bytes: request.to_string().into() };
+    let statement = parse_table_statement(text, &Parameters::decode(&source)?.1)?;
+    let statement = statement.filter(|statement| statement.name.folder == *table);
+    Ok((source, statement.ok_or_else(|| Error::invalid(format!("'{table}' is not the folder of a table"), ""))?))
+}
