@@ -7,15 +7,18 @@ use axum::http::header::HOST;
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use shoal_listener::Connection;
 use shoal_types::Error;
 
 use crate::MARK_HEADER;
+use crate::caller::bearer;
 use crate::reply::Failure;
 
 /// Lets a request through that may come from a program on this machine.
 pub(crate) async fn guard(request: Request, next: Next) -> Response {
-    if request.extensions().get::<shoal_listener::Connection>().is_some_and(shoal_listener::Connection::is_tls) {
-        return Failure::with_status(StatusCode::UNAUTHORIZED, Error::invalid("a key is needed", "")).into_response();
+    // Over TLS nothing is done without a key, which a foreign page does not have.
+    if request.extensions().get::<Connection>().is_some_and(Connection::is_tls) {
+        return next.run(request).await;
     }
     match check(request.method(), request.uri(), request.headers()) {
         Ok(()) => next.run(request).await,
@@ -30,11 +33,11 @@ fn check(method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<(), Error> {
     if hosts.next().is_some() || !is_loopback_host(host) || !is_loopback_host(named) {
         return Err(Error::invalid(
             format!("the request is for host '{}', and this gateway serves its own machine only", shown(host)),
-            "ask for http://127.0.0.1:PORT; from another machine, through: ssh -L PORT:127.0.0.1:PORT HOST",
+            "ask for http://127.0.0.1:PORT; a peer serves other machines with: shoal up --https 0.0.0.0:7443",
         ));
     }
     let reads_only = method == Method::GET || method == Method::HEAD;
-    if !reads_only && headers.get(MARK_HEADER).is_none_or(|value| value != "1") {
+    if !reads_only && bearer(headers).is_none() && headers.get(MARK_HEADER).is_none_or(|value| value != "1") {
         return Err(Error::invalid(
             format!("a {method} request needs the header '{MARK_HEADER}: 1'"),
             "with curl: -H 'x-shoal: 1'. It keeps web pages from driving the mesh",

@@ -36,7 +36,7 @@ pub(crate) use sql::SqlRequest;
 pub(crate) use transfers::{RemoteListRequest, TransferRequest};
 
 use crate::requests::measure;
-use crate::{Api, guard, reply};
+use crate::{Api, caller, guard, reply};
 
 /// The longest body of a `/v1/sql` request, in bytes. Long lists of literals
 /// are written by programs; larger ones belong into a table.
@@ -60,7 +60,7 @@ const COPY_BYTES_MAX: usize = 32 << 10;
 /// The longest credential, in bytes, whatever is escaped in it.
 const CREDENTIAL_BYTES_MAX: usize = 128 << 10;
 
-/// Everything that a gateway answers.
+/// Everything that a gateway answers. Each route has a row in python/tests/test_routes.py, which says who may use it.
 pub(crate) fn router(peer: Peer, api: Api) -> Router {
     let requests = api.requests.clone();
     Router::new()
@@ -106,9 +106,9 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
         .fallback(reply::no_route)
         .method_not_allowed_fallback(reply::no_method)
+        .layer(middleware::from_fn_with_state((peer, api.local_access), caller::identify))
         .layer(middleware::from_fn_with_state(requests.clone(), measure))
         .layer(Extension(requests))
         .layer(Extension(api))
         .layer(middleware::from_fn(guard::guard))
-        .with_state(peer)
 }

@@ -1,15 +1,15 @@
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::{Path, State};
-use shoal_runtime::Peer;
+use axum::extract::Path;
 use shoal_types::{BucketChange, BucketName, Error};
 
+use crate::caller::AsCaller;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 use crate::view::BucketView;
 
 /// `GET /v1/buckets`: those that somebody has given settings.
-pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<Vec<BucketView>>, Failure> {
+pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<Json<Vec<BucketView>>, Failure> {
     let buckets = peer.buckets().await?;
     Ok(Json(buckets.iter().map(|(name, settings)| BucketView::new(name, settings)).collect()))
 }
@@ -17,7 +17,7 @@ pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<
 /// `GET /v1/buckets/NAME`.
 pub(crate) async fn show(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
 ) -> Result<Json<BucketView>, Failure> {
     let name = BucketName::new(name)?;
@@ -28,7 +28,7 @@ pub(crate) async fn show(
 /// `PATCH /v1/buckets/NAME`: 200 once every put follows.
 pub(crate) async fn change(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     body: Bytes,
 ) -> Result<Json<BucketView>, Failure> {

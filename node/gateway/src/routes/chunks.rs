@@ -1,11 +1,11 @@
 //! `GET /v1/chunks/HASH`.
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use shoal_runtime::Peer;
 use shoal_types::{ChunkId, Error, Etag, ParseIdError};
 
+use crate::caller::AsCaller;
 use crate::condition::is_known;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
@@ -13,7 +13,7 @@ use crate::reply::Failure;
 /// The bytes, which are the same for ever.
 pub(crate) async fn get(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(hash): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Failure> {

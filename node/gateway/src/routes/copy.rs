@@ -1,11 +1,11 @@
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
-use shoal_runtime::{CopyVersion, Peer};
+use shoal_runtime::CopyVersion;
 use shoal_types::{Error, Etag, ObjectName};
 
+use crate::caller::AsCaller;
 use crate::condition;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
@@ -29,7 +29,7 @@ pub(crate) struct CopyRequest {
 /// conditions of a PUT are those on the new name.
 pub(crate) async fn copy(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<(StatusCode, Json<ObjectView>), Failure> {

@@ -2,12 +2,12 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use shoal_runtime::Peer;
 use shoal_types::{Credential, CredentialSummary, Error, SecretText};
 
+use crate::caller::AsCaller;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 
@@ -22,14 +22,14 @@ pub(crate) struct CredentialRequest {
 }
 
 /// `GET /v1/credentials`. No route gives their values.
-pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<Json<Vec<CredentialSummary>>, Failure> {
+pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<Json<Vec<CredentialSummary>>, Failure> {
     Ok(Json(peer.credentials().await?))
 }
 
 /// `PUT /v1/credentials/NAME`: 204 once every peer uses it.
 pub(crate) async fn add(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     body: Bytes,
 ) -> Result<StatusCode, Failure> {
@@ -47,7 +47,7 @@ pub(crate) async fn add(
 /// `DELETE /v1/credentials/NAME`: 204 once no peer uses it.
 pub(crate) async fn remove(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
 ) -> Result<StatusCode, Failure> {
     peer.remove_credential(&name).await?;

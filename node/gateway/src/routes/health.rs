@@ -1,10 +1,10 @@
-use axum::extract::State;
 use axum::response::Response;
 use futures::StreamExt;
 use serde::Deserialize;
-use shoal_runtime::{CheckupUpdate, Peer};
+use shoal_runtime::CheckupUpdate;
 use shoal_types::Result;
 
+use crate::caller::AsCaller;
 use crate::lines::{self, Line};
 use crate::query::{Asked, Parameters};
 use crate::reply::Failure;
@@ -23,7 +23,8 @@ impl Parameters for HealthQuery {
 
 /// `GET /v1/health?quick=`: [lines], the last a [`HealthView`]. A whole look
 /// goes through all names; it ends when the client goes.
-pub(crate) async fn health(State(peer): State<Peer>, Asked(query): Asked<HealthQuery>) -> Result<Response, Failure> {
+pub(crate) async fn health(AsCaller(peer): AsCaller, Asked(query): Asked<HealthQuery>) -> Result<Response, Failure> {
+    peer.caller().check_admin("check the health of all data")?;
     let told = peer.checkup(query.quick).map(|update| match update {
         Ok(CheckupUpdate::Progress { names, chunks }) => Line::Progress(HealthProgressView { names, chunks }),
         Ok(CheckupUpdate::Report(checkup)) => Line::Report(HealthView::from(&*checkup)),

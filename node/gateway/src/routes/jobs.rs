@@ -1,12 +1,12 @@
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
-use shoal_runtime::Peer;
 use shoal_types::{Error, JobId, PeerId, ProgramLog};
 
 use super::sql;
+use crate::caller::AsCaller;
 use crate::query::{Asked, Nothing, Parameters};
 use crate::reply::Failure;
 use crate::view::{JobDetailsView, JobView, LogView, RunReport, StatusView};
@@ -25,7 +25,7 @@ impl Parameters for Listing {
 /// `GET /v1/jobs`: newest first, without their events.
 pub(crate) async fn list(
     Asked(asked): Asked<Listing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
 ) -> Result<Json<Vec<JobView>>, Failure> {
     let jobs = if asked.recent { peer.recent_jobs().await? } else { peer.jobs().await? };
     Ok(Json(jobs.iter().map(JobView::brief).collect()))
@@ -34,7 +34,7 @@ pub(crate) async fn list(
 /// `GET /v1/jobs/ID`.
 pub(crate) async fn show(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(id): Path<String>,
 ) -> Result<Json<JobDetailsView>, Failure> {
     let details = peer.job_details(parse(&id)?).await?;
@@ -52,7 +52,7 @@ pub(crate) async fn show(
 /// `GET /v1/jobs/ID/result`: its events, and after its end the stored answer. Closing the connection cancels nothing.
 pub(crate) async fn result(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Failure> {
@@ -62,7 +62,7 @@ pub(crate) async fn result(
 /// `GET /v1/jobs/ID/logs`: what its programs wrote to their standard error.
 pub(crate) async fn logs(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(id): Path<String>,
 ) -> Result<Json<Vec<LogView>>, Failure> {
     let id = parse(&id)?;
@@ -79,7 +79,7 @@ pub(crate) async fn logs(
 /// `GET /v1/jobs/ID/report`: what its programs reported, once it has finished.
 pub(crate) async fn report(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(id): Path<String>,
 ) -> Result<Json<RunReport>, Failure> {
     Ok(Json(peer.program_report(parse(&id)?).await?.into()))
@@ -88,7 +88,7 @@ pub(crate) async fn report(
 /// `DELETE /v1/jobs/ID`: cancels it.
 pub(crate) async fn cancel(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(id): Path<String>,
 ) -> Result<StatusCode, Failure> {
     peer.cancel(parse(&id)?).await?;

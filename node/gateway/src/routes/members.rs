@@ -1,9 +1,9 @@
 use axum::body::Bytes;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
-use shoal_runtime::Peer;
 use shoal_types::{Error, MemberStatus, PeerId, RoleChange};
 
+use crate::caller::AsCaller;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 
@@ -14,7 +14,7 @@ const PREFIX_MIN: usize = 4;
 /// data. WHO is `self`, a name, or an id or its beginning.
 pub(crate) async fn change_role(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(who): Path<String>,
     body: Bytes,
 ) -> Result<StatusCode, Failure> {

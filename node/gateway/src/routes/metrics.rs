@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use axum::Extension;
-use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use shoal_runtime::{Meters, Peer};
 use shoal_types::{DiskState, Health, PeerCondition, Status};
 
+use crate::caller::AsCaller;
 use crate::exposition::{self, Exposition};
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
@@ -17,7 +17,7 @@ use crate::requests::{Operation, Requests};
 
 pub(crate) async fn metrics(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Extension(requests): Extension<Arc<Requests>>,
 ) -> Result<Response, Failure> {
     let mut out = Exposition::default();

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::body::{Body, BodyDataStream};
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use shoal_types::{Error, Format, ObjectName, Result};
 use tokio::sync::Mutex;
 
 use super::read::Source;
+use crate::caller::AsCaller;
 use crate::query::{self, Asked, Nothing, Parameters};
 use crate::reply::Failure;
 use crate::view::{ManifestView, ObjectPage, ObjectView, StoredView};
@@ -43,7 +44,7 @@ impl Parameters for ListQuery {
 
 /// `GET /v1/objects?prefix=&after=&limit=`.
 pub(crate) async fn list(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Asked(asked): Asked<ListQuery>,
 ) -> Result<Json<ObjectPage>, Failure> {
     let limit = query::limit(asked.limit, LIST_LIMIT_MAX)?;
@@ -66,7 +67,7 @@ impl Parameters for ManifestQuery {
 
 /// `GET /v1/manifests/NAME?version=&check=`.
 pub(crate) async fn manifest(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     Asked(ManifestQuery { version, check }): Asked<ManifestQuery>,
 ) -> Result<Json<ManifestView>, Failure> {
@@ -93,7 +94,7 @@ impl Parameters for PutQuery {
 /// `PUT /v1/objects/NAME?read=`: 201 once the object is durable. With
 /// `Content-MD5` the content must have that MD5 (RFC 1864).
 pub(crate) async fn put(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     query: Result<Asked<PutQuery>, Failure>,
     headers: HeaderMap,
@@ -146,7 +147,7 @@ async fn put_object(
 /// `POST /v1/objects/NAME`: 200 once the body is behind what there was. The
 /// header `x-shoal-append-id` makes it safe to send again.
 pub(crate) async fn append(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     query: Result<Asked<Nothing>, Failure>,
     headers: HeaderMap,
@@ -210,7 +211,7 @@ impl Parameters for RemoveQuery {
 /// with `If-Match` 412 when it is another version. The header
 /// `x-shoal-request-id` makes it safe to send again.
 pub(crate) async fn remove(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     Asked(query): Asked<RemoveQuery>,
     headers: HeaderMap,

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::time::{Duration, UNIX_EPOCH};
 
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use serde::Deserialize;
 use shoal_runtime::Peer;
 use shoal_types::{Error, Format, Manifest, ObjectName, Result};
 
+use crate::caller::AsCaller;
 use crate::condition::{is_known, is_known_by_date, is_too_new, is_unwanted, strong_tag};
 use crate::query::{Asked, Parameters};
 use crate::range::{Part, Wanted};
@@ -81,7 +82,7 @@ impl Source {
 
 /// The headers alone.
 pub(crate) async fn head(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     Asked(query): Asked<ReadQuery>,
     headers: HeaderMap,
@@ -99,7 +100,7 @@ pub(crate) async fn head(
 
 /// The bytes, or a part of them.
 pub(crate) async fn get(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     Asked(query): Asked<ReadQuery>,
     headers: HeaderMap,

@@ -1,11 +1,11 @@
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::response::Response;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
-use shoal_runtime::{Peer, Recover, RecoveryUpdate};
+use shoal_runtime::{Recover, RecoveryUpdate};
 use shoal_types::{Error, PeerId, Status};
 
+use crate::caller::AsCaller;
 use crate::lines::{self, Line};
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
@@ -22,7 +22,8 @@ pub(crate) struct RecoverRequest {
 }
 
 /// `POST /v1/recover`: [lines], the last a [`RecoveryView`]. Without `confirm` it changes nothing.
-pub(crate) async fn recover(_: Asked<Nothing>, State(peer): State<Peer>, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn recover(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+    peer.caller().check_admin("recover the mesh")?;
     let RecoverRequest { lost, confirm } = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body is no recovery: {error}"), r#"send {"lost": ["peer-2"]}, as JSON"#)
     })?;

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use axum::body::{Body, BodyDataStream};
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::{Bytes, BytesMut};
@@ -15,6 +14,7 @@ use shoal_types::{Error, JobWork, ProgramFile, Result};
 use tokio::sync::mpsc;
 
 use super::stored_files;
+use crate::caller::AsCaller;
 use crate::job_options::JobParameters;
 use crate::query::Asked;
 use crate::reply::Failure;
@@ -32,10 +32,11 @@ const PIECES_AHEAD: usize = 4;
 
 pub(crate) async fn run(
     Asked(parameters): Asked<JobParameters>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Failure> {
+    peer.caller().check_exec()?;
     let job_options = parameters.into_options(&headers)?;
     let mut parts = Parts { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;

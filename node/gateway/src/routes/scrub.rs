@@ -1,13 +1,12 @@
 use std::collections::BTreeMap;
 
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::response::Response;
 use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_runtime::Peer;
 use shoal_types::{Error, Health, PeerId};
 
+use crate::caller::AsCaller;
 use crate::lines::{self, Line};
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
@@ -31,7 +30,8 @@ pub(crate) struct ScrubRequest {
 
 /// `POST /v1/scrub`: [lines], each how far one member is, the last what came of
 /// it. When the client goes, all of them stop.
-pub(crate) async fn scrub(_: Asked<Nothing>, State(peer): State<Peer>, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn scrub(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+    peer.caller().check_admin("scrub disks")?;
     let ScrubRequest { who, bytes_per_second } = serde_json::from_slice(&body)
         .map_err(|error| Error::invalid(format!("the body is no scrub: {error}"), r#"send {"who": "all"}, as JSON"#))?;
     let status = peer.status().await?;

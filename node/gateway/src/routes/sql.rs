@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::body::Body;
-use axum::extract::State;
 use axum::extract::rejection::BytesRejection;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -21,6 +20,7 @@ use shoal_types::{Error, JobOptions, JobWork, Query, QuerySource, Result};
 
 use self::accept::{AnswerForm, RECORDS_TYPE};
 use crate::JOB_HEADER;
+use crate::caller::AsCaller;
 use crate::job_options::JobParameters;
 use crate::query::{Asked, Nothing};
 use crate::record::Record;
@@ -56,7 +56,7 @@ pub(crate) struct TablesView {
 /// The tables that a statement reads, as it names them; none where it is wrong.
 pub(crate) async fn tables(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<TablesView>, Failure> {
     let tables = peer.tables_of(parse(body)?.sql).await?;
@@ -68,7 +68,7 @@ pub(crate) async fn tables(
 /// connection drops the stream, and so cancels the query.
 pub(crate) async fn sql(
     Asked(parameters): Asked<JobParameters>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, Failure> {

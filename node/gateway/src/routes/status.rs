@@ -1,29 +1,32 @@
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use shoal_runtime::Peer;
 
 use crate::Api;
+use crate::caller::AsCaller;
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 use crate::view::{ExaminationView, StatusView};
 
 /// `POST /v1/secret/rotate`: nobody is told the new one here.
-pub(crate) async fn rotate_secret(_: Asked<Nothing>, State(peer): State<Peer>) -> Result<StatusCode, Failure> {
+pub(crate) async fn rotate_secret(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<StatusCode, Failure> {
     peer.rotate_secret().await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// `GET /v1/examinations`: what every live member says of this peer.
-pub(crate) async fn examinations(_: Asked<Nothing>, State(peer): State<Peer>) -> Json<Vec<ExaminationView>> {
-    Json(peer.examine().await.iter().map(ExaminationView::from).collect())
+pub(crate) async fn examinations(
+    _: Asked<Nothing>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<Vec<ExaminationView>>, Failure> {
+    peer.caller().check_admin("examine the members")?;
+    Ok(Json(peer.examine().await.iter().map(ExaminationView::from).collect()))
 }
 
 /// `GET /v1/status`. Takes up to a second longer while a peer does not say how far it
 /// is with moving data, or whether it runs programs.
 pub(crate) async fn status(
     _: Asked<Nothing>,
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Extension(api): Extension<Api>,
 ) -> Result<Json<StatusView>, Failure> {
     let status = peer.status().await?;

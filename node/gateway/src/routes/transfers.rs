@@ -1,12 +1,11 @@
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::response::Response;
 use futures::{StreamExt, stream};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_runtime::Peer;
 use shoal_types::{Error, Transfer, TransferUpdate};
 
+use crate::caller::AsCaller;
 use crate::lines::{self, Line};
 use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
@@ -33,7 +32,7 @@ pub(crate) struct RemoteListRequest {
 }
 
 /// `POST /v1/transfers`: [lines], the last a [`TransferView`]. When the client goes, the transfer stops.
-pub(crate) async fn transfer(_: Asked<Nothing>, State(peer): State<Peer>, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn transfer(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
     let TransferRequest { from, to } = parse(&body, r#"{"from": "s3://lake/x", "to": "b/x"}"#)?;
     let updates = peer.transfer(Transfer { from: from.parse()?, to: to.parse()? })?;
     let told = updates.map(|update| match update {
@@ -46,7 +45,7 @@ pub(crate) async fn transfer(_: Asked<Nothing>, State(peer): State<Peer>, body: 
 
 /// `POST /v1/transfers/list`: [lines] of remote files, the last their number. It is a POST because
 /// a URL may hold a token, and so that no web page can make the peer reach out.
-pub(crate) async fn list(_: Asked<Nothing>, State(peer): State<Peer>, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
     let RemoteListRequest { url, recursive } = parse(&body, r#"{"url": "s3://lake/sales", "recursive": true}"#)?;
     let files = peer.remote_files(&url, recursive).await?;
     let report = stream::iter([Line::Report(files.len())]);

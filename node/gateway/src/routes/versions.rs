@@ -1,9 +1,8 @@
 use axum::Json;
-use axum::extract::State;
 use serde::Deserialize;
-use shoal_runtime::Peer;
 use shoal_types::RegisterPlace;
 
+use crate::caller::AsCaller;
 use crate::query::{self, Asked, Parameters};
 use crate::reply::Failure;
 use crate::view::{VersionPage, VersionView};
@@ -29,7 +28,7 @@ impl Parameters for VersionsQuery {
 
 /// `GET /v1/versions?prefix=&after=&after_number=&limit=`.
 pub(crate) async fn list(
-    State(peer): State<Peer>,
+    AsCaller(peer): AsCaller,
     Asked(asked): Asked<VersionsQuery>,
 ) -> Result<Json<VersionPage>, Failure> {
     let after = asked.after.map(|name| RegisterPlace { name, version: asked.after_number });

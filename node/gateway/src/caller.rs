@@ -1,0 +1,106 @@
+//! Finds out who asks. A handler gets the peer only as [`AsCaller`], held to that caller's rights.
+//!
+//! The router has no state, so there is no other way to a [`Peer`].
+
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::header::{AUTHORIZATION, USER_AGENT};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method};
+use axum::middleware::Next;
+use axum::response::Response;
+use shoal_listener::Connection;
+use shoal_runtime::Peer;
+use shoal_types::{Error, Result};
+
+use crate::LocalAccess;
+use crate::reply::Failure;
+
+/// How a peer calls itself when it reads a URL for a query.
+const PEER_AGENT: &str = "shoal/";
+
+const SEND_A_KEY: &str = "use one by: shoal login URL, by SHOAL_KEY, or by the header 'Authorization: Bearer KEY'; \
+                          the peer's owner makes one with: shoal key new NAME";
+
+/// The peer, acting for whoever sent the request.
+#[derive(Clone)]
+pub(crate) struct AsCaller(pub(crate) Peer);
+
+impl<S: Sync> FromRequestParts<S> for AsCaller {
+    type Rejection = Failure;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Failure> {
+        parts.extensions.get().cloned().ok_or_else(|| Error::bug("a route that needs no key asks for the peer").into())
+    }
+}
+
+/// Refuses a request without a caller, unless it asks for what is public.
+pub(crate) async fn identify(
+    State((peer, local_access)): State<(Peer, LocalAccess)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Failure> {
+    let (mut parts, body) = request.into_parts();
+    if !is_public(&parts.method, parts.uri.path()) {
+        let connection = parts.extensions.get::<Connection>();
+        let peer = match bearer(&parts.headers) {
+            Some(token) => peer.authenticate(token, connection.map(|connection| connection.client().ip())).await?,
+            None => check_keyless(connection, &parts.headers, local_access).await.map(|()| peer)?,
+        };
+        parts.extensions.insert(AsCaller(peer));
+    }
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+/// The page's own files and the authority's certificate: a client needs them before it can send a key.
+fn is_public(method: &Method, path: &str) -> bool {
+    (method == Method::GET || method == Method::HEAD)
+        && (path == "/" || path.starts_with("/page/") || path == "/v1/authority")
+}
+
+/// The key of a request. Other schemes are meant for a proxy in front of the gateway.
+pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.as_bytes().split_at_checked("bearer".len())?;
+    scheme.eq_ignore_ascii_case(b"bearer").then(|| str::from_utf8(token).unwrap_or_default().trim())
+}
+
+/// Checks that a request without a key may act as the peer's owner.
+async fn check_keyless(connection: Option<&Connection>, headers: &HeaderMap, access: LocalAccess) -> Result<()> {
+    // Only the owner reaches the socket of a private gateway.
+    let Some(connection) = connection else { return Ok(()) };
+    if connection.is_tls() {
+        return Err(Error::unauthenticated("this peer wants a key", SEND_A_KEY));
+    }
+    // Otherwise any key that may read URLs could have a peer ask here in the owner's name.
+    if headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(PEER_AGENT.as_bytes())) {
+        let hint = "name the object instead, or store a key for this URL: shoal credentials add NAME URL token=KEY";
+        return Err(Error::unauthenticated("a query reads a gateway's URLs only with a key", hint));
+    }
+    let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();
+    match access {
+        LocalAccess::All => Ok(()),
+        LocalAccess::Owner if connection.account().await.is_some_and(is_owner) => Ok(()),
+        LocalAccess::Owner => Err(Error::unauthenticated("this peer wants a key from other accounts", SEND_A_KEY)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn whatever_is_sent_as_a_bearer_token_is_checked_as_a_key() {
+        for (header, token) in [
+            (&b"Bearer abc"[..], Some("abc")),
+            (b"bearer  abc ", Some("abc")),
+            (b"Bearer", Some("")),
+            (b"Bearer \xff", Some("")),
+            (b"Basic YTpi", None),
+            (b"", None),
+        ] {
+            let headers = HeaderMap::from_iter([(AUTHORIZATION, HeaderValue::from_bytes(header).unwrap())]);
+            assert_eq!(bearer(&headers), token, "{header:?}");
+        }
+    }
+}
