@@ -8,7 +8,7 @@ use crate::mesh::{SHOAL, complained, said};
 /// Runs a command that looks for its peer in a directory, with nothing else to go by.
 fn shoal(dir: &Path, args: &[&str]) -> Output {
     let mut command = Command::new(SHOAL);
-    command.args(args).env("SHOAL_DIR", dir).env_remove("SHOAL_PEER").env_remove("SHOAL_SECRET");
+    command.args(args).env("SHOAL_DIR", dir).env("SHOAL_PEER", "").env_remove("SHOAL_SECRET");
     command.stdin(Stdio::null()).output().unwrap()
 }
 

@@ -223,7 +223,7 @@ fn a_reader_that_has_seen_enough_ends_a_query_quietly() {
         let output = std::process::Command::new("bash")
             .args(["-c", &script, format])
             .current_dir(dir.path())
-            .env_remove("SHOAL_PEER")
+            .env("SHOAL_PEER", "")
             .env("SHOAL_DIR", dir.path().join("no peer here"))
             .output()
             .unwrap();
@@ -271,7 +271,7 @@ fn on_a_terminal_statements_are_asked_for_and_remembered() {
         .env("TERM", "xterm")
         .env("XDG_STATE_HOME", dir.path().join("state"))
         .env("SHOAL_DIR", dir.path().join("no peer here"))
-        .env_remove("SHOAL_PEER")
+        .env("SHOAL_PEER", "")
         .stdin(std::process::Stdio::piped())
         .stdout(std::process::Stdio::piped())
         .spawn();

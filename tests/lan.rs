@@ -99,7 +99,7 @@ impl Machine {
     pub(crate) fn shoal(&self, args: &[&str]) -> Output {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.namespace, SHOAL]).args(args).env("SHOAL_DIR", &self.dir);
-        command.env_remove("SHOAL_PEER").stdin(Stdio::null()).output().unwrap()
+        command.env("SHOAL_PEER", "").stdin(Stdio::null()).output().unwrap()
     }
 
     /// Has the calling thread be on this machine from now on.

@@ -64,7 +64,16 @@ const ALLOWED: [(&str, &[&str]); 33] = [
     ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     (
         "shoal-cli",
-        &["shoal-types", "shoal-ports", "shoal-net", "shoal-store", "shoal-remote", "shoal-runtime", "shoal-gateway"],
+        &[
+            "shoal-types",
+            "shoal-ports",
+            "shoal-net",
+            "shoal-store",
+            "shoal-remote",
+            "shoal-runtime",
+            "shoal-listener",
+            "shoal-gateway",
+        ],
     ),
     (
         "shoal-bench",

@@ -37,7 +37,7 @@ fn an_invite_is_all_that_another_machine_needs() {
             name,
             "--dir",
         ]);
-        command.arg(dir.join(name)).env_remove("SHOAL_SECRET").env_remove("SHOAL_PEER");
+        command.arg(dir.join(name)).env_remove("SHOAL_SECRET").env("SHOAL_PEER", "");
         command.stdout(Stdio::null()).stderr(Stdio::null()).stdin(Stdio::piped());
         command
     };

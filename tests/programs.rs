@@ -257,7 +257,7 @@ fn the_examples_print_what_they_promise() {
         }
         let mut command = Command::new("sh");
         command.arg("run.sh").current_dir(&dir).env("PATH", path.as_ref().unwrap());
-        command.env_remove("SHOAL_PEER").env("SHOAL_DIR", "/no peer here").stdin(Stdio::null());
+        command.env("SHOAL_PEER", "").env("SHOAL_DIR", "/no peer here").stdin(Stdio::null());
         let output = command.output().unwrap();
         assert_eq!(said(&["run"], output), expected, "{}", dir.display());
     }

@@ -280,7 +280,7 @@ fn it_is_told_whether_the_mesh_or_the_folder_was_read() {
     let here = |args: &[&str]| {
         let mut command = Command::new(SHOAL);
         // By its directory the peer is found, also where --local leaves it unasked.
-        command.args(args).current_dir(mesh.dir.path().join("here")).env_remove("SHOAL_PEER");
+        command.args(args).current_dir(mesh.dir.path().join("here")).env("SHOAL_PEER", "");
         command.env("SHOAL_DIR", &peer.dir).stdin(Stdio::null()).output().unwrap()
     };
     let sum = "SELECT sum(d) AS d FROM 'days/*.csv'";

@@ -240,7 +240,7 @@ fn check_warehouse(peer: Option<&Peer>) {
     let path = format!("{}:{}", Path::new(SHOAL).parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut script = Command::new("sh");
     script.arg("run.sh").current_dir(dir.path()).env("PATH", path);
-    script.env_remove("SHOAL_PEER").env("SHOAL_DIR", dir.path().join("no peer here"));
+    script.env("SHOAL_PEER", "").env("SHOAL_DIR", dir.path().join("no peer here"));
     if let Some(peer) = peer {
         peer.ok(&["put", dir.path().join("raw").to_str().unwrap(), "raw/"]);
         script.env("SHOAL_PEER", &peer.gateway);

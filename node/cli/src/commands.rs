@@ -15,6 +15,7 @@ mod health;
 mod invite;
 mod job;
 mod leave;
+mod login;
 mod ls;
 mod mv;
 mod put;
@@ -34,6 +35,7 @@ pub use self::credentials::CredentialsArgs;
 pub use self::dev::DevArgs;
 pub use self::down::DownArgs;
 pub use self::job::JobCommand;
+pub use self::login::LoginCommand;
 pub use self::secret::SecretArgs;
 use crate::CommandFuture;
 

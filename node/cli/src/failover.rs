@@ -1,11 +1,10 @@
-//! The peer that a client asks, and the other peers of this machine that can take its place.
+//! The peer that a client asks, and the other peers that can take its place.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use shoal_gateway::view::StatusView;
 use shoal_gateway::{Client, ClientError};
-use shoal_types::Health;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -30,13 +29,15 @@ pub struct Failover(Arc<Shared>);
 
 struct Shared {
     client: Mutex<Client>,
+    /// The peers of a login. They are known even if the first of them never answers.
+    remembered: Vec<String>,
     /// `None` until the first status has come or failed.
     known: watch::Sender<Option<KnownPeers>>,
     /// The attached job that an interrupt cancels.
     job: Mutex<Option<String>>,
 }
 
-/// The mesh's gateways on this machine, those of living peers first. Gateways elsewhere are unreachable.
+/// The peers that the client can reach, the living first.
 #[derive(Clone, Default)]
 struct KnownPeers {
     mesh: Option<String>,
@@ -46,7 +47,15 @@ struct KnownPeers {
 impl Failover {
     /// Asks for the members in the background, while the peer still answers.
     pub fn new(client: Client) -> Self {
-        let shared = Arc::new(Shared { client: client.into(), known: watch::Sender::new(None), job: Mutex::default() });
+        let remembered = client.addresses();
+        // A job must know each time that it moves.
+        let client = client.only_at(client.address()).unwrap_or(client);
+        let shared = Arc::new(Shared {
+            client: client.into(),
+            remembered,
+            known: watch::Sender::new(None),
+            job: Mutex::default(),
+        });
         tokio::spawn(refresh(Arc::downgrade(&shared)));
         Self(shared)
     }
@@ -93,10 +102,11 @@ impl Failover {
         let mut first = self.0.known.subscribe();
         let _ = timeout(STATUS_TIME_MAX, async { first.wait_for(Option::is_some).await.is_ok() }).await;
         let (known, lost) = (self.0.known.borrow().clone().unwrap_or_default(), self.client());
-        for gateway in known.gateways.iter().filter(|gateway| *gateway != lost.address()) {
-            if let Ok(client) = Client::new(gateway)
+        let gateways = if known.gateways.is_empty() { &self.0.remembered } else { &known.gateways };
+        for gateway in gateways.iter().filter(|gateway| *gateway != lost.address()) {
+            if let Ok(client) = lost.only_at(gateway)
                 && let Some(status) = probe(&client).await
-                && status.mesh == known.mesh
+                && (known.gateways.is_empty() || status.mesh == known.mesh)
             {
                 *lock(&self.0.client) = client;
                 self.0.learn(Some(status));
@@ -114,14 +124,13 @@ impl Failover {
 
 impl Shared {
     fn learn(&self, status: Option<StatusView>) {
+        let client = lock(&self.client).clone();
         self.known.send_modify(|known| {
             let known = known.get_or_insert_default();
-            let Some(mut status) = status.filter(|status| known.mesh.is_none() || known.mesh == status.mesh) else {
+            let Some(status) = status.filter(|status| known.mesh.is_none() || known.mesh == status.mesh) else {
                 return;
             };
-            status.members.sort_by_key(|member| member.state != Health::Alive);
-            let near = status.members.into_iter().filter(|member| member.pid.is_some());
-            *known = KnownPeers { mesh: status.mesh, gateways: near.filter_map(|member| member.gateway).collect() };
+            *known = KnownPeers { gateways: client.addresses_in(&status), mesh: status.mesh };
         });
     }
 }

@@ -273,7 +273,7 @@ fn read_secret(path: &Path) -> Result<Option<String>, Failure> {
 }
 
 /// Reads a small file. `None` if it does not exist.
-fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
+pub(crate) fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -285,7 +285,7 @@ fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
 }
 
 /// Atomically writes a file that only its owner can read.
-fn write_private(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
+pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let fail = |error: std::io::Error| Failure::file("write", path, &error);
     let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
     let written =

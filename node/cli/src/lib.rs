@@ -28,6 +28,7 @@ pub mod interrupt;
 pub mod invite;
 pub mod listing;
 pub mod local_mesh;
+pub mod login_file;
 mod object_name;
 pub mod program_report;
 mod random;

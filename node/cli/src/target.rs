@@ -1,21 +1,33 @@
-//! Finds the peer that a command talks to.
+//! Finds the peer that a command talks to, and the key for it.
+//!
+//! In this order: the peer that is named, the one in the directory that is named,
+//! the mesh that the user is logged in to, the peer in the default directory.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
-use shoal_gateway::Client;
+use shoal_gateway::{Client, Login, Trust};
+use shoal_types::SecretText;
 
 use crate::failure::Failure;
-use crate::home::Home;
+use crate::home::{DIR_VAR, Home};
+use crate::login_file::LoginFile;
 
 /// The environment variable that names the peer's gateway.
 const PEER_VAR: &str = "SHOAL_PEER";
+
+/// The environment variable that holds a key. It takes the place of a login's.
+const KEY_VAR: &str = "SHOAL_KEY";
+
+/// The environment variable that names a PEM file of issuers to trust.
+const CA_FILE_VAR: &str = "SHOAL_CA_FILE";
 
 /// The options that select a peer. They read the environment on use, because clap would repeat
 /// values from there in every usage message.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Target {
-    /// The gateway of the peer to ask; by default that of the peer that runs here. [env: SHOAL_PEER]
+    /// The peer to ask, on another machine as https://HOST:PORT; by default the mesh of 'shoal login', or the peer
+    /// that runs here. [env: SHOAL_PEER]
     #[arg(long, value_name = "HOST:PORT", help_heading = "Peer")]
     pub peer: Option<String>,
 
@@ -25,42 +37,83 @@ pub struct Target {
 }
 
 impl Target {
-    /// Returns a client of the named peer, or of the one that runs here. Fails if there is neither.
+    /// Returns a client of the chosen peer, or of the one that runs here. Fails if there is neither.
     pub fn client(&self) -> Result<Client, Failure> {
-        if let Some(client) = self.explicit_client()? {
+        if let Some(client) = self.chosen_client()? {
             return Ok(client);
         }
         let home = Home::locate(self.dir.as_deref())?;
         match home.read_peer_file() {
-            Some(peer) => Ok(Client::new(&peer.gateway)?),
+            Some(peer) => open(Login::at(&peer.gateway)),
             None => Err(Failure::mesh(
                 format!("no peer runs here: there is no '{}'", home.peer_file().display()),
-                "start one with: shoal up, or name one with --peer HOST:PORT",
+                "start one with: shoal up, name one with --peer HOST:PORT, or: shoal login https://HOST:PORT",
             )),
         }
     }
 
-    /// Returns a client if a peer is named or runs here. A named peer is used even if it does not answer.
+    /// Returns a client if a peer is chosen or runs here. A chosen peer is used even if it does not answer.
     pub fn client_if_any(&self) -> Result<Option<Client>, Failure> {
-        if let Some(client) = self.explicit_client()? {
+        if let Some(client) = self.chosen_client()? {
             return Ok(Some(client));
         }
-        match Home::locate(self.dir.as_deref()).ok().and_then(|home| home.running_peer()) {
-            Some(peer) => Ok(Some(Client::new(&peer.gateway)?)),
-            None => Ok(None),
-        }
+        let peer = Home::locate(self.dir.as_deref()).ok().and_then(|home| home.running_peer());
+        peer.map(|peer| open(Login::at(&peer.gateway))).transpose()
     }
 
-    fn explicit_client(&self) -> Result<Option<Client>, Failure> {
-        let peer = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok());
-        match peer.as_deref().map(str::trim).filter(|peer| !peer.is_empty()) {
-            Some(peer) => {
-                let client = Client::new(peer).map_err(|error| Failure::usage(&error, error.hint()))?;
-                Ok(Some(client))
-            }
-            None => Ok(None),
+    /// A client of the peer that is named, or of the mesh that the user is logged in to.
+    fn chosen_client(&self) -> Result<Option<Client>, Failure> {
+        if let Some(peer) = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok()) {
+            // An empty name asks for the peer that runs here.
+            return Some(peer.trim().to_owned()).filter(|peer| !peer.is_empty()).map(named_client).transpose();
         }
+        let has_peer = || Home::locate(None).is_ok_and(|home| home.read_peer_file().is_some());
+        if self.dir.is_some() || (variable(DIR_VAR).is_some() && has_peer()) {
+            return Ok(None);
+        }
+        let Some(file) = LoginFile::locate() else { return Ok(None) };
+        let Some(login) = file.read()? else { return Ok(None) };
+        let client = open(login.clone())?;
+        Ok(Some(file.follow(login, client)))
     }
+}
+
+/// The key of a login goes only to the peers that are stored with it.
+fn named_client(peer: String) -> Result<Client, Failure> {
+    let stored = LoginFile::locate().and_then(|file| file.read().ok()?);
+    let login = match stored.filter(|login| Client::check_address(&peer).is_ok_and(|it| login.peers.contains(&it))) {
+        Some(login) => login,
+        None if peer.starts_with("https://") => Login { trust: named_trust(None)?, ..Login::default() },
+        None => Login::default(),
+    };
+    open(Login { peers: vec![peer], ..login })
+}
+
+fn open(login: Login) -> Result<Client, Failure> {
+    let key = key_from_environment().or(login.key);
+    Client::open(&Login { key, ..login }).map_err(|error| Failure::usage(&error, error.hint()))
+}
+
+pub(crate) fn peer_from_environment() -> Option<String> {
+    variable(PEER_VAR)
+}
+
+pub(crate) fn key_from_environment() -> Option<SecretText> {
+    variable(KEY_VAR).map(SecretText::new)
+}
+
+/// The issuers in `file` or in the one that the environment names, or else the system's.
+pub(crate) fn named_trust(file: Option<&Path>) -> Result<Trust, Failure> {
+    match file.map(Path::to_path_buf).or_else(|| variable(CA_FILE_VAR).map(PathBuf::from)) {
+        Some(file) => {
+            std::fs::read_to_string(&file).map(Trust::Issuer).map_err(|error| Failure::file("read", &file, &error))
+        }
+        None => Ok(Trust::System),
+    }
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
 #[cfg(test)]

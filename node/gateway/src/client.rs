@@ -1,23 +1,30 @@
 //! The typed client of a gateway.
 
+mod address;
 mod attending;
 mod credentials;
 mod error;
 mod http;
+mod login;
 mod objects;
+mod peers;
 mod rows;
 mod run;
 mod transfers;
 mod watched;
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use reqwest::{Method, Url};
-use shoal_types::{JobOptions, Query, RoleChange};
+use reqwest::Method;
+use shoal_types::{Error, JobOptions, Query, RoleChange};
 
+use address::Address;
 use attending::Patience;
 pub use error::ClientError;
+pub use login::{Login, Trust};
 pub use objects::{Download, ListPage};
+use peers::{Observer, Peers};
 pub use rows::{Rows, SqlUpdate};
 pub use watched::{Step, Watched};
 
@@ -27,56 +34,53 @@ use crate::view::{ExaminationView, JobDetailsView, JobView, LogView, StatusView}
 
 pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 
-/// How long a peer on this machine may take to take a connection.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
-
 /// How long a small answer may take. A peer gives up on its own calls to
 /// others well before.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// Speaks to one peer's gateway. Cheap to clone; connections are reused.
+/// Speaks to a mesh through one peer at a time. Cheap to clone; connections are reused.
 #[derive(Debug, Clone)]
 pub struct Client {
     http: reqwest::Client,
-    base: Url,
-    address: String,
+    peers: Arc<Peers>,
+    has_key: bool,
+    observer: Option<Observer>,
     patience: Patience,
 }
 
 impl Client {
-    /// For the gateway at `address`: `HOST:PORT`, with or without `http://`.
+    /// For the gateway at `address`, without a key: `HOST:PORT`, with or without `http://`.
     /// Nothing is sent yet.
     pub fn new(address: &str) -> Result<Self> {
-        let bare = address.strip_prefix("http://").unwrap_or(address).trim_end_matches('/');
-        let strange = |what: String| ClientError::Strange { address: bare.chars().take(120).collect(), what };
-        let base = Url::parse(&format!("http://{bare}/"))
-            .map_err(|error| strange(format!("it is not an address ({error}); HOST:PORT is wanted")))?;
-        let plain = base.path() == "/" && base.query().is_none() && base.username().is_empty();
-        if !plain || base.port_or_known_default().is_none() {
-            return Err(strange("it is not an address; HOST:PORT is wanted".into()));
-        }
-        // Never through a proxy: the gateway is on this machine.
-        let http = reqwest::Client::builder()
-            .no_proxy()
-            // It speaks plain HTTP. Loading the system's certificates would slow every command.
-            .tls_certs_only([])
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(CONNECT_TIME_MAX)
-            .tcp_nodelay(true);
-        // By default the kernel breaks a connection on which no bytes are taken for 30 s: a mesh may be as slow.
-        #[cfg(target_os = "linux")]
-        let http = http.tcp_user_timeout(None);
-        let http = http.build().map_err(|error| strange(format!("no client can be made: {error}")))?;
-        Ok(Self { http, base, address: bare.to_owned(), patience: Patience::default() })
+        Self::open(&Login::at(address))
     }
 
-    /// The gateway's address, as `HOST:PORT`.
+    /// For the peers of `login`, with its key. Nothing is sent yet.
+    pub fn open(login: &Login) -> Result<Self> {
+        let has_key = login.key.is_some();
+        let peers = login.peers.iter().map(|peer| Address::parse(peer, has_key)).collect::<Result<Vec<_>>>()?;
+        let first = peers.first().ok_or_else(|| Error::invalid("the login names no peer", ""))?;
+        Ok(Self::of(login.http_client(first)?, peers, has_key))
+    }
+
+    fn of(http: reqwest::Client, peers: Vec<Address>, has_key: bool) -> Self {
+        Self { http, peers: Arc::new(Peers::new(peers)), has_key, observer: None, patience: Patience::default() }
+    }
+
+    /// Checks that a key may be sent to an address, and spells it as [`Client::address`] does.
+    pub fn check_address(address: &str) -> Result<String> {
+        Ok(Address::parse(address, true)?.shown)
+    }
+
+    /// The address of the peer that is asked: `HOST:PORT`, after `https://` if it speaks TLS.
     pub fn address(&self) -> &str {
-        &self.address
+        &self.peers.current().shown
     }
 
     pub async fn status(&self) -> Result<StatusView> {
-        self.fetch(Method::GET, self.url(&["status"])).await
+        let status = self.fetch(Method::GET, self.url(&["status"])).await?;
+        self.observe(&status);
+        Ok(status)
     }
 
     /// What every live member says of the peer that is asked.
@@ -93,6 +97,10 @@ impl Client {
     /// Has a member take another part in keeping the data: `self`, or one by
     /// its name or the beginning of its id.
     pub async fn change_role(&self, member: &str, change: &RoleChange) -> Result<()> {
+        if member == "self" && self.peers.has_several() {
+            let hint = "name the member; shoal status lists them";
+            return Err(Error::invalid("any of several peers may answer, so 'self' names none", hint).into());
+        }
         let request = self.request(Method::POST, self.url(&["members", member, "role"])).timeout(ANSWER_TIME_MAX);
         self.send(request.json(change)).await.map(drop)
     }
@@ -159,7 +167,7 @@ mod tests {
         for good in ["127.0.0.1:7480", "http://127.0.0.1:7480", "http://localhost:7480/", "[::1]:7480"] {
             assert!(Client::new(good).is_ok(), "{good}");
         }
-        for bad in ["", "127.0.0.1:99999", "127.0.0.1:7480/v1", "https://127.0.0.1:7480", "a b:1", "u@localhost:1"] {
+        for bad in ["", "127.0.0.1:99999", "127.0.0.1:7480/v1", "ftp://127.0.0.1:7480", "a b:1", "u@localhost:1"] {
             assert!(Client::new(bad).is_err(), "{bad}");
         }
     }

@@ -1,7 +1,8 @@
-//! How the outside talks to a peer: HTTP/1.1 on loopback, under `/v1`.
+//! How the outside talks to a peer: HTTP/1.1, under `/v1`.
 //!
 //! ```text
 //!   GET    /v1/status                   the mesh as this peer sees it
+//!   GET    /v1/authority                the certificate of the mesh's authority; needs no key
 //!   GET    /v1/objects?prefix=&after=&limit=
 //!   GET    /v1/objects/BUCKET/KEY       ?version=; bytes (Range, If-Range, If-None-Match)
 //!   HEAD   /v1/objects/BUCKET/KEY       ?version=
@@ -44,15 +45,17 @@
 //!
 //! # Who may
 //!
-//! The gateway has no credentials, so it listens on loopback only and refuses
-//! any other address. A web page in a browser on the same machine is kept out
-//! three ways: the `Host` header must name loopback (no DNS rebinding),
-//! requests that change anything need the header `x-shoal: 1` (a page cannot
-//! send it without a CORS preflight), and no CORS header is ever answered.
-//! Any local user may use it; what must not be seen by them needs a machine
-//! of its own.
+//! A request with `Authorization: Bearer KEY` has the rights of that key. Over TLS
+//! there is no other way in. The [`Gateway`] listens on loopback only, where the
+//! accounts that [`LocalAccess`] names need no key and act as the peer's owner.
+//!
+//! A web page in a browser on the same machine is kept out three ways: the `Host`
+//! header must name loopback (no DNS rebinding), requests that change anything need
+//! a key or the header `x-shoal: 1` (a page cannot send either without a CORS
+//! preflight), and no CORS header is ever answered.
 
 mod api;
+mod caller;
 mod client;
 mod condition;
 mod exposition;
@@ -70,7 +73,7 @@ mod server;
 pub mod view;
 
 pub use api::{Api, LocalAccess};
-pub use client::{Client, ClientError, Download, ListPage, Rows, SqlUpdate, Step, Watched};
+pub use client::{Client, ClientError, Download, ListPage, Login, Rows, SqlUpdate, Step, Trust, Watched};
 pub use job_options::{parse_priority, parse_request_id};
 pub use private::PrivateGateway;
 pub use record::{RECORD_BYTES_MAX, Record, RecordDecoder};

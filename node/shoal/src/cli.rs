@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
-use shoal_cli::commands::{CredentialsArgs, DevArgs, DownArgs, MeshCommand, ObjectCommand, SecretArgs};
+use shoal_cli::commands::{CredentialsArgs, DevArgs, DownArgs, LoginCommand, MeshCommand, ObjectCommand, SecretArgs};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 
@@ -63,6 +63,8 @@ pub(crate) enum Command {
     Generate(shoal_bench::generate::GenerateArgs),
     Credentials(CredentialsArgs),
     Secret(SecretArgs),
+    #[command(flatten)]
+    Login(LoginCommand),
     #[command(hide = true)]
     Serve(serve::ServeArgs),
     Completions(completions::CompletionsArgs),
@@ -121,6 +123,7 @@ impl Command {
             Self::Generate(args) => args.run().await,
             Self::Credentials(args) => args.run().await,
             Self::Secret(args) => args.run().await,
+            Self::Login(command) => command.run().await,
             Self::Serve(args) => args.run().await,
             Self::Completions(args) => args.run(),
             Self::Man(args) => args.run(),

@@ -4,8 +4,8 @@ mod disk;
 mod findings;
 
 use clap::Args;
-use shoal_gateway::ClientError;
 use shoal_gateway::view::{ExaminationView, StatusView};
+use shoal_gateway::{ClientError, LocalAccess};
 use shoal_types::Health;
 
 use crate::failure::Failure;
@@ -101,6 +101,7 @@ fn mesh_findings(status: &StatusView, examinations: &[ExaminationView]) -> Vec<F
     }
     let notices = status.notices.iter().map(|notice| Finding::new("mesh", Grade::Odd, notice, ""));
     findings.extend(notices);
+    findings.push(access_finding(status.local_access, this.is_some_and(|this| this.runs_programs)));
     for examination in examinations {
         findings.extend(member_findings(this.map_or("", |this| &this.version), examination));
     }
@@ -108,6 +109,22 @@ fn mesh_findings(status: &StatusView, examinations: &[ExaminationView]) -> Vec<F
         findings.push(lonely);
     }
     findings
+}
+
+/// Says what other accounts of the peer's machine may do. Only programs make that more than a remark.
+fn access_finding(access: LocalAccess, runs_programs: bool) -> Finding {
+    let remedy = "if others have accounts there, ask them for a key: shoal up --local-access owner";
+    let all = "every account of the peer's machine can read and delete data without a key";
+    match (access, runs_programs) {
+        (LocalAccess::Owner, _) => Finding::fine("access", "other accounts of the peer's machine need a key"),
+        (LocalAccess::All, false) => {
+            Finding::new("access", Grade::Fine, format!("{all}, and rotate the secret"), remedy)
+        }
+        (LocalAccess::All, true) => {
+            let what = format!("{all}, run programs as the peer's user, and so read the mesh's secret");
+            Finding::new("access", Grade::Odd, what, remedy)
+        }
+    }
 }
 
 /// Checks that a majority of the layout's members is alive.

@@ -81,6 +81,9 @@ fn print(status: &StatusView) -> Result<(), Failure> {
     if let Some(moving) = &status.moving {
         stdout::line(format_args!("moving  {}", rebalance_status::describe(moving, status.moving_here.as_ref())))?;
     }
+    for (name, url) in status.this().into_iter().flat_map(|this| &this.faces) {
+        stdout::line(format_args!("{name:<7} {url}"))?;
+    }
     stdout::line("")?;
     let rows: Vec<_> = status.members.iter().map(row).collect();
     stdout::table(

@@ -53,7 +53,7 @@ impl Client {
             match select(work.as_mut(), pin!(self.is_silent())).await {
                 Either::Left((done, _)) => return Ok(done),
                 Either::Right((true, _)) if sent() == before => {
-                    return Err(ClientError::Silent { address: self.address.clone() });
+                    return Err(ClientError::Silent { address: self.address().to_owned() });
                 }
                 Either::Right(_) => {}
             }

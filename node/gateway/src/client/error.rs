@@ -56,6 +56,14 @@ impl ClientError {
     /// What to do next; empty when there is nothing to say.
     pub fn hint(&self) -> String {
         match self {
+            Self::NoPeer { address, .. } if self.is_untrusted() => {
+                format!("its certificate is not trusted here; see who it is with: shoal login {address}")
+            }
+            Self::NoPeer { address, .. } if address.starts_with("https://") => {
+                "a peer listens there with: shoal up --https ADDR; check the firewall too. Or go back to this \
+                 machine: shoal logout"
+                    .into()
+            }
             Self::NoPeer { .. } => "start one with: shoal up, or name another with --peer HOST:PORT".into(),
             Self::Cut { .. } => "see who is there with: shoal status; another peer can be asked with --peer".into(),
             Self::Silent { .. } => "look at that machine, or ask another peer with --peer HOST:PORT".into(),

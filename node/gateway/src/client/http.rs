@@ -16,7 +16,7 @@ const JSON_BYTES_MAX: usize = 64 << 20;
 impl Client {
     /// `/v1/` and these segments, each encoded as needed.
     pub(super) fn url(&self, segments: &[&str]) -> Url {
-        let mut url = self.base.clone();
+        let mut url = self.peers.current().base.clone();
         if let Ok(mut path) = url.path_segments_mut() {
             path.clear().push("v1").extend(segments);
         }
@@ -47,7 +47,7 @@ impl Client {
 
     /// The same of a request with a body, which `sent` counts.
     pub(super) async fn send_while(&self, request: RequestBuilder, sent: impl Fn() -> u64) -> Result<Response> {
-        let response = self.attend_while(request.send(), sent).await?.map_err(|error| self.lost(&error))?;
+        let response = self.send_to_any(request.build().map_err(|error| self.lost(&error))?, sent).await?;
         if response.status().is_success() {
             return Ok(response);
         }
@@ -77,10 +77,10 @@ impl Client {
     }
 
     pub(super) fn lost(&self, error: &reqwest::Error) -> ClientError {
-        ClientError::from_http(&self.address, error)
+        ClientError::from_http(self.address(), error)
     }
 
     pub(super) fn strange(&self, what: String) -> ClientError {
-        ClientError::Strange { address: self.address.clone(), what }
+        ClientError::Strange { address: self.address().to_owned(), what }
     }
 }

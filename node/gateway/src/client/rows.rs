@@ -63,7 +63,7 @@ impl Rows {
                 Some(piece) => self.decoder.push(&piece),
                 None => {
                     let why = "the answer ended before it was whole".into();
-                    return Err(ClientError::Cut { address: self.client.address.clone(), why });
+                    return Err(ClientError::Cut { address: self.client.address().to_owned(), why });
                 }
             }
         }

@@ -43,7 +43,7 @@ impl<P: DeserializeOwned, R: DeserializeOwned> Watched<P, R> {
                 Some(piece) => self.decoder.push(&piece),
                 None => {
                     let why = "the answer ended before it was whole".into();
-                    return Err(ClientError::Cut { address: self.client.address.clone(), why });
+                    return Err(ClientError::Cut { address: self.client.address().to_owned(), why });
                 }
             }
         }

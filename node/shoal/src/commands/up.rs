@@ -16,11 +16,12 @@ use shoal_cli::failure::Failure;
 use shoal_cli::home::{ALLOW_REMOTE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::invite::{self, Invite};
+use shoal_cli::login_file::LoginFile;
 use shoal_cli::spot_notice::SpotOptions;
 use shoal_cli::traces::Collector;
 use shoal_cli::units::parse_bytes;
 use shoal_engine::EngineConfig;
-use shoal_gateway::Gateway;
+use shoal_gateway::{Gateway, LocalAccess};
 use shoal_host::{
     Network, Parts, Running, Writing, cores, end_programs, end_with_parent, engine_config, host_name, leave_session,
     memory_bytes, open_disk, open_store, programs, slots, this_machine,
@@ -64,7 +65,8 @@ const GATEWAY_PORT: u16 = 7480;
   shoal up -d --invite                              another machine: asks for that line
   SHOAL_SECRET=… shoal up --join 192.168.1.5:7400   the same with the secret from 'shoal secret'
   shoal up --zone rack-2 --weight 200               twice the usual share of the data
-  shoal up --allow-exec                             also runs programs: see 'shoal run'
+  shoal up --https 0.0.0.0:7443                     also serves other machines: see 'shoal login'
+  shoal up --allow-exec --local-access owner        also runs programs: see 'shoal run'
   shoal up --allow-remote s3://lake                 also reads and writes that bucket
   shoal up --drain                                  hands its data over before it stops
   shoal up --spot-notice aws                        hands it over when the machine is reclaimed
@@ -165,7 +167,7 @@ pub(crate) struct UpArgs {
     direct_io: bool,
 
     /// Let everybody who can use the mesh run programs on this machine, as the user who starts the peer: see
-    /// 'shoal run'.
+    /// 'shoal run'. That is keys with --exec, and without --local-access owner every account of a peer's machine.
     #[arg(long)]
     allow_exec: bool,
 
@@ -200,6 +202,10 @@ pub(crate) struct UpArgs {
 impl UpArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let allowed = Allowed::parse(&self.allow_remote).map_err(|error| Failure::usage(&error, error.hint()))?;
+        if self.allow_exec && self.faces.local_access == LocalAccess::All && self.parent.is_none() {
+            say("warning: every account of this machine can run programs as this user, and so read the mesh's secret");
+            say("hint: --local-access owner asks other accounts for a key");
+        }
         if self.detach {
             return detach::run(&self).await;
         }
@@ -456,8 +462,10 @@ fn greeting(peer: &PeerFile, home: &Home, quiet: bool, invite: Option<String>) -
 /// Formats the peer's name, addresses and data directory.
 fn describe_peer(peer: &PeerFile, home: &Home) -> String {
     let faces: String = peer.faces.iter().map(|(name, url)| format!("  {name:<8} {url}\n")).collect();
+    let is_elsewhere = LoginFile::locate().is_some_and(|file| file.path().exists());
+    let login = if is_elsewhere { "commands ask the mesh of 'shoal login' until: shoal logout\n" } else { "" };
     format!(
-        "peer {} ({}) is up\n  gateway  http://{}\n  page     {}\n{faces}  peers    {}\n  data     {}\n",
+        "peer {} ({}) is up\n  gateway  http://{}\n  page     {}\n{faces}  peers    {}\n  data     {}\n{login}",
         peer.name,
         peer.id.get(..8).unwrap_or(&peer.id),
         peer.gateway,
