@@ -158,11 +158,16 @@ async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result
         let before = pairs.len();
         let mut names = match selection {
             Selection::One(name) => stream::iter([Ok(name.to_string())]).boxed(),
-            several => several.objects(client).map_ok(|object| object.name).boxed(),
+            several => several.objects_and_markers(client).map_ok(|object| object.name).boxed(),
         };
         while let Some(name) = names.try_next().await? {
             let to = destination_name(target, selection, &name)?;
-            pairs.push(CopyPair { to, from: ObjectName::new(name)? });
+            let from = ObjectName::new(name)?;
+            // The top of a bucket needs no marker.
+            if matches!(selection, Selection::Below(_)) && from.is_folder_marker() && !to.is_folder_marker() {
+                continue;
+            }
+            pairs.push(CopyPair { to, from });
             if pairs.len() > OBJECTS_MAX {
                 return Err(Failure::request(format!("there are more than {OBJECTS_MAX} objects"), "name fewer"));
             }

@@ -3,18 +3,35 @@
 use clap::Args;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 use serde::Serialize;
-use shoal_gateway::Client;
 use shoal_gateway::view::{ObjectView, VersionView};
+use shoal_gateway::{Client, ClientError};
+use shoal_types::Error;
 
 use crate::failure::Failure;
 use crate::{stdout, units};
 
 /// Streams all objects whose names start with `prefix`, in byte order. Holds one page in memory at a time.
 pub fn objects(client: &Client, prefix: &str) -> impl Stream<Item = Result<ObjectView, Failure>> + use<> {
+    pages(client, prefix, false)
+}
+
+/// Like [`objects`], for the markers with which S3 and WebHDFS keep folders.
+pub(crate) fn markers(client: &Client, prefix: &str) -> impl Stream<Item = Result<ObjectView, Failure>> + use<> {
+    pages(client, prefix, true)
+}
+
+fn pages(client: &Client, prefix: &str, of_markers: bool) -> impl Stream<Item = Result<ObjectView, Failure>> + use<> {
     let start = Some((client.clone(), prefix.to_owned(), None::<String>));
-    let pages = stream::try_unfold(start, |state| async move {
+    let pages = stream::try_unfold(start, move |state| async move {
         let Some((client, prefix, after)) = state else { return Ok::<_, Failure>(None) };
-        let page = client.list(&prefix, after.as_deref()).await?;
+        let page = match of_markers {
+            false => client.list(&prefix, after.as_deref()).await?,
+            true => match client.list_markers(&prefix, after.as_deref()).await {
+                // A peer of an earlier release knows no markers.
+                Err(ClientError::Shoal(Error::Invalid { .. })) => return Ok(None),
+                page => page?,
+            },
+        };
         let last = page.objects.last().map(|object| object.name.clone());
         let next = (page.more && last.is_some()).then_some((client, prefix, last));
         Ok(Some((stream::iter(page.objects).map(Ok), next)))

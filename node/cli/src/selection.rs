@@ -72,6 +72,16 @@ impl Selection {
         }
     }
 
+    /// Like [`Selection::objects`], followed by the folder markers below a prefix.
+    pub(crate) fn objects_and_markers(&self, client: &Client) -> BoxStream<'static, Result<ObjectView, Failure>> {
+        match self {
+            Self::Below(folder) if !folder.is_empty() => {
+                self.objects(client).chain(listing::markers(client, folder)).boxed()
+            }
+            Self::Below(_) | Self::One(_) | Self::Matching(_) => self.objects(client),
+        }
+    }
+
     /// The part of a name that is kept below a destination: the last segment of a single object, or
     /// else the path below the selected folder.
     pub(crate) fn relative<'a>(&self, name: &'a str) -> &'a str {

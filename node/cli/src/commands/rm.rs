@@ -158,7 +158,7 @@ impl RmArgs {
         };
         for selection in several {
             let before = tally.done + tally.failed;
-            tally.run(selection.objects(client), self.jobs, &hidden, &remove_any).await?;
+            tally.run(selection.objects_and_markers(client), self.jobs, &hidden, &remove_any).await?;
             if tally.done + tally.failed == before {
                 report_empty_selection(selection, several, &mut tally)?;
             }
@@ -187,7 +187,7 @@ async fn print(client: &Client, several: &[Selection]) -> Result<(), Failure> {
     for selection in several {
         let before = tally.done;
         // One at a time, so that they come in order.
-        match (tally.run(selection.objects(client), 1, &ProgressBar::hidden(), &line).await, selection) {
+        match (tally.run(selection.objects_and_markers(client), 1, &ProgressBar::hidden(), &line).await, selection) {
             (Err(failure), Selection::One(_)) if several.len() > 1 => {
                 tally.report_failure(&failure, &ProgressBar::hidden())
             }

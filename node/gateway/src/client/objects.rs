@@ -242,6 +242,14 @@ impl Client {
         self.parse(response).await
     }
 
+    /// Like [`Client::list`], for the folder markers that it leaves out.
+    pub async fn list_markers(&self, prefix: &str, after: Option<&str>) -> Result<ListPage> {
+        let mut url = self.url(&["objects"]);
+        let pairs = [("markers", "true"), ("prefix", prefix)];
+        url.query_pairs_mut().extend_pairs(pairs).extend_pairs(after.map(|after| ("after", after)));
+        self.fetch(Method::GET, url).await
+    }
+
     /// A page of the names that begin with `prefix`, after `after`.
     pub async fn list(&self, prefix: &str, after: Option<&str>) -> Result<ListPage> {
         let mut url = self.url(&["objects"]);

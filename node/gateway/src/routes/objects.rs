@@ -36,19 +36,25 @@ pub(crate) struct ListQuery {
     prefix: String,
     after: Option<String>,
     limit: Option<u32>,
+    /// Whether folder markers are listed in place of objects.
+    #[serde(default)]
+    markers: bool,
 }
 
 impl Parameters for ListQuery {
-    const USAGE: &'static [&'static str] = &["prefix=TEXT", "after=NAME", "limit=N"];
+    const USAGE: &'static [&'static str] = &["prefix=TEXT", "after=NAME", "limit=N", "markers=true"];
 }
 
-/// `GET /v1/objects?prefix=&after=&limit=`.
+/// `GET /v1/objects?prefix=&after=&limit=&markers=`.
 pub(crate) async fn list(
     AsCaller(peer): AsCaller,
     Asked(asked): Asked<ListQuery>,
 ) -> Result<Json<ObjectPage>, Failure> {
     let limit = query::limit(asked.limit, LIST_LIMIT_MAX)?;
-    let (entries, more) = peer.list(asked.prefix, asked.after, limit).await?;
+    let (entries, more) = match asked.markers {
+        true => peer.list_markers(&asked.prefix, asked.after.as_deref(), limit).await?,
+        false => peer.list(asked.prefix, asked.after, limit).await?,
+    };
     Ok(Json(ObjectPage { objects: entries.iter().map(ObjectView::from).collect(), more }))
 }
 

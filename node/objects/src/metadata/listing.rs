@@ -139,12 +139,33 @@ impl Metadata {
 
     async fn list_any(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
         let (objects, more) = self.list_stored(prefix, after, limit).await?;
-        Ok((objects.into_iter().map(|it| ObjectEntry { name: it.name, manifest: it.manifest }).collect(), more))
+        Ok((objects.into_iter().map(entry).collect(), more))
     }
 
     /// Objects of any bucket with their attributes, without folder markers.
     pub(crate) async fn list_stored(
         &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<StoredObject>, bool)> {
+        self.list_where(|object| !object.attributes.is_folder, prefix, after, limit).await
+    }
+
+    /// Like [`Metadata::list`], for the folder markers that it leaves out.
+    pub async fn list_markers(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
+        let (markers, more) = self.list_where(|object| object.attributes.is_folder, prefix, after, limit).await?;
+        Ok((markers.into_iter().map(entry).collect(), more))
+    }
+
+    async fn list_where(
+        &self,
+        is_wanted: fn(&StoredObject) -> bool,
         prefix: &str,
         after: Option<&str>,
         limit: u32,
@@ -157,8 +178,7 @@ impl Metadata {
             let mut entries = Vec::new();
             for (key, value) in page.entries {
                 let RegisterKey::Object(name) = key else { continue };
-                let Some(object) = NameRecord::of(value)?.into_object(name).filter(|it| !it.attributes.is_folder)
-                else {
+                let Some(object) = NameRecord::of(value)?.into_object(name).filter(is_wanted) else {
                     continue;
                 };
                 if entries.len() >= limit.max(1) as usize {
@@ -174,6 +194,10 @@ impl Metadata {
             after = page.next;
         }
     }
+}
+
+fn entry(object: StoredObject) -> ObjectEntry {
+    ObjectEntry { name: object.name, manifest: object.manifest }
 }
 
 /// The newest value of each register in the members' pages, and the last key that all

@@ -8,7 +8,9 @@ use shoal_objects::metadata::terms::{PutCondition, Terms};
 use shoal_objects::objects::read::Block;
 use shoal_objects::objects::request::Said;
 use shoal_objects::objects::staged::Staged;
-use shoal_types::{Attributes, BucketName, ListPage, ListQuery, Manifest, ObjectName, Result, StoredObject};
+use shoal_types::{
+    Attributes, BucketName, Error, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, Result, StoredObject,
+};
 
 use super::Peer;
 
@@ -125,6 +127,21 @@ impl Peer {
         self.check_read(bucket.for_clients()?.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
         self.services.jobs.list_keys(bucket, query).await
+    }
+
+    /// Like [`Peer::list`], for the folder markers that it leaves out. `prefix` begins with a bucket.
+    pub async fn list_markers(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
+        let Some((bucket, _)) = prefix.split_once('/') else {
+            return Err(Error::invalid("folder markers are listed within a bucket", "begin the prefix with BUCKET/"));
+        };
+        self.check_read(bucket)?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.metadata.list_markers(prefix, after, limit).await
     }
 
     /// The blocks of an object in order, with the peers that own them.
