@@ -1,5 +1,9 @@
 //! The services of a peer, over ports that touch nothing.
 
+mod listing;
+mod stored_objects;
+mod uploads;
+
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,6 +73,15 @@ impl RequestHandler for Services {
                 Request::Register { layout, key, op } => {
                     self.consensus.accept(layout, key, op).await.map(Response::Register)
                 }
+                Request::RegisterScan { layout, span, after, limit } => {
+                    self.metadata.scan_here(self.me, layout, span, after, limit).await
+                }
+                Request::ListNames { layout, span, after, limit } => {
+                    self.metadata.list_names_here(self.me, layout, span, after, limit).await
+                }
+                Request::RenewChunkLease { chunks, copies } => {
+                    self.chunks.claim(chunks, copies).await.map(Response::Has)
+                }
                 Request::ChunkHas { chunks } => {
                     self.chunks.has(chunks.into_iter().map(|chunk| (chunk, None)).collect()).await.map(Response::Has)
                 }
@@ -87,9 +100,14 @@ pub(crate) fn config() -> PeerConfig {
 
 /// A peer that is a mesh by itself and has stored an object, `a/b`.
 pub(crate) async fn alone() -> Arc<Services> {
+    alone_with(|ports| ports).await
+}
+
+/// The same, with some other ports.
+pub(crate) async fn alone_with(replace: impl FnOnce(Ports) -> Ports) -> Arc<Services> {
     let config = config();
     let network = Arc::new(Network::new(config.info.id, mpsc::channel(1).0));
-    let services = Services::new(config, ports(network));
+    let services = Services::new(config, replace(ports(network)));
     let (registers, layouts) = (acceptor::State::new(&services.consensus), manager::State::load(&services.layouts));
     services.consensus.actor.set(Actor::spawn(None, AcceptorActor, registers).await.unwrap().0);
     let (manager, _) = Actor::spawn(None, LayoutManager, layouts.await.unwrap()).await.unwrap();
