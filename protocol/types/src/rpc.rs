@@ -201,6 +201,12 @@ pub enum Request {
         after: Option<RegisterPlace>,
         limit: u32,
     },
+    /// Whether the receiver has the connector of a source or sink with these options, and its owner
+    /// allows it to dial. Answered by [`Response::Done`], or by the reason why not.
+    MayConnect {
+        kind: crate::LiveKind,
+        options: std::collections::BTreeMap<String, String>,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
