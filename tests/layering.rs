@@ -61,6 +61,7 @@ const ALLOWED: [(&str, &[&str]); 33] = [
         ],
     ),
     ("shoal-listener", &["shoal-types"]),
+    ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     (
         "shoal-cli",
@@ -104,6 +105,7 @@ const ALLOWED: [(&str, &[&str]); 33] = [
             "shoal-cli",
             "shoal-bench",
             "shoal-sim-cli",
+            "shoal-webhdfs",
         ],
     ),
     (

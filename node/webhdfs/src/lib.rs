@@ -1,1 +1,49 @@
-//! The WebHDFS protocol on a peer.
+//! WebHDFS on a peer: the mesh's objects as a file system for Hadoop, Spark and fsspec.
+//!
+//! ```text
+//!   request ─▶ handler: key, operation, rights ─▶ FileSystem ─▶ Peer
+//!                  ▲                                  │
+//!                  └──── JSON, bytes or Exception ◀───┘
+//! ```
+//!
+//! `/BUCKET/KEY` is the object `BUCKET/KEY`. A folder exists while a name lies in it, and an empty
+//! one has the marker that S3 uses. [`router`] is served by a listener of `shoal-listener`.
+
+mod blocks;
+mod checksum;
+mod delete;
+mod exception;
+mod file_system;
+mod handler;
+mod listing;
+mod operation;
+mod parameters;
+mod path;
+mod read;
+mod rename;
+mod reply;
+mod status;
+mod usage;
+mod write;
+
+use std::time::Duration;
+
+use axum::Router;
+use shoal_listener::Limits;
+use shoal_runtime::Peer;
+
+/// Serves WebHDFS to keys. `peer` is the owner's handle.
+pub fn router(peer: Peer) -> Router {
+    Router::new().fallback(handler::handle).with_state(peer)
+}
+
+/// The limits for its listener. Hadoop holds a connection for each open file, and a task may
+/// compute for long between two writes.
+pub fn limits() -> Limits {
+    Limits {
+        connections: 1_024,
+        stall: Duration::from_secs(10 * 60),
+        stall_max: Duration::from_secs(6 * 60 * 60),
+        ..Limits::default()
+    }
+}

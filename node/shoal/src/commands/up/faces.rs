@@ -32,6 +32,10 @@ pub(super) struct FaceArgs {
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     https: Option<SocketAddr>,
 
+    /// Also serve WebHDFS here, for Hadoop, Spark and fsspec. Their user name is a key: see 'shoal key new'.
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
+    webhdfs: Option<SocketAddr>,
+
     /// A name or address by which clients reach this machine. All are put into its certificate, and the first is told
     /// to clients [default: the address at which peers reach it].
     #[arg(long, value_name = "HOST", value_parser = parse_host)]
@@ -64,13 +68,22 @@ struct Face {
 impl FaceArgs {
     /// One row for each face.
     fn wanted(&self, api: Api) -> Vec<Face> {
-        vec![Face {
-            name: "https",
-            address: self.https,
-            always_tls: true,
-            limits: Api::limits(),
-            router: Box::new(move |peer, _| api.router(peer)),
-        }]
+        vec![
+            Face {
+                name: "https",
+                address: self.https,
+                always_tls: true,
+                limits: Api::limits(),
+                router: Box::new(move |peer, _| api.router(peer)),
+            },
+            Face {
+                name: "webhdfs",
+                address: self.webhdfs,
+                always_tls: false,
+                limits: shoal_webhdfs::limits(),
+                router: Box::new(|peer, _| shoal_webhdfs::router(peer)),
+            },
+        ]
     }
 
     /// Opens the sockets and reads the user's certificate, so that mistakes show before the peer starts.

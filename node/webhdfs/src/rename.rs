@@ -1,0 +1,83 @@
+//! Renames files and folders. No data moves, but a folder is renamed name by name.
+
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_runtime::PutCondition;
+use shoal_types::{Error, ObjectName};
+
+use crate::exception::{Class, Exception};
+use crate::file_system::{FileSystem, Found, NAMES_AT_ONCE};
+use crate::path::Path;
+
+impl FileSystem {
+    /// The rename of Hadoop's `FileSystem`. It moves into a folder that exists, and returns `false`
+    /// if the source or the target's parent is missing, or the target is taken.
+    pub(crate) async fn rename_or_decline(&self, from: &Path, to: &Path) -> Result<bool, Exception> {
+        let to = match self.find(to).await? {
+            Some(Found::Folder) if from != to => to.join(from.file_name())?,
+            Some(_) | None => to.clone(),
+        };
+        if *from == to {
+            return Ok(self.find(from).await?.is_some());
+        }
+        if to.is_below(from) {
+            return Ok(false);
+        }
+        let Err(refusal) = self.rename(from, &to, false).await else { return Ok(true) };
+        match refusal.class {
+            Class::FileNotFound | Class::FileAlreadyExists | Class::ParentNotDirectory => Ok(false),
+            _ => Err(refusal),
+        }
+    }
+
+    /// The rename of Hadoop's `FileContext`. If it `overwrites`, a file may replace a file, and a
+    /// folder an empty folder.
+    pub(crate) async fn rename(&self, from: &Path, to: &Path, overwrites: bool) -> Result<(), Exception> {
+        let source = self.require(from).await?;
+        let Some(parent) = to.parent().filter(|_| from != to) else { return Err(Exception::exists(to)) };
+        if to.is_below(from) {
+            return Err(Class::IllegalArgument.saying(format!("{from} cannot be moved into itself")));
+        }
+        if self.require(&parent).await?.is_file() {
+            return Err(Class::ParentNotDirectory.saying(format!("{parent} is a file, not a directory")));
+        }
+        match (self.find(to).await?, &source) {
+            (None, _) => {}
+            (Some(Found::File(_)), Found::File(_)) if overwrites => {}
+            (Some(Found::Folder), Found::Folder) if overwrites => self.check_empty(to).await?,
+            (Some(_), _) => return Err(Exception::exists(to)),
+        }
+        match source {
+            Found::File(file) => {
+                let condition = if overwrites { PutCondition::Always } else { PutCondition::IfAbsent };
+                let renamed = self.peer.rename(&file.name, to.object()?, condition).await;
+                renamed.map_err(|error| Exception::of_creating(to, error))?;
+            }
+            // Not retriable: a second rename would move the rest into the new folder.
+            Found::Folder => self.move_folder(from, to).await.map_err(|cause| {
+                Class::Io.saying(format!("{from} may be moved to {to} in part; each file is in one: {}", cause.message))
+            })?,
+        }
+        Ok(self.keep_parent(from).await?)
+    }
+
+    async fn move_folder(&self, from: &Path, to: &Path) -> Result<(), Exception> {
+        let (Some((bucket, prefix)), Some((new_bucket, new_prefix))) = (from.in_bucket(), to.in_bucket()) else {
+            return Err(Error::bug("the root is being renamed").into());
+        };
+        self.mark_folder(to).await?;
+        let mut pages = self.walk(bucket.clone(), prefix.clone());
+        while let Some(page) = pages.try_next().await? {
+            let mut moves = Vec::new();
+            for object in &page {
+                let Some(below) = object.key.strip_prefix(&prefix).filter(|below| !below.is_empty()) else { continue };
+                let new = ObjectName::of_key(&new_bucket, &format!("{new_prefix}{below}"))?;
+                moves.push((ObjectName::of_key(&bucket, &object.key)?, new));
+            }
+            let rename = |(old, new): (ObjectName, ObjectName)| async move {
+                self.peer.rename(&old, new, PutCondition::IfAbsent).await.map(drop)
+            };
+            stream::iter(moves).map(rename).buffer_unordered(NAMES_AT_ONCE).try_collect::<()>().await?;
+        }
+        self.unmark_folder(from).await
+    }
+}
