@@ -1,1 +1,32 @@
-//! What the keeper of a source, view or sink does next.
+//! What the keeper of a source, view or sink does next, and what that makes of its value.
+//!
+//! Every function takes a [`Live`](shoal_types::Live) value and the time, and touches nothing else.
+//! Those that change a value run inside one operation on its register, so each checks for itself
+//! that the value is still one that the change fits. See docs/design/streams.md.
+//!
+//! ```text
+//! append      rows and time enter a source
+//! step        new appends enter a view
+//! compaction  segments are joined, runs are merged
+//! retention   old segments go
+//! turn        which peer does the work
+//! status      what users are told
+//! ```
+
+mod append;
+mod compaction;
+mod retention;
+mod status;
+mod step;
+mod tiers;
+mod turn;
+
+#[cfg(test)]
+mod tests;
+
+pub use append::{Append, REQUESTS_MAX, SEGMENTS_MAX, append_of, commit_append, remember};
+pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
+pub use retention::{expire, expired_until, has_expired};
+pub use status::status;
+pub use step::{StepResult, check_input, commit_step, is_step_due, read_until};
+pub use turn::{PATIENCE, Turn};
