@@ -8,6 +8,7 @@ pub(crate) mod delimited_listing;
 pub(crate) mod key_locks;
 pub(crate) mod lifecycle;
 pub(crate) mod listing;
+pub mod live;
 pub(crate) mod name_write;
 pub(crate) mod names;
 pub(crate) mod read_repair;

@@ -1,11 +1,12 @@
 //! Objects: a stream of bytes in, a manifest under a name; and back.
 
-pub(crate) mod append;
+pub mod append;
 pub(crate) mod append_payload;
 pub mod bucket_records;
 pub(crate) mod copy;
 pub(crate) mod format_detection;
 pub(crate) mod ingest;
+pub mod live;
 pub(crate) mod md5_hasher;
 pub mod multipart;
 pub mod put;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::definition::{LiveDefinition, LiveKind, LiveRef, ViewMode, WatermarkRule};
 pub use self::log::{Block, Log, Mark, Segment};
 pub use self::status::{AppendReceipt, InputStatus, LiveStatus};
-use crate::{ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId};
+use crate::{Caller, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId};
 
 /// The value of a live name. One compare-and-set changes all of it together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +22,10 @@ pub struct Live {
     /// Rises with each change.
     pub version: u64,
     pub definition: LiveDefinition,
+    /// Its keeper reads tables with these rights.
+    pub creator: Caller,
+    /// All names and tables that its rows come from, at any depth. A key must reach them to read it.
+    pub origins: Vec<String>,
     /// The wall-clock time of the last change, in ms since the epoch. For people only.
     pub modified_ms: u64,
     /// The appends of a source, or the output of an append-only view.
@@ -69,6 +73,8 @@ impl Live {
         Self {
             id,
             version: 0,
+            creator: Caller::Owner,
+            origins: Vec::new(),
             modified_ms: 0,
             log: Log::default(),
             requests: Vec::new(),

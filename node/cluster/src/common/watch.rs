@@ -19,7 +19,8 @@ struct Inner<T> {
 }
 
 impl<T> Watch<T> {
-    pub(crate) fn new(value: T) -> Self {
+    /// A value at version 0.
+    pub fn new(value: T) -> Self {
         Self { inner: RwLock::new(Inner { value, version: 0 }), changed: Notify::new() }
     }
 

@@ -153,7 +153,7 @@ impl Metadata {
                 return Decision::Leave;
             }
             is_late = lists_chunks && is_too_late();
-            if is_late || !holds(&terms.condition, found) {
+            if is_late || there.is_live() || !holds(&terms.condition, found) {
                 return Decision::Refuse;
             }
             put_by(written, attributes, there.appends.put_by_drawn(drawn, terms.request))
@@ -162,7 +162,7 @@ impl Metadata {
         let outcome = self.change_name(name, true, begin_under(&terms.condition), &mut change).await?;
         match outcome.ending {
             Ending::Refused if is_late => Ok(Listed::TooLate),
-            Ending::Refused => Err(conflict(name, manifest(outcome.value.as_ref())?.as_ref())),
+            Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
             Ending::Written => Ok(Listed::Written),
             Ending::Left if was_made != Some(true) => Ok(Listed::Written),
             Ending::Left => {
@@ -186,7 +186,7 @@ impl Metadata {
     /// archived, unless `for_good` is set; then it cannot be archived later either.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if the name has another version.
+    /// [`Error::Conflict`] if the name has another version; [`Error::Invalid`] for a live name.
     pub async fn remove(&self, name: &ObjectName, terms: &Terms, for_good: bool) -> Result<bool> {
         if terms.condition == PutCondition::IfAbsent {
             return Err(Error::invalid("what is absent cannot be removed", "name the version that is to go, or none"));
@@ -200,6 +200,7 @@ impl Metadata {
                 Ok(there) if there.manifest.is_none() || there.is_by(request) || there.is_by(drawn) => {
                     return Decision::Leave;
                 }
+                Ok(there) if there.is_live() => return Decision::Refuse,
                 Ok(there) => there.appends,
                 // An unreadable value remembers no requests.
                 Err(_) => AppliedRequests::default(),
@@ -223,7 +224,7 @@ impl Metadata {
                 let there = NameRecord::of(outcome.value)?;
                 Ok(there.is_by(request) || there.is_by(drawn))
             }
-            Ending::Refused => Err(conflict(name, manifest(outcome.value.as_ref())?.as_ref())),
+            Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
         }
     }
 }
@@ -276,6 +277,11 @@ impl NameRecord {
     /// The object, if there is one.
     pub(crate) fn into_object(self, name: ObjectName) -> Option<StoredObject> {
         Some(StoredObject { name, manifest: self.manifest?, attributes: self.attributes })
+    }
+
+    /// Whether it is a source, a materialized view or a sink, which no write of an object touches.
+    pub(crate) fn is_live(&self) -> bool {
+        self.manifest.as_ref().is_some_and(|manifest| manifest.live_kind().is_some())
     }
 
     /// Whether the name is unchanged since `other` was read.
@@ -347,6 +353,15 @@ pub(super) fn put_by(manifest: &Manifest, attributes: &Attributes, appends: Appl
     wire::encode(&NameValue::described(manifest.clone(), attributes.clone(), appends, None))
 }
 
+/// The error for a write or removal that has found this value.
+fn refusal(name: &ObjectName, found: Option<&Bytes>) -> Result<Error> {
+    let found = manifest(found)?;
+    Ok(match found.as_ref().and_then(Manifest::live_kind) {
+        Some(kind) => kind.is_no_object(name.as_str()),
+        None => conflict(name, found.as_ref()),
+    })
+}
+
 /// The error for a name with another version than expected.
 pub(crate) fn conflict(name: &ObjectName, found: Option<&Manifest>) -> Error {
     let found = match found {
@@ -377,7 +392,7 @@ fn holds(condition: &PutCondition, found: Option<&Bytes>) -> bool {
 }
 
 /// The record's value for a removed name.
-fn gone(nonce: u64, appends: AppliedRequests) -> Result<Bytes> {
+pub(super) fn gone(nonce: u64, appends: AppliedRequests) -> Result<Bytes> {
     wire::encode(&match appends.is_empty() {
         true => NameValue::Tombstone { nonce },
         false => NameValue::TombstoneWithRequests { nonce, appends },

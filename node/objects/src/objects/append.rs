@@ -37,7 +37,27 @@ const PAUSE_MS_MAX: u64 = 500;
 /// After this time the name is read again, since the body may have taken long.
 const FRESH: Duration = Duration::from_secs(1);
 
+/// A name, as an append has found it.
+pub struct AppendTarget {
+    name: ObjectName,
+    found: NameRecord,
+    read: Duration,
+}
+
+impl AppendTarget {
+    /// Whether it is a live name, and no object.
+    pub fn is_live(&self) -> bool {
+        self.found.is_live()
+    }
+}
+
 impl Objects {
+    /// Reads the name that an append goes to.
+    pub async fn append_target(&self, name: ObjectName) -> Result<AppendTarget> {
+        let read = self.ports.clock.now();
+        Ok(AppendTarget { found: self.metadata.read_record(&name).await?, name, read })
+    }
+
     /// Appends `body` to an object, or creates it. Returns once every new chunk is
     /// synced on its owners and the name is written. The append takes effect as a whole
     /// or not at all, behind all that was there at that moment. With `version`, only if
@@ -56,14 +76,14 @@ impl Objects {
     /// [`Error::Invalid`] if more bytes would break the object's format.
     pub async fn append(
         self: &Arc<Self>,
-        name: ObjectName,
+        target: AppendTarget,
         format: Option<Format>,
         id: RequestId,
         version: Option<Etag>,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<Manifest> {
-        let (key, read) = (RegisterKey::Object(name.clone()), self.ports.clock.now());
-        let mut found = self.metadata.read_record(&name).await?;
+        let AppendTarget { name, mut found, read } = target;
+        let key = RegisterKey::Object(name.clone());
         if let Some(made) = made(&name, &found, id)? {
             // The sender's body is read to its end.
             let mut body = body;
@@ -150,9 +170,10 @@ impl Objects {
         id: RequestId,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<Manifest> {
-        let there = self.metadata.read(&name).await?.map(|there| there.format);
-        let format = there.unwrap_or_else(|| Format::of_name(name.as_str()));
-        self.append(name, Some(if format.is_text() { format } else { Format::Bytes }), id, None, body).await
+        let target = self.append_target(name).await?;
+        let there = target.found.manifest.as_ref().map(|there| there.format);
+        let format = there.unwrap_or_else(|| Format::of_name(target.name.as_str()));
+        self.append(target, Some(if format.is_text() { format } else { Format::Bytes }), id, None, body).await
     }
 }
 
@@ -177,6 +198,7 @@ fn made(name: &ObjectName, found: &NameRecord, id: RequestId) -> Result<Option<M
 }
 
 fn expect(name: &ObjectName, found: &NameRecord, version: Option<&Etag>) -> Result<()> {
+    found.manifest.iter().try_for_each(|there| there.require_object(name.as_str()))?;
     match (version, &found.manifest) {
         (None, _) => Ok(()),
         (Some(version), Some(there)) if there.etag == *version => Ok(()),

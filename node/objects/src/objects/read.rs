@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_types::{Manifest, PeerId, Result, StoredObject};
+use shoal_types::{Error, Manifest, PeerId, Result, StoredObject};
 
 use crate::objects::Objects;
 
@@ -40,6 +40,10 @@ impl Objects {
     /// The bytes of `range` (offset, length; cut to the object's end), chunk by
     /// chunk, each verified, a few fetched ahead.
     pub fn read(self: &Arc<Self>, manifest: &Manifest, range: Option<(u64, u64)>) -> BoxStream<'static, Result<Bytes>> {
+        if let Some(kind) = manifest.live_kind() {
+            let error = Error::invalid(format!("a {kind} is no file, and has no bytes to read"), "read it with SELECT");
+            return stream::iter([Err(error)]).boxed();
+        }
         let (start, length) = range.unwrap_or((0, manifest.bytes));
         let start = start.min(manifest.bytes);
         let end = start.saturating_add(length).min(manifest.bytes);
