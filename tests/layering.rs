@@ -9,12 +9,13 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 33] = [
+const ALLOWED: [(&str, &[&str]); 34] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
     ("shoal-register", &["shoal-types"]),
     ("shoal-job", &["shoal-types"]),
+    ("shoal-stream", &["shoal-types"]),
     ("shoal-ports", &["shoal-types"]),
     ("shoal-net", &["shoal-types", "shoal-ports"]),
     ("shoal-store", &["shoal-types", "shoal-ports"]),
@@ -45,7 +46,7 @@ const ALLOWED: [(&str, &[&str]); 33] = [
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     ("shoal-cluster", &["shoal-types", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"]),
     ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
-    ("shoal-runtime", &["shoal-types", "shoal-ports", "shoal-job", "shoal-cluster", "shoal-objects"]),
+    ("shoal-runtime", &["shoal-types", "shoal-ports", "shoal-job", "shoal-stream", "shoal-cluster", "shoal-objects"]),
     (
         "shoal-host",
         &[
@@ -162,7 +163,7 @@ const ROOM_CRATES: [&str; 3] = ["cluster", "objects", "runtime"];
 
 /// Each room of a peer, and which others it may use. A room uses only rooms
 /// above it, so that it can be read, tested and changed with those alone.
-const ROOMS: [(&str, &[&str]); 15] = [
+const ROOMS: [(&str, &[&str]); 16] = [
     ("common", &[]),
     ("consensus", &["common"]),
     ("membership", &["common"]),
@@ -174,6 +175,7 @@ const ROOMS: [(&str, &[&str]); 15] = [
     ("objects", &["common", "consensus", "metadata", "chunks", "gc"]),
     ("keys", &["common", "metadata", "objects"]),
     ("jobs", &["common", "metadata", "chunks", "gc", "objects", "keys"]),
+    ("live", &["common", "metadata", "gc", "objects", "keys", "jobs"]),
     ("transfers", &["common", "metadata", "objects"]),
     (
         "services",
@@ -189,6 +191,7 @@ const ROOMS: [(&str, &[&str]); 15] = [
             "objects",
             "keys",
             "jobs",
+            "live",
             "transfers",
         ],
     ),
@@ -207,6 +210,7 @@ const ROOMS: [(&str, &[&str]); 15] = [
             "objects",
             "keys",
             "jobs",
+            "live",
             "services",
             "admin",
         ],

@@ -19,6 +19,7 @@ pub(crate) mod remote;
 mod rights;
 pub(crate) mod serve;
 mod standby;
+mod steps;
 mod stored_answer;
 mod submission;
 mod submitter;
@@ -104,6 +105,7 @@ pub(crate) struct Jobs {
     pub(crate) actor: ActorHandle<WorkerMsg>,
     /// Supervises the coordinators.
     supervisor: OnceLock<ActorCell>,
+    live_stores: OnceLock<steps::LiveStores>,
     inner: Mutex<Inner>,
     standbys: Standbys,
     is_stopping: AtomicBool,
@@ -137,6 +139,7 @@ impl Jobs {
             objects: objects.clone(),
             actor: ActorHandle::default(),
             supervisor: OnceLock::new(),
+            live_stores: OnceLock::new(),
             inner: Mutex::default(),
             standbys: Standbys::default(),
             is_stopping: AtomicBool::new(false),

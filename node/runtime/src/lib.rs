@@ -7,6 +7,7 @@
 //! ```text
 //! keys        recognizes clients, and logs what they change
 //! jobs        runs queries
+//! live        keeps sources, materialized views and sinks
 //! transfers   copies files from and to URLs
 //! admin       what operators see
 //! node        starts the services and hands requests to them
@@ -27,6 +28,7 @@
 mod admin;
 mod jobs;
 mod keys;
+mod live;
 mod node;
 mod services;
 mod transfers;
@@ -39,6 +41,9 @@ pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
 pub use jobs::remote::RemoteCacheUsage;
+pub use live::append::APPEND_BYTES_MAX;
+pub use live::tail::LogRows;
+pub use live::watch::LiveVersion;
 pub use node::peer::Peer;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
 pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};

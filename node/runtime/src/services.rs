@@ -18,6 +18,7 @@ use shoal_ports::Ports;
 
 use crate::jobs::Jobs;
 use crate::keys::Keys;
+use crate::live::Streams;
 use crate::node::faces::KnownFaces;
 use crate::transfers::Transfers;
 
@@ -35,6 +36,7 @@ pub(crate) struct Services {
     pub(crate) objects: Arc<Objects>,
     pub(crate) keys: Arc<Keys>,
     pub(crate) jobs: Arc<Jobs>,
+    pub(crate) streams: Arc<Streams>,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) faces: KnownFaces,
 }
@@ -52,6 +54,7 @@ impl Services {
         let objects = Arc::new(Objects::new(&consensus, &metadata, &chunks, &gc));
         let keys = Arc::new(Keys::new(&metadata, &objects));
         let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects));
+        let streams = Streams::new(&metadata, &gc, &objects, &jobs);
         let transfers = Arc::new(Transfers::new(&node, &metadata, &objects));
         let faces = KnownFaces::default();
         let services = Self {
@@ -66,6 +69,7 @@ impl Services {
             objects,
             keys,
             jobs,
+            streams,
             transfers,
             faces,
         };

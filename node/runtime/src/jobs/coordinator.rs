@@ -103,8 +103,10 @@ pub(crate) struct Start {
 /// How a job has come to its coordinator.
 pub(crate) enum Origin {
     Client,
-    /// The planner of a query needs its answer.
-    Subquery,
+    /// The planner of a query needs its answer, or a step of a view. Steps are too many to remember.
+    Subquery {
+        is_step: bool,
+    },
     /// With a `verdict`, the job fails with that.
     Takeover {
         predecessor: PeerId,

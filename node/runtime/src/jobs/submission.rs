@@ -74,7 +74,7 @@ impl Jobs {
             progress: Progress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
             caller: whole.caller.clone(),
         };
-        let origin = Origin::Subquery;
+        let origin = Origin::Subquery { is_step: whole.is_step };
         self.start_followed(Start { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
     }
 
@@ -116,7 +116,7 @@ impl Jobs {
 
     /// Runs of one request share the name of their record, and differ in the rest of their id: a
     /// worker never takes the tasks of one for those of another.
-    fn new_job_id(&self, request: Option<RequestId>) -> JobId {
+    pub(super) fn new_job_id(&self, request: Option<RequestId>) -> JobId {
         let mut id = [0; 10];
         self.ports.rng.fill(&mut id);
         if let Some(request) = request {

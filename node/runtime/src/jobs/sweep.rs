@@ -55,7 +55,7 @@ impl Jobs {
     }
 
     /// All objects in a folder of the mesh's own bucket.
-    pub(super) async fn list_system(&self, folder: &str) -> Result<Vec<ObjectEntry>> {
+    pub(crate) async fn list_system(&self, folder: &str) -> Result<Vec<ObjectEntry>> {
         let (mut all, mut more) = (Vec::<ObjectEntry>::new(), self.keeps_records());
         while more {
             let after = all.last().map(|entry| entry.name.to_string());

@@ -9,7 +9,7 @@ use futures::{FutureExt, StreamExt};
 use globset::{GlobBuilder, GlobMatcher};
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
-use shoal_ports::{BoxFuture, Planning, TableFile, TableSource, TableStore};
+use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
     Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result,
     is_remote_url,
@@ -30,9 +30,11 @@ const ENDINGS: [&str; 6] = ["parquet", "csv", "jsonl", "json", "ndjson", "txt"];
 /// returned can be read even if they are removed: planning may take long if a subquery
 /// runs first.
 pub(crate) struct Tables {
-    jobs: Arc<Jobs>,
-    query: Query,
-    planned: PlannedJob,
+    pub(super) jobs: Arc<Jobs>,
+    pub(super) query: Query,
+    pub(super) planned: PlannedJob,
+    /// It holds the chunks of the live names that it has returned.
+    live: Option<Arc<dyn LiveStore>>,
     known: Arc<Mutex<Known>>,
     remote: RemoteFiles,
 }
@@ -45,6 +47,8 @@ pub(crate) struct PlannedJob {
     /// See [`Planning::is_repeated`].
     pub(crate) is_repeated: bool,
     pub(crate) caller: Caller,
+    /// Whether it is a step of a view, and no client's job.
+    pub(crate) is_step: bool,
 }
 
 /// What was found out about the tables so far.
@@ -61,7 +65,8 @@ pub(crate) type KeptCopies = BTreeMap<ChunkId, ReplicationFactor>;
 
 impl Tables {
     pub(crate) fn of(jobs: &Arc<Jobs>, query: Query, planned: PlannedJob) -> Self {
-        Self { jobs: jobs.clone(), query, planned, known: Arc::default(), remote: RemoteFiles::new(jobs) }
+        let live = jobs.live_stores.get().filter(|_| jobs.ports.files.is_none()).and_then(|stores| stores(&planned));
+        Self { jobs: jobs.clone(), query, planned, live, known: Arc::default(), remote: RemoteFiles::new(jobs) }
     }
 
     /// The files that a name stands for in the mesh, on this machine, or in another store.
@@ -169,6 +174,10 @@ impl Planning for Tables {
         Some(Arc::new(GuardedStore { store: self.remote.table_store()?, caller: self.caller() }))
     }
 
+    fn live_store(&self) -> Option<Arc<dyn LiveStore>> {
+        self.live.clone()
+    }
+
     fn alias_target(&self, table: &str) -> Option<String> {
         self.query.tables.get(table).cloned()
     }
@@ -214,7 +223,7 @@ impl Jobs {
 
     /// The objects that `table` names: one by its exact name; all that match a glob;
     /// all under a prefix (`trips/`, or `trips` for short); or one whose ending was
-    /// left out. Globs and prefixes skip hidden objects ([`TableFile::is_hidden`]).
+    /// left out. Globs and prefixes skip live names and hidden objects ([`TableFile::is_hidden`]).
     async fn resolve_table(&self, caller: &Caller, table: &str) -> Result<Vec<TableFile>> {
         let table = table.trim_start_matches("shoal://");
         check_pattern(caller, table)?;
@@ -222,6 +231,7 @@ impl Jobs {
             && caller.may_read(table)
             && let Some(manifest) = self.metadata.read(&name).await?
         {
+            manifest.require_object(table)?;
             return Ok(vec![TableFile { name: table.into(), source: TableSource::Object(name, manifest) }]);
         }
         if table.contains(['*', '?', '[', '{']) {
@@ -246,6 +256,7 @@ impl Jobs {
             if let Ok(name) = ObjectName::new(format!("{table}.{ending}"))
                 && let Some(manifest) = self.metadata.read(&name).await?
             {
+                manifest.require_object(name.as_str())?;
                 return Ok(vec![TableFile { name: name.to_string(), source: TableSource::Object(name, manifest) }]);
             }
         }
@@ -258,7 +269,9 @@ impl Jobs {
         loop {
             let (entries, more) = self.list_for(caller, prefix, after.as_deref(), PAGE).await?;
             after = entries.last().map(|entry| entry.name.to_string());
-            for entry in entries.into_iter().filter(|entry| wanted(entry.name.as_str())) {
+            for entry in
+                entries.into_iter().filter(|entry| entry.manifest.live_kind().is_none() && wanted(entry.name.as_str()))
+            {
                 if files.len() >= self.config.bounds.table_files {
                     return Err(Error::invalid(
                         format!("'{prefix}' stands for more than {} objects", self.config.bounds.table_files),

@@ -5,6 +5,7 @@ mod buckets;
 mod faces;
 mod jobs;
 mod keys;
+mod live;
 mod objects;
 mod remote;
 mod rights;

@@ -108,7 +108,14 @@ impl Services {
             Request::RecoveryRestore { layout, entries } => {
                 self.layouts.restore_registers(layout, entries).await.map(|()| Response::Done)
             }
-            Request::LiveChanged { .. } | Request::LiveWait { .. } => Err(self.not_ready("it keeps no live names")),
+            Request::LiveChanged { name, version } => {
+                self.streams.hinted(&name, version);
+                Ok(Response::Done)
+            }
+            Request::LiveWait { name, version } => {
+                self.streams.serve_wait(&name, version).await;
+                Ok(Response::Done)
+            }
             Request::Condition => self.condition().await.map(Response::Condition),
         }
     }

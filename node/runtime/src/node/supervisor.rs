@@ -90,6 +90,7 @@ impl Actor for Supervisor {
             services.spawn("standby", services.jobs.clone().watch_coordinators()),
             services.spawn("sweep", services.jobs.clone().run_sweeps()),
             services.spawn("uploads", services.objects.clone().run_upload_expiry()),
+            services.spawn("keepers", services.streams.clone().run_keepers()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];
         Ok(State { services, stopped, children, background, reason: Stopped::Asked })

@@ -40,6 +40,7 @@ impl Transfers {
         match location {
             Location::Object(name) => {
                 let manifest = self.metadata.require(name).await?;
+                manifest.require_object(name.as_str())?;
                 Ok((manifest.etag.0.clone(), self.objects.read(&manifest, None)))
             }
             Location::Url(url) => {

@@ -25,6 +25,7 @@ impl Services {
                 "the secret is being changed: the one before admits too until all members know the new one".into(),
             );
         }
+        notices.extend(self.streams.notices());
         notices.extend(self.foreign_cluster_notice());
         notices.extend(refusals.iter().map(|(address, why)| of_refusal(address, why)));
         notices

@@ -22,7 +22,7 @@ impl State {
             _ if is_superseded(&error) => self.stand_down(),
             Error::Cancelled => self.end(JobState::Cancelled, Some(error), None),
             // The planner of the whole query learns from the failure of a part.
-            _ if matches!(self.origin, Origin::Subquery) => {
+            _ if matches!(self.origin, Origin::Subquery { .. }) => {
                 self.end(JobState::Failed(error.clone().for_users()), Some(error), None);
             }
             _ => self.end(JobState::Failed(error.clone().for_users()), Some(error.for_users()), None),
@@ -64,9 +64,11 @@ impl State {
             return;
         }
         let summary = &ending.details.summary;
-        self.jobs.meters.job_ended(summary);
-        self.jobs.remember(ending.clone());
-        self.jobs.ended.notify(summary.id);
+        if !matches!(self.origin, Origin::Subquery { is_step: true }) {
+            self.jobs.meters.job_ended(summary);
+            self.jobs.remember(ending.clone());
+            self.jobs.ended.notify(summary.id);
+        }
         let event = JobEvent::Ended { state: summary.state.clone() };
         self.delivery.tell_all(&Note::Event(self.jobs.ports.clock.wall_ms(), event));
         self.delivery.tell_all(&Note::Ended(ending.clone()));

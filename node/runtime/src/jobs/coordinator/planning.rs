@@ -34,7 +34,7 @@ impl State {
             (Origin::Takeover { verdict: verdict @ Some(_), .. }, _) => {
                 return verdict.take().map(Action::Failed).into_iter().collect();
             }
-            (Origin::Subquery, Progress::Running { plan, .. }) => {
+            (Origin::Subquery { .. }, Progress::Running { plan, .. }) => {
                 let plan = plan.clone();
                 self.title.clone_from(&plan.title);
                 return self.schedule(&plan, &KeptCopies::new()).map_or_else(fail, |()| self.members(None));
@@ -53,7 +53,7 @@ impl State {
         let (jobs, query, number) = (self.jobs.clone(), query_of(&self.work), self.plan_number());
         let is_repeated = self.record.epoch > 0 || failure.is_some();
         let (id, priority, caller) = (self.record.job, self.record.options.priority, self.record.caller.clone());
-        let planned = PlannedJob { id, priority, is_repeated, caller };
+        let planned = PlannedJob { id, priority, is_repeated, caller, is_step: false };
         let is_first_try = self.record.epoch > 0 && failure.is_none();
         if let (true, Progress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
             (*tries, *began_ms) = (*tries + 1, jobs.ports.clock.wall_ms());

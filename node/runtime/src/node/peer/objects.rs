@@ -70,6 +70,7 @@ impl Peer {
 
     /// Appends `body` to an object, or creates it: all of it or nothing, behind all
     /// that is there at that moment. A repeated append with the same `id` is made once.
+    /// A source takes it as in [`Peer::append_rows`].
     ///
     /// # Errors
     /// [`Error::Conflict`] if it is not that `version`, or others were faster for too
@@ -84,7 +85,13 @@ impl Peer {
     ) -> Result<Manifest> {
         self.check_write("append", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.append(name, format, self.caller.scoped(id), version, body).await
+        let (target, id) = (self.services.objects.append_target(name.clone()).await?, self.caller.scoped(id));
+        if !target.is_live() || version.is_some() {
+            return self.services.objects.append(target, format, id, version, body).await;
+        }
+        let source = self.services.streams.require(&name).await?;
+        self.services.streams.push(&name, &source, format, Some(id), body).await?;
+        Ok(self.services.streams.read(&name).await.ok().flatten().unwrap_or(source).stand_in())
     }
 
     /// An id for an append whose client has none.
@@ -136,6 +143,7 @@ impl Peer {
         self.check_read(name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
         let manifest = self.services.metadata.require(&name).await?;
+        manifest.require_object(name.as_str())?;
         let bytes = self.services.objects.read(&manifest, range);
         Ok((manifest, bytes))
     }
@@ -165,14 +173,14 @@ impl Peer {
     pub async fn remove(&self, name: ObjectName, terms: impl Into<Terms>) -> Result<bool> {
         self.check_write("remove", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.metadata.remove(&name, &self.scoped(terms), false).await
+        self.remove_any(&name, &self.scoped(terms), false).await
     }
 
     /// Removes a name with all of its versions; returns how many there were. Versions
     /// that others write meanwhile may stay.
     pub async fn purge(&self, name: ObjectName) -> Result<u64> {
         self.check_write("purge", name.as_str())?;
-        let was_there = self.services.metadata.remove(&name, &PutCondition::Always.into(), true).await?;
+        let was_there = self.remove_any(&name, &PutCondition::Always.into(), true).await?;
         Ok(u64::from(was_there) + self.services.metadata.purge_versions(&name, None).await?)
     }
 
@@ -203,6 +211,7 @@ impl Peer {
     ) -> Result<(Manifest, BoxStream<'static, Result<Bytes>>)> {
         self.check_read(name.as_str())?;
         let manifest = self.services.metadata.find_version(&name, &version).await?;
+        manifest.require_object(name.as_str())?;
         let bytes = self.services.objects.read(&manifest, range);
         Ok((manifest, bytes))
     }

@@ -1,0 +1,99 @@
+//! Takes what clients push into a source, in bounded memory.
+
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use futures::TryStreamExt;
+use futures::stream::BoxStream;
+use shoal_ports::{Intake, Records};
+use shoal_types::{AppendReceipt, Error, Format, Live, LiveKind, ObjectName, RequestId, Result};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::live::Streams;
+
+/// The longest body of one append to a source.
+pub const APPEND_BYTES_MAX: usize = 64 << 20;
+
+/// Appends that one peer works on at once. The bodies of others are not read meanwhile.
+const APPENDS_MAX: usize = 256;
+
+/// Of those, so many may have more than [`SHORT_BYTES_MAX`].
+const LONG_APPENDS_MAX: usize = 4;
+const SHORT_BYTES_MAX: usize = 512 << 10;
+
+/// Lets appends in, first come, first served.
+pub(super) struct Admission {
+    all: Arc<Semaphore>,
+    long: Arc<Semaphore>,
+}
+
+impl Default for Admission {
+    fn default() -> Self {
+        Self { all: Arc::new(Semaphore::new(APPENDS_MAX)), long: Arc::new(Semaphore::new(LONG_APPENDS_MAX)) }
+    }
+}
+
+impl Streams {
+    /// Appends the records of `body` to a source: all or none, and once for each `id`.
+    pub(crate) async fn push(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        source: &Live,
+        format: Option<Format>,
+        id: Option<RequestId>,
+        mut body: BoxStream<'static, Result<Bytes>>,
+    ) -> Result<AppendReceipt> {
+        require_source(name, source)?;
+        let (mut permits, mut bytes) = (vec![self.admit(&self.admission.all).await?], BytesMut::new());
+        // A sender that stalls must not keep its place.
+        while let Some(piece) = self.timeout("reading an append", self.config.timing.chunk, body.try_next()).await? {
+            let length = bytes.len() + piece.len();
+            if length > APPEND_BYTES_MAX {
+                return Err(Error::invalid(
+                    format!("one append to the source '{name}' has at most {} MiB", APPEND_BYTES_MAX >> 20),
+                    "nothing was added; send it in several appends",
+                ));
+            }
+            if length > SHORT_BYTES_MAX && bytes.len() <= SHORT_BYTES_MAX {
+                permits.push(self.admit(&self.admission.long).await?);
+            }
+            bytes.extend_from_slice(&piece);
+        }
+        let records = Records::Pushed { format: format.unwrap_or(Format::Bytes), bytes: bytes.freeze() };
+        let intake = self.engine()?.intake(name, &source.definition, records).await?;
+        self.append(name, source, id, intake, permits).await
+    }
+
+    /// Appends rows that the engine has made. The `permits` last until they are committed, even if
+    /// the caller goes.
+    pub(super) async fn append(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        source: &Live,
+        id: Option<RequestId>,
+        intake: Intake,
+        permits: Vec<OwnedSemaphorePermit>,
+    ) -> Result<AppendReceipt> {
+        require_source(name, source)?;
+        let (rows, end) = (intake.rows.count, source.log.end);
+        let made = id.and_then(|id| shoal_stream::append_of(source, id));
+        if made.is_some() || rows == 0 {
+            let append = made.unwrap_or(end.append);
+            return Ok(AppendReceipt { append, rows, watermark_us: end.watermark_us, is_repeated: made.is_some() });
+        }
+        self.gather(name, source.id, id, intake, permits).await
+    }
+
+    async fn admit(&self, places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {
+        let place = async { places.clone().acquire_owned().await.map_err(|_| self.not_ready("it is stopping")) };
+        let busy = |_| Error::Busy { peer: self.me, retry_after_ms: 1_000 };
+        self.timeout("waiting to append", self.config.timing.name * 2, place).await.map_err(busy)
+    }
+}
+
+fn require_source(name: &ObjectName, live: &Live) -> Result<()> {
+    match live.definition.kind {
+        LiveKind::Source => Ok(()),
+        kind => Err(Error::invalid(format!("'{name}' is a {kind}, and takes no appends"), "append to its source")),
+    }
+}

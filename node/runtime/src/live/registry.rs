@@ -1,0 +1,179 @@
+//! Which live names there are, and which peers keep each.
+//!
+//! Each live name has a marker in the mesh's own bucket. The acceptors of the marker are its
+//! keepers, in their rank. So a peer finds its names by a short scan of its own disk.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::select;
+use futures::{StreamExt, stream};
+use shoal_cluster::common::lock;
+use shoal_cluster::common::member_table::MemberEntry;
+use shoal_cluster::common::watch::Watch;
+use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::objects::request::Said;
+use shoal_ports::TaskHandle;
+use shoal_types::{
+    BucketName, Error, Format, NameValue, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterSpan, Result, wire,
+};
+
+use crate::live::Streams;
+use crate::live::keeper::Keeper;
+
+/// The folder of the markers.
+const MARKERS: &str = "live/";
+
+/// Markers in one page.
+const PAGE: usize = 500;
+
+/// How often a peer looks for markers that no hint has told it of.
+const SCAN_EVERY: Duration = Duration::from_secs(30);
+
+/// The names that this peer keeps; `None` unless the peer runs.
+#[derive(Default)]
+pub(super) struct Registry(Mutex<Option<BTreeMap<ObjectName, Entry>>>);
+
+struct Entry {
+    kept: Arc<Kept>,
+    _task: Task,
+}
+
+/// What the keeper of a name shares with the rest of its peer.
+pub(super) struct Kept {
+    /// The latest version that is known here. Each hint counts as a change.
+    pub(super) version: Watch<u64>,
+    /// What `status` says about the name, if it has an error.
+    pub(super) notice: Mutex<Option<String>>,
+}
+
+/// A task that ends when this is dropped.
+pub(super) struct Task(pub(super) TaskHandle);
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Ends all keepers when it is dropped.
+struct Running<'a>(&'a Registry);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        let entries = lock(&self.0.0).take();
+        drop(entries);
+    }
+}
+
+impl Streams {
+    /// Runs a keeper for each marker here, for as long as the peer runs.
+    pub(crate) async fn run_keepers(self: Arc<Self>) {
+        if self.ports.files.is_some() {
+            return;
+        }
+        *lock(&self.registry.0) = Some(BTreeMap::new());
+        let _running = Running(&self.registry);
+        loop {
+            let seen = self.layout.version();
+            match self.marked_here().await {
+                Ok(names) => names.iter().for_each(|name| _ = self.keep(name)),
+                Err(error) => tracing::debug!(%error, "the markers of live names could not be read"),
+            }
+            select(pin!(self.layout.after(seen)), self.ports.clock.sleep(SCAN_EVERY)).await;
+        }
+    }
+
+    /// Starts the keeper of a name unless it runs. `None` if this peer is not in rank for it.
+    pub(super) fn keep(self: &Arc<Self>, name: &ObjectName) -> Option<Arc<Kept>> {
+        self.rank(name)?;
+        let mut entries = lock(&self.registry.0);
+        let entry = entries.as_mut()?.entry(name.clone()).or_insert_with(|| {
+            let kept = Arc::new(Kept { version: Watch::new(0), notice: Mutex::default() });
+            let (streams, name, shared) = (self.clone(), name.clone(), kept.clone());
+            let task = self.spawn("keeper", async move {
+                Keeper::new(streams.clone(), name.clone(), shared).run().await;
+                let ended = lock(&streams.registry.0).as_mut().and_then(|entries| entries.remove(&name));
+                drop(ended);
+            });
+            Entry { kept, _task: Task(task) }
+        });
+        Some(entry.kept.clone())
+    }
+
+    /// The errors of the names that this peer keeps.
+    pub(crate) fn notices(&self) -> Vec<String> {
+        let entries = lock(&self.registry.0);
+        entries.iter().flat_map(BTreeMap::values).filter_map(|entry| lock(&entry.kept.notice).clone()).collect()
+    }
+
+    /// This peer's place among the living keepers of a name, from 0.
+    pub(super) fn rank(&self, name: &ObjectName) -> Option<usize> {
+        self.keepers(name).iter().position(|peer| *peer == self.me)
+    }
+
+    /// The living keepers of a name that run this version, in their rank.
+    pub(super) fn keepers(&self, name: &ObjectName) -> Vec<PeerId> {
+        let (Some(layout), Ok(marker)) = (self.layout(), marker_of(name)) else { return Vec::new() };
+        let mut peers = layout.acceptors(marker.as_str()).current;
+        let can_keep = |entry: &MemberEntry| {
+            entry.is_live() && entry.info.as_ref().is_some_and(|info| info.version == self.config.info.version)
+        };
+        self.members
+            .look(|table| peers.retain(|peer| *peer == self.me || table.entries.get(peer).is_some_and(can_keep)));
+        peers
+    }
+
+    /// Writes the marker of a name, before the name itself. Its content is new each time, so a
+    /// keeper that removes an earlier marker cannot take this one.
+    pub(super) async fn mark(&self, name: &ObjectName) -> Result<()> {
+        let body = stream::iter([Ok(Bytes::from(self.random().to_string()))]).boxed();
+        let put =
+            self.objects.put(marker_of(name)?, Said::from(Format::Bytes), None, PutCondition::Always.into(), body);
+        put.await.map(drop)
+    }
+
+    /// The names that have a marker, in order. Some may have been dropped lately.
+    pub(super) async fn marked(&self) -> Result<Vec<ObjectName>> {
+        Ok(self.jobs.list_system(MARKERS).await?.iter().filter_map(|entry| name_of(&entry.name)).collect())
+    }
+
+    /// Those whose marker this peer has on its disk.
+    async fn marked_here(&self) -> Result<Vec<ObjectName>> {
+        let store = self.ports.store.clone();
+        let scan = move || {
+            let span = RegisterSpan::under(RegisterKind::Object, &format!("{}/{MARKERS}", BucketName::SYSTEM));
+            let (mut names, mut after) = (Vec::new(), None);
+            loop {
+                let entries = store.register_scan(&span, after.as_ref(), PAGE)?;
+                after = entries.last().filter(|_| entries.len() == PAGE).and_then(|entry| entry.key.place());
+                for entry in entries {
+                    let value = entry.value.and_then(|value| wire::decode::<NameValue>(&value).ok());
+                    if let (RegisterKey::Object(marker), true) =
+                        (entry.key, value.is_some_and(|it| it.manifest().is_some()))
+                    {
+                        names.extend(name_of(&marker));
+                    }
+                }
+                if after.is_none() {
+                    return Ok(names);
+                }
+            }
+        };
+        self.blocking(scan).await
+    }
+}
+
+pub(super) fn marker_of(name: &ObjectName) -> Result<ObjectName> {
+    ObjectName::system(&format!("{MARKERS}{name}")).map_err(|_| {
+        let what = format!("'{name}' cannot be the name of a source, view or sink");
+        Error::invalid(what, "such a name has at most 1,000 bytes, and does not end in a slash")
+    })
+}
+
+fn name_of(marker: &ObjectName) -> Option<ObjectName> {
+    ObjectName::new(marker.key().strip_prefix(MARKERS)?).ok()
+}

@@ -1,0 +1,63 @@
+//! Drops the segments that are past a log's retention, once its readers have them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use shoal_types::{Live, LiveRef, ObjectName, Result, ViewMode};
+
+use crate::live::Streams;
+use crate::live::hints::POLL;
+
+/// What a keeper remembers from one look at the retention to the next.
+#[derive(Default)]
+pub(super) struct Retention {
+    looked_at: Option<Duration>,
+    /// Readers that are listed and do not exist, and since when. One may be about to be created.
+    absent: BTreeMap<LiveRef, Duration>,
+}
+
+impl Retention {
+    /// Drops what had expired `delay` ago.
+    pub(super) async fn apply(
+        &mut self,
+        streams: &Streams,
+        name: &ObjectName,
+        live: &Live,
+        delay: Duration,
+    ) -> Result<()> {
+        let now = streams.ports.clock.now();
+        let now_us = streams.wall_us().saturating_sub(delay.as_micros() as i64);
+        if !shoal_stream::has_expired(live, now_us) || self.looked_at.is_some_and(|at| now < at + POLL) {
+            return Ok(());
+        }
+        self.looked_at = Some(now);
+        let (mut least_read, mut absent, mut gone) = (u64::MAX, BTreeMap::new(), Vec::new());
+        for reader in &live.readers {
+            match streams.read(&reader.name).await?.filter(|found| found.id == reader.id) {
+                Some(found) if found.definition.mode == Some(ViewMode::Recomputed) => {}
+                Some(found) => {
+                    let marks = found.definition.inputs.iter().zip(&found.read);
+                    let ours = marks.filter(|(input, _)| input.name == *name && input.id == live.id);
+                    least_read = ours.fold(least_read, |least, (_, mark)| least.min(mark.append));
+                }
+                None => {
+                    let since = self.absent.get(reader).copied().unwrap_or(now);
+                    absent.insert(reader.clone(), since);
+                    match now >= since + streams.config.timing.name * 12 {
+                        true => gone.push(reader),
+                        false => least_read = 0,
+                    }
+                }
+            }
+        }
+        self.absent = absent;
+        let Some(until) = shoal_stream::expired_until(live, least_read, now_us) else { return Ok(()) };
+        let expired = streams.update(name, live.id, &[], |found| {
+            // A reader that has come meanwhile starts at the oldest segment.
+            let are_known = found.readers == live.readers;
+            found.readers.retain(|reader| !gone.contains(&reader));
+            Ok(are_known && shoal_stream::expire(found, until))
+        });
+        expired.await.map(drop)
+    }
+}

@@ -1,0 +1,113 @@
+//! One step of a view: the engine computes, and one compare-and-set commits.
+
+use std::sync::{Arc, Mutex};
+
+use futures::FutureExt;
+use futures::future::try_join_all;
+use shoal_cluster::common::lock;
+use shoal_objects::gc::holds::Hold;
+use shoal_objects::objects::live::Unlisted;
+use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, Stepped};
+use shoal_stream::StepResult;
+use shoal_types::{Block, JobPlan, Live, ObjectName, Result};
+
+use crate::jobs::tables::Tables;
+use crate::live::Streams;
+
+/// A step takes about so many bytes of each input, so that a view that catches up commits often.
+const STEP_BYTES_MAX: u64 = 32 << 20;
+
+/// What the engine may ask during one step or merge. It plans with the rights of the view's creator.
+pub(super) struct Workspace {
+    streams: Arc<Streams>,
+    name: ObjectName,
+    tables: Arc<Tables>,
+    stored: Arc<Mutex<Vec<Unlisted>>>,
+    _read: Hold,
+}
+
+impl Streams {
+    /// All inputs of a view. The view was read before, so they are at least as new as its marks.
+    pub(super) async fn read_inputs(&self, name: &ObjectName, view: &Live) -> Result<Vec<Arc<Live>>> {
+        try_join_all((0..view.definition.inputs.len()).map(|at| self.read_input(name, view, at))).await
+    }
+
+    /// Takes the next appends into a view. `None` if there was nothing, or another peer was faster.
+    pub(super) async fn step(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        view: &Arc<Live>,
+        inputs: Vec<Arc<Live>>,
+    ) -> Result<Option<Arc<Live>>> {
+        let workspace = Workspace::new(self, name, view, &inputs);
+        let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read))
+            .map(|(live, from)| {
+                let to = shoal_stream::read_until(&live.log, from.append, STEP_BYTES_MAX);
+                StepInput { live, from: *from, to }
+            })
+            .collect();
+        let read = inputs.iter().map(|input| input.to).collect();
+        let step = Step { name: name.clone(), view: view.clone(), inputs };
+        let Some(stepped) = self.engine()?.step(step, workspace.clone()).await? else { return Ok(None) };
+        let Stepped { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
+        let result = StepResult { read, run, replaces_runs, output, watermark_us, late_rows, memo };
+        let committed = self.commit_step(name, view, &result, &workspace.take_stored()).await?;
+        if let Some(view) = &committed {
+            self.appended(name, view).await;
+        }
+        Ok(committed)
+    }
+
+    async fn commit_step(
+        &self,
+        name: &ObjectName,
+        before: &Live,
+        result: &StepResult,
+        stored: &[Unlisted],
+    ) -> Result<Option<Arc<Live>>> {
+        let commit = |view: &mut Live| shoal_stream::commit_step(name.as_str(), view, before, result, self.wall_us());
+        self.update(name, before.id, stored, commit).await
+    }
+}
+
+impl Workspace {
+    pub(super) fn new(streams: &Arc<Streams>, name: &ObjectName, view: &Live, inputs: &[Arc<Live>]) -> Arc<Self> {
+        let mut blocks: Vec<_> = view.runs.iter().flat_map(|run| &run.blocks).collect();
+        for (input, read) in inputs.iter().zip(&view.read) {
+            blocks.extend(input.log.after(read.append).iter().map(|segment| &segment.block));
+        }
+        let chunks = blocks.into_iter().flat_map(|block| &block.content.chunks).map(|chunk| chunk.id).collect();
+        Arc::new(Self {
+            streams: streams.clone(),
+            name: name.clone(),
+            tables: streams.jobs.step_tables(format!("a step of '{name}'"), view.creator.clone()),
+            stored: Arc::default(),
+            _read: streams.gc.holds.hold(chunks),
+        })
+    }
+
+    /// All that the engine has stored.
+    pub(super) fn take_stored(&self) -> Vec<Unlisted> {
+        std::mem::take(&mut lock(&self.stored))
+    }
+}
+
+impl StepIo for Workspace {
+    fn planning(&self) -> Arc<dyn Planning> {
+        self.tables.clone()
+    }
+
+    fn run(&self, plan: JobPlan) -> FrameStream {
+        self.tables.run(plan)
+    }
+
+    fn store(&self, rows: Rows) -> BoxFuture<'static, Result<Block>> {
+        let (streams, name, stored) = (self.streams.clone(), self.name.clone(), self.stored.clone());
+        async move {
+            let (block, unlisted) = streams.store_rows(&name, rows).await?;
+            lock(&stored).push(unlisted);
+            Ok(block)
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,112 @@
+//! Reads the log of a source or of an append-only view, in order.
+
+use std::sync::Arc;
+
+use futures::StreamExt;
+use futures::stream::{self, BoxStream};
+use shoal_ports::Rows;
+use shoal_types::{Error, Live, LiveKind, Mark, ObjectName, Result};
+
+use crate::live::Streams;
+
+/// About so many bytes are read at once, and one segment at least.
+const BATCH_BYTES_MAX: u64 = 8 << 20;
+
+/// The rows of whole appends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogRows {
+    /// Where they end: the next rows come after `end.append`.
+    pub end: Mark,
+    /// With the hidden columns `_at`, `_append` and `_watermark`. Without rows it has no bytes.
+    pub rows: Rows,
+}
+
+impl Streams {
+    /// The next rows after an append; `None` if that is the last one.
+    pub(super) async fn rows_after(&self, live: &Live, after: u64) -> Result<Option<LogRows>> {
+        if live.log.end.append <= after {
+            return Ok(None);
+        }
+        let (end, later) = (shoal_stream::read_until(&live.log, after, BATCH_BYTES_MAX), live.log.after(after));
+        let segments = &later[..later.partition_point(|segment| segment.end.append <= end.append)];
+        let rows = if segments.is_empty() { Rows::default() } else { self.rows_of(segments, after).await? };
+        Ok(Some(LogRows { end, rows }))
+    }
+
+    /// The rows after an append, or all that are kept: up to the present end, or for ever if it `follows`.
+    pub(crate) fn tail(
+        self: &Arc<Self>,
+        name: ObjectName,
+        live: Arc<Live>,
+        after: Option<u64>,
+        follows: bool,
+    ) -> Result<BoxStream<'static, Result<LogRows>>> {
+        require_log(&name, &live)?;
+        let after = after.unwrap_or(live.log.start.append);
+        require_kept(&name, &live, after)?;
+        let last = if follows { u64::MAX } else { live.log.end.append };
+        let tail = Tail { streams: self.clone(), name, id: live.id, after, last, read: Some(live) };
+        Ok(stream::try_unfold(tail, Tail::next).boxed())
+    }
+}
+
+struct Tail {
+    streams: Arc<Streams>,
+    name: ObjectName,
+    id: u64,
+    after: u64,
+    last: u64,
+    /// A value that has just been read.
+    read: Option<Arc<Live>>,
+}
+
+impl Tail {
+    async fn next(mut self) -> Result<Option<(LogRows, Self)>> {
+        while self.after < self.last {
+            // The reader may be slow, and the segments of an earlier value gone.
+            let live = match self.read.take() {
+                Some(live) => Some(live),
+                None => self.streams.read(&self.name).await?.filter(|live| live.id == self.id),
+            };
+            let dropped = || Error::not_found(format!("'{}' was dropped or moved", self.name), "");
+            let live = live.ok_or_else(dropped)?;
+            require_kept(&self.name, &live, self.after)?;
+            let Some(next) = self.streams.rows_after(&live, self.after).await? else {
+                self.streams.wait(&self.name, live.version).await;
+                continue;
+            };
+            self.after = next.end.append;
+            if next.rows.count > 0 {
+                return Ok(Some((next, self)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Refuses a name whose rows are no log.
+pub(super) fn require_log(name: &ObjectName, live: &Live) -> Result<()> {
+    match live.definition.kind {
+        _ if live.definition.is_append_only() => Ok(()),
+        LiveKind::Sink => Err(Error::invalid(format!("'{name}' is a sink, and keeps no rows"), "read what it reads")),
+        LiveKind::Source | LiveKind::View => Err(Error::invalid(
+            format!("the rows of the materialized view '{name}' change, so it cannot be read as a stream"),
+            "read it with SELECT, or shoal sql --watch; a view with EMIT ON WINDOW CLOSE is a stream",
+        )),
+    }
+}
+
+fn require_kept(name: &ObjectName, live: &Live, after: u64) -> Result<()> {
+    let (start, end) = (live.log.start.append, live.log.end.append);
+    match after {
+        _ if after < start => Err(Error::invalid(
+            format!("retention has dropped the appends of '{name}' up to {start}, and those after {after} are wanted"),
+            format!("read on after {start}"),
+        )),
+        _ if after > end => Err(Error::invalid(
+            format!("'{name}' has {end} appends, and those after {after} are wanted"),
+            "if it was dropped and created again, read it from its beginning",
+        )),
+        _ => Ok(()),
+    }
+}
