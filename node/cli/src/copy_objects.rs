@@ -14,7 +14,7 @@ use clap::Args;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{CopyVersion, PutCondition};
-use shoal_types::{Error, Etag, ObjectName};
+use shoal_types::{Error, Etag, LiveKind, ObjectName};
 
 use crate::batch::BatchTotals;
 use crate::failure::Failure;
@@ -214,6 +214,11 @@ async fn execute(
     let is_any = effect == CopyMode::Move && *version == CopyVersion::Now;
     let this = match is_any {
         true => match client.stat(from).await {
+            // A copy of a live name would miss what comes before the removal.
+            Ok(manifest) if LiveKind::of_etag(&manifest.object.etag).is_some() => {
+                client.rename_live(from, to, *condition == PutCondition::Always).await?;
+                return Ok(manifest.object.bytes);
+            }
             Ok(manifest) => Some(CopyVersion::NowIf(Etag(manifest.object.etag))),
             Err(error @ ClientError::Shoal(Error::NotFound { .. })) => {
                 return Err(hint_if_local_file(error.into(), from.as_str()));

@@ -13,6 +13,7 @@ mod objects;
 mod page;
 mod read;
 mod recover;
+mod rename;
 mod rows;
 mod run;
 mod scrub;
@@ -31,6 +32,7 @@ use shoal_runtime::Peer;
 pub(crate) use copy::CopyRequest;
 pub(crate) use credentials::CredentialRequest;
 pub(crate) use recover::RecoverRequest;
+pub(crate) use rename::RenameRequest;
 pub(crate) use scrub::ScrubRequest;
 pub(crate) use sql::SqlRequest;
 pub(crate) use transfers::{RemoteListRequest, TransferRequest};
@@ -93,6 +95,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
             "/v1/credentials/{name}",
             put(credentials::add).delete(credentials::remove).layer(DefaultBodyLimit::max(CREDENTIAL_BYTES_MAX)),
         )
+        .route("/v1/rename", post(rename::rename).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/copy", post(copy::copy).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers", post(transfers::transfer).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers/list", post(transfers::list).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))

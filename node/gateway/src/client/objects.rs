@@ -250,6 +250,13 @@ impl Client {
         self.fetch(Method::GET, url).await
     }
 
+    /// Moves a source, a materialized view or a sink. With `replace`, one of the same kind at `to` is dropped.
+    pub async fn rename_live(&self, from: &ObjectName, to: &ObjectName, replace: bool) -> Result<()> {
+        let body = crate::routes::RenameRequest { from: from.clone(), to: to.clone(), replace };
+        let request = self.request(Method::POST, self.url(&["rename"])).json(&body);
+        self.send(request.timeout(super::ANSWER_TIME_MAX)).await.map(drop)
+    }
+
     /// A page of the names that begin with `prefix`, after `after`.
     pub async fn list(&self, prefix: &str, after: Option<&str>) -> Result<ListPage> {
         let mut url = self.url(&["objects"]);
