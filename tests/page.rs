@@ -240,3 +240,22 @@ fn of_a_thousand_peers_those_that_are_not_well_come_first_and_each_can_be_found(
         "{seen}"
     );
 }
+
+#[test]
+fn a_browser_shows_the_rows_of_a_view_as_they_change() {
+    let Some(browser) = Browser::start() else { return };
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    peer.ok(&["sql", "CREATE SOURCE live.bids (item VARCHAR)"]);
+    peer.ok(&[
+        "sql",
+        "CREATE MATERIALIZED VIEW live.board AS SELECT item, count(*) * 111 AS n FROM live.bids GROUP BY 1",
+    ]);
+    let file = mesh.file("bid.csv", b"item\n<b>piano</b>\n");
+    browser.open(&format!("{}#streams/live%2Fboard", page_of(peer)));
+    browser.reads("#stream-list", &["live/bids", "source", "live/board", "view"]);
+    for shown in ["111", "222"] {
+        peer.ok(&["append", &file, "live/bids"]);
+        browser.reads("#stream .rows", &["<b>piano</b>", shown]);
+    }
+}

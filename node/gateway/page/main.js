@@ -6,6 +6,7 @@ import * as mesh from "./mesh.js";
 import * as jobs from "./jobs.js";
 import * as objects from "./objects.js";
 import * as tables from "./tables.js";
+import * as streams from "./streams.js";
 import * as query from "./query.js";
 
 /** How long the peer is left alone while a job runs, while none does, and more for each member, in ms. */
@@ -18,7 +19,7 @@ const HEALTH_MS = 10_000;
 const FAILURES_MAX = 2;
 
 const state = { status: undefined, jobs: [], details: new Map(), health: undefined };
-const parts = { mesh, jobs, objects, tables, sql: query };
+const parts = { mesh, jobs, objects, tables, streams, sql: query };
 const came = broughtAlong();
 let failures = 0;
 let healthAt = -Infinity;

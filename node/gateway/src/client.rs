@@ -10,6 +10,7 @@ mod objects;
 mod peers;
 mod rows;
 mod run;
+mod streams;
 mod transfers;
 mod watched;
 
@@ -26,6 +27,7 @@ pub use login::{Login, Trust};
 pub use objects::{Download, ListPage};
 use peers::{Observer, Peers};
 pub use rows::{Rows, SqlUpdate};
+pub use streams::Tail;
 pub use watched::{Step, Watched};
 
 use crate::job_options::with_options;

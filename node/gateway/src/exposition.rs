@@ -31,7 +31,7 @@ impl Exposition {
         self.line(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}"));
     }
 
-    /// One series. No label may tell of an object, a job or a user.
+    /// One series. No label may tell of an object, a job or a user: there is no end of those.
     pub(crate) fn series(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
         self.text.push_str(name);
         for (at, (label, text)) in labels.iter().enumerate() {

@@ -33,6 +33,10 @@
 //!   POST   /v1/sql                      {sql, task_memory?, tables?} -> a stream of records, or of Arrow (Accept)
 //!                                       ?request_id=&resent=&detach=&priority=&timeout_s=&keep_s=&speculate=
 //!   POST   /v1/sql/tables               {sql} -> the tables that it reads
+//!   POST   /v1/sql/watch                {sql} -> a line whenever its answer may have changed
+//!   GET    /v1/streams, /v1/streams/NAME   the state of sources, materialized views and sinks
+//!   POST   /v1/appends/NAME             rows into a source (x-shoal-append-id, x-shoal-format)
+//!   GET    /v1/appends/NAME             ?after=&follow=; the rows of a log
 //!   POST   /v1/run                      a job of programs, then the bytes of their files -> as /v1/sql
 //! ```
 //!
@@ -62,6 +66,7 @@ mod exposition;
 mod guard;
 mod job_options;
 mod lines;
+mod log_parts;
 mod private;
 mod query;
 mod range;
@@ -73,7 +78,7 @@ mod server;
 pub mod view;
 
 pub use api::{Api, LocalAccess};
-pub use client::{Client, ClientError, Download, ListPage, Login, Rows, SqlUpdate, Step, Trust, Watched};
+pub use client::{Client, ClientError, Download, ListPage, Login, Rows, SqlUpdate, Step, Tail, Trust, Watched};
 pub use job_options::{parse_priority, parse_request_id};
 pub use private::PrivateGateway;
 pub use record::{RECORD_BYTES_MAX, Record, RecordDecoder};

@@ -31,8 +31,9 @@ impl Operation {
     }
 
     fn of(method: &Method, path: &str) -> Self {
-        let is_object =
-            ["/v1/objects/", "/v1/chunks/", "/v1/copy", "/v1/transfers"].iter().any(|prefix| path.starts_with(prefix));
+        let is_object = ["/v1/objects/", "/v1/appends/", "/v1/chunks/", "/v1/copy", "/v1/transfers"]
+            .iter()
+            .any(|prefix| path.starts_with(prefix));
         match *method {
             _ if path == "/v1/sql" || path == "/v1/run" => Self::Query,
             Method::GET | Method::HEAD if is_object => Self::Read,

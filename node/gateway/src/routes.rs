@@ -1,5 +1,6 @@
 //! Which request goes where.
 
+mod appends;
 mod authority;
 mod buckets;
 mod chunks;
@@ -20,6 +21,7 @@ mod scrub;
 mod sql;
 mod status;
 mod stored_files;
+mod streams;
 mod transfers;
 mod versions;
 
@@ -35,6 +37,7 @@ pub(crate) use recover::RecoverRequest;
 pub(crate) use rename::RenameRequest;
 pub(crate) use scrub::ScrubRequest;
 pub(crate) use sql::SqlRequest;
+pub(crate) use streams::WatchRequest;
 pub(crate) use transfers::{RemoteListRequest, TransferRequest};
 
 use crate::requests::measure;
@@ -107,6 +110,10 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/sql", post(sql::sql).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
         .route("/v1/run", post(run::run))
         .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
+        .route("/v1/sql/watch", post(streams::watch).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
+        .route("/v1/streams", get(streams::list))
+        .route("/v1/streams/{*name}", get(streams::show))
+        .route("/v1/appends/{*name}", get(appends::tail).post(appends::append))
         .fallback(reply::no_route)
         .method_not_allowed_fallback(reply::no_method)
         .layer(middleware::from_fn_with_state((peer, api.local_access), caller::identify))

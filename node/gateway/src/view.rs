@@ -15,6 +15,7 @@ mod run_options;
 mod run_report;
 mod scrub;
 mod status;
+mod stream;
 mod transfer;
 
 pub use error::{ErrorView, kind};
@@ -32,4 +33,5 @@ pub use run_options::RunOptions;
 pub use run_report::RunReport;
 pub use scrub::{MemberScrubView, ScrubView};
 pub use status::{LayoutMemberView, LayoutView, MemberView, RemoteCacheView, StatusView};
+pub use stream::StreamView;
 pub use transfer::{TransferProgressView, TransferView};

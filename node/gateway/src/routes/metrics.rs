@@ -1,6 +1,8 @@
 //! `GET /metrics`: this peer for Prometheus. Names and labels stay as they are:
 //! dashboards and alert rules are built on them.
 
+mod streams;
+
 use std::sync::Arc;
 
 use axum::Extension;
@@ -24,6 +26,7 @@ pub(crate) async fn metrics(
     mesh(&mut out, &peer.status().await?);
     storage(&mut out, &peer.condition().await?, peer.meters());
     work(&mut out, &peer);
+    streams::streams(&mut out, &peer).await;
     http(&mut out, &requests);
     process(&mut out);
     Ok(([(CONTENT_TYPE, exposition::CONTENT_TYPE)], out.finish()).into_response())

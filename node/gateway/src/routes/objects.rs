@@ -106,18 +106,12 @@ pub(crate) async fn put(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Failure> {
-    let body = Arc::new(Mutex::new(body.into_data_stream()));
-    let stored = async {
+    with_body(body, |body| async move {
         let Asked(query) = query?;
-        Ok(put_object(&peer, name, query.read, &headers, read(body.clone())).await?)
-    };
-    match stored.await {
-        Ok(stored) => described(StatusCode::CREATED, &stored.object.etag, &stored),
-        Err(failure) => {
-            tokio::spawn(drain(body));
-            Err(failure)
-        }
-    }
+        let stored = put_object(&peer, name, query.read, &headers, body).await?;
+        described(StatusCode::CREATED, &stored.object.etag, &stored)
+    })
+    .await
 }
 
 /// Bytes that are to be a part of what is there (RFC 9110, section 14.5) must
@@ -159,18 +153,12 @@ pub(crate) async fn append(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Failure> {
-    let body = Arc::new(Mutex::new(body.into_data_stream()));
-    let appended = async {
+    with_body(body, |body| async move {
         query?;
-        Ok(append_to(&peer, name, &headers, read(body.clone())).await?)
-    };
-    match appended.await {
-        Ok(object) => described(StatusCode::OK, &object.etag, &object),
-        Err(failure) => {
-            tokio::spawn(drain(body));
-            Err(failure)
-        }
-    }
+        let object = append_to(&peer, name, &headers, body).await?;
+        described(StatusCode::OK, &object.etag, &object)
+    })
+    .await
 }
 
 async fn append_to(
@@ -188,7 +176,7 @@ async fn append_to(
 }
 
 /// The format that a request names.
-fn format_of(headers: &HeaderMap) -> Result<Option<Format>> {
+pub(super) fn format_of(headers: &HeaderMap) -> Result<Option<Format>> {
     headers.get(FORMAT_HEADER).map(|value| value.to_str().unwrap_or("").parse()).transpose()
 }
 
@@ -257,6 +245,19 @@ async fn remove_version(peer: &Peer, name: ObjectName, version: String) -> Resul
         false => format!("see which there are with: shoal ls --versions {name}"),
     };
     Err(Error::not_found(format!("'{name}' has no former version '{version}'"), hint))
+}
+
+/// Hands a body to what stores it. If that fails, the rest is drained, so that the client hears why.
+pub(super) async fn with_body<T, F: Future<Output = Result<T, Failure>>>(
+    body: Body,
+    store: impl FnOnce(BoxStream<'static, Result<Bytes>>) -> F,
+) -> Result<T, Failure> {
+    let body = Arc::new(Mutex::new(body.into_data_stream()));
+    let stored = store(read(body.clone())).await;
+    if stored.is_err() {
+        tokio::spawn(drain(body));
+    }
+    stored
 }
 
 /// The body's bytes. A client that goes away in the middle is an error, so

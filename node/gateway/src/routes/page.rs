@@ -46,6 +46,7 @@ const FILES: &[PageFile] = files![
     "tasks.js" SCRIPT,
     "objects.js" SCRIPT,
     "tables.js" SCRIPT,
+    "streams.js" SCRIPT,
     "query.js" SCRIPT,
     "chart.js" SCRIPT,
 ];

@@ -1,0 +1,64 @@
+//! Sources, materialized views and sinks.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use shoal_types::{InputStatus, LiveKind, LiveStatus, ViewMode};
+
+/// The state of a source, a materialized view or a sink.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamView {
+    pub name: String,
+    pub kind: LiveKind,
+    /// How a view is kept.
+    pub mode: Option<ViewMode>,
+    pub statement: String,
+    pub connector: Option<String>,
+    /// The log has the appends after `dropped_appends`, up to `appends`.
+    pub dropped_appends: u64,
+    pub appends: u64,
+    /// The rows in its log. Of a view without a log, the kept rows; of a sink, those delivered.
+    pub rows: u64,
+    pub bytes: u64,
+    /// In µs since the epoch.
+    pub watermark_us: Option<i64>,
+    pub late_rows: u64,
+    pub inputs: Vec<InputStatus>,
+    /// The rows of its inputs that wait, and about how long the oldest of them has waited.
+    pub behind_rows: u64,
+    pub lag_ms: u64,
+    pub readers: Vec<String>,
+    /// A connector's place in the other system.
+    pub position: BTreeMap<String, String>,
+    /// The id of the peer that does its work.
+    pub keeper: Option<String>,
+    /// Why the keeper makes no progress.
+    pub error: Option<String>,
+    pub modified_ms: u64,
+}
+
+impl From<LiveStatus> for StreamView {
+    fn from(status: LiveStatus) -> Self {
+        Self {
+            name: status.name.to_string(),
+            kind: status.kind,
+            mode: status.mode,
+            statement: status.statement,
+            connector: status.connector,
+            dropped_appends: status.dropped_appends,
+            appends: status.appends,
+            rows: status.rows,
+            bytes: status.bytes,
+            watermark_us: status.watermark_us,
+            late_rows: status.late_rows,
+            inputs: status.inputs,
+            behind_rows: status.behind_rows,
+            lag_ms: status.lag_ms,
+            readers: status.readers.iter().map(ToString::to_string).collect(),
+            position: status.position,
+            keeper: status.keeper.map(|peer| peer.to_string()),
+            error: status.error,
+            modified_ms: status.modified_ms,
+        }
+    }
+}
