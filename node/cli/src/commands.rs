@@ -25,6 +25,8 @@ mod scrub;
 mod secret;
 mod stat;
 mod status;
+mod streams;
+mod tail;
 mod weight;
 mod zone;
 
@@ -69,7 +71,7 @@ impl MeshCommand {
     }
 }
 
-/// The commands that read and write objects and buckets.
+/// The commands that read and write objects, buckets and streams.
 #[derive(Debug, Subcommand)]
 pub enum ObjectCommand {
     Put(put::PutArgs),
@@ -84,6 +86,8 @@ pub enum ObjectCommand {
     Du(du::DuArgs),
     Rm(rm::RmArgs),
     Bucket(bucket::BucketArgs),
+    Tail(tail::TailArgs),
+    Streams(streams::StreamsArgs),
 }
 
 impl ObjectCommand {
@@ -101,6 +105,8 @@ impl ObjectCommand {
             Self::Du(args) => Box::pin(args.run()),
             Self::Rm(args) => Box::pin(args.run()),
             Self::Bucket(args) => Box::pin(args.run()),
+            Self::Tail(args) => Box::pin(args.run()),
+            Self::Streams(args) => Box::pin(args.run()),
         }
     }
 }

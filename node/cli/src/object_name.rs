@@ -13,6 +13,14 @@ pub(crate) fn parse(word: &str) -> Result<ObjectName, Failure> {
     ObjectName::new(word).map_err(|error| Failure::usage(&error, error.hint()))
 }
 
+/// Parses a name that may be a stream's, which is also written as in SQL: `live.bids` is `live/bids`.
+pub(crate) fn parse_stream(word: &str) -> Result<ObjectName, Failure> {
+    match word.contains('/') {
+        true => parse(word),
+        false => parse(&word.replacen('.', "/", 1)).or_else(|_| parse(word)),
+    }
+}
+
 /// Parses the name of a source. For a folder, the hint suggests a pattern.
 pub(crate) fn parse_source(word: &str) -> Result<ObjectName, Failure> {
     parse(word).map_err(|failure| match is_folder(word) {

@@ -1,6 +1,8 @@
+mod batches;
 mod body;
 mod csv_record;
 mod splice;
+mod to_source;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +16,10 @@ use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
 
 use self::body::body;
 use self::splice::ExistingRows;
+use self::to_source::{Sent, SourceAppend};
+use super::streams::find_dotted;
 use crate::compression::HEAD_BYTES;
+use crate::failover::Failover;
 use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
 use crate::random;
@@ -36,7 +41,7 @@ const INSPECTIONS_MAX: u32 = 50;
 /// The options are SQL, so the binary supplies the engine's parser.
 pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
 
-/// Append rows to a table, or lines to a text. Either all of them are appended, or none.
+/// Append rows to a table or a source, or lines to a text. Either all of them are appended, or none.
 #[derive(Debug, Args)]
 #[command(
     override_usage = "shoal append [OPTIONS] [FILE]... <NAME>",
@@ -45,11 +50,14 @@ pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
   echo \"$(date) started\" | shoal append logs/today.txt
   shoal append - logs/today.txt < more.txt
   shoal append new.jsonl events/all.jsonl --if-match ETAG
+  tail -f bids.jsonl | shoal append live/bids           into a source, as the lines come
 
 Each append is applied once and whole, even while others append. The object is created if it does not exist. A \
 further CSV must have the same columns in the same order, and its header is dropped. A file begins on a new line. \
 Data from a pipe may continue a row or line. A long object that was appended to has an ETag of the form HASH-N, \
-which is no hash of its content."
+which is no hash of its content.
+
+A source takes JSON lines, CSV with a header, Parquet and Arrow. Each file is one append, or one for each 32 MiB."
 )]
 pub struct AppendArgs {
     /// The files (- or none for stdin), then the object, BUCKET/KEY.
@@ -78,8 +86,16 @@ pub struct AppendArgs {
 
 impl AppendArgs {
     pub(crate) async fn run(self, parse_csv_options: CsvOptionsParser) -> Result<(), Failure> {
+        let word = self.files_and_name.last().and_then(|name| name.to_str()).unwrap_or_default();
+        if let Some((client, name)) = find_dotted(word, &self.target).await {
+            return self.append_to_source(client, name).await;
+        }
         let (name, sources) = self.sources()?;
         let client = self.target.client()?;
+        // If this cannot be found out now, the append says what is wrong.
+        if client.stream(&name).await.is_ok() {
+            return self.append_to_source(client, name).await;
+        }
         let id = match self.id {
             Some(id) => id,
             None => random::request_id()?,
@@ -100,8 +116,19 @@ impl AppendArgs {
         Ok(())
     }
 
+    async fn append_to_source(&self, client: Client, name: ObjectName) -> Result<(), Failure> {
+        if self.as_is || self.if_match.is_some() {
+            let what = format!("'{name}' is a stream, which has neither bytes nor versions");
+            return Err(Failure::usage(what, "leave out --as-is and --if-match"));
+        }
+        let (inputs, id) = (self.inputs()?, self.id.map_or_else(random::request_id, Ok)?);
+        let (failover, is_id_given) = (Failover::new(client), self.id.is_some());
+        let append = SourceAppend { failover, name, format: self.format, id, is_id_given, sent: Sent::default() };
+        interruptible(append.run(inputs), async || {}).await
+    }
+
     fn sources(&self) -> Result<(ObjectName, Vec<Source>), Failure> {
-        let Some((name, files)) = self.files_and_name.split_last() else {
+        let Some(name) = self.files_and_name.last() else {
             return Err(Failure::usage("no object is named", "shoal append [FILE]... BUCKET/KEY"));
         };
         let Some(name) = name.to_str() else {
@@ -110,9 +137,13 @@ impl AppendArgs {
                 "shoal append [FILE]... BUCKET/KEY",
             ));
         };
-        let name = object_name::parse(name)?;
+        Ok((object_name::parse(name)?, self.inputs()?))
+    }
+
+    fn inputs(&self) -> Result<Vec<Source>, Failure> {
+        let files = self.files_and_name.split_last().map_or(&[][..], |(_, files)| files);
         if files.is_empty() {
-            return Ok((name, vec![Source::Stdin]));
+            return Ok(vec![Source::Stdin]);
         }
         if files.iter().filter(|file| file.as_os_str() == "-").count() > 1 {
             return Err(Failure::usage("stdin can be appended once", "name - once"));
@@ -125,7 +156,7 @@ impl AppendArgs {
                 Err(error) => Err(Failure::file("read", file, &error)),
             },
         };
-        Ok((name, files.iter().map(source).collect::<Result<_, _>>()?))
+        files.iter().map(source).collect()
     }
 }
 

@@ -1,0 +1,102 @@
+use clap::Args;
+use shoal_gateway::Client;
+use shoal_gateway::view::StreamView;
+use shoal_types::{LiveKind, ObjectName, ViewMode};
+
+use crate::failure::Failure;
+use crate::target::Target;
+use crate::{object_name, stdout, units};
+
+/// List the sources, materialized views and sinks, with their rows and lag.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  shoal streams
+  shoal streams --json
+  shoal stat live/hot     all about one of them")]
+pub struct StreamsArgs {
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    target: Target,
+}
+
+impl StreamsArgs {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let streams = self.target.client()?.streams().await?;
+        if self.json {
+            return stdout::json(&streams);
+        }
+        if streams.is_empty() {
+            eprintln!("there are none; begin with: shoal sql \"CREATE SOURCE live.bids (price BIGINT)\"");
+            return Ok(());
+        }
+        let row = |stream: &StreamView| {
+            vec![
+                stream.name.clone(),
+                stream.kind.as_str().to_owned(),
+                units::count(stream.rows),
+                units::count(stream.behind_rows),
+                units::duration(stream.lag_ms),
+                units::count(stream.late_rows),
+                stream.error.clone().unwrap_or_default(),
+            ]
+        };
+        let rows: Vec<_> = streams.iter().map(row).collect();
+        stdout::table(&["NAME", "KIND", "ROWS", "BEHIND", "LAG", "LATE", "ERROR"], &rows)
+    }
+}
+
+/// Finds the stream that a word names as SQL does, such as `live.bids`. Objects have no such names.
+pub(super) async fn find_dotted(word: &str, target: &Target) -> Option<(Client, ObjectName)> {
+    let name = object_name::parse_stream(word).ok().filter(|_| !word.contains('/'))?;
+    let client = target.client().ok()?;
+    client.stream(&name).await.is_ok().then_some((client, name))
+}
+
+/// The lines of `shoal stat`. Those without a value are not shown.
+pub(super) async fn describe(client: &Client, stream: StreamView) -> Result<Vec<(&'static str, String)>, Failure> {
+    let members = client.status().await?.members;
+    let keeper = members.into_iter().find(|member| Some(&member.id) == stream.keeper.as_ref());
+    let mut lines = vec![
+        ("name", stream.name),
+        ("kind", stream.kind.to_string()),
+        ("kept", stream.mode.map(mode_in_words).unwrap_or_default().to_owned()),
+        ("connector", stream.connector.unwrap_or_default()),
+        ("rows", format!("{} in {}", units::count(stream.rows), units::bytes(stream.bytes))),
+    ];
+    if stream.appends > stream.dropped_appends {
+        lines.push(("appends", format!("{} to {}", stream.dropped_appends + 1, stream.appends)));
+    }
+    for input in &stream.inputs {
+        let behind = units::counted(input.behind_rows, "row", "rows");
+        lines.push(("reads", format!("{} up to append {}, {behind} behind", input.name, input.read)));
+    }
+    if stream.kind != LiveKind::Source {
+        lines.push(("lag", units::duration(stream.lag_ms)));
+    }
+    if stream.mode == Some(ViewMode::Closing) {
+        lines.push(("late", units::counted(stream.late_rows, "row", "rows")));
+    }
+    let watermark = stream.watermark_us.and_then(arrow::temporal_conversions::timestamp_us_to_datetime);
+    let position: Vec<_> = stream.position.iter().map(|(place, offset)| format!("{place}={offset}")).collect();
+    lines.extend([
+        ("watermark", watermark.map(|time| time.to_string()).unwrap_or_default()),
+        ("position", position.join(" ")),
+        ("readers", stream.readers.join(", ")),
+        ("keeper", keeper.map(|member| member.name).or(stream.keeper).unwrap_or_default()),
+        ("error", stream.error.unwrap_or_default()),
+        ("modified", format!("{} UTC", units::time(stream.modified_ms))),
+        ("statement", stream.statement.trim().replace('\n', "\n          ")),
+    ]);
+    Ok(lines)
+}
+
+const fn mode_in_words(mode: ViewMode) -> &'static str {
+    match mode {
+        ViewMode::Recomputed => "not at all: each read runs the whole query, and EXPLAIN says why",
+        ViewMode::Merged => "as partial results, which each read merges",
+        ViewMode::Appended => "as a log of its rows",
+        ViewMode::Closing => "as a log of its closed windows",
+    }
+}
