@@ -7,6 +7,7 @@ mod script;
 mod session;
 pub(crate) mod source;
 mod stats;
+mod watch;
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -37,6 +38,7 @@ use super::job::print_detached;
   shoal sql                                             a prompt, with history and completion
   shoal sql -f report.sql                               several statements, with semicolons between
   shoal sql --detach -f load.sql                        prints a job id; later: shoal job result ID
+  shoal sql --watch \"FROM live.board\"                   the answer again whenever it changes
   shoal sql --local \"SELECT * FROM '/var/log/app.jsonl' LIMIT 5\"")]
 pub(crate) struct SqlArgs {
     /// The statements; by default they are asked for on a terminal, and read from stdin elsewhere.
@@ -67,6 +69,11 @@ pub(crate) struct SqlArgs {
     #[arg(long)]
     stats: bool,
 
+    /// Print the answer again whenever it is another one, until Ctrl-C. Streams tell at once; other tables are
+    /// read each second.
+    #[arg(long, conflicts_with_all = ["output", "detach", "stats", "request_id"])]
+    watch: bool,
+
     /// The memory that one task may use, for example 512MiB. The same budget gives the same answer to the last bit.
     #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes, default_value = "2GiB")]
     task_memory: u64,
@@ -90,6 +97,9 @@ impl SqlArgs {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         if self.job.detach {
             return self.detach().await;
+        }
+        if self.watch {
+            return self.watch().await;
         }
         self.output.take_if(|output| output.as_os_str() == "-");
         if self.output.as_deref().and_then(|path| path.to_str()).is_some_and(shoal_types::is_remote_url) {
@@ -139,6 +149,26 @@ impl SqlArgs {
             Ok(())
         };
         interruptible(work, async || session.cancel().await).await
+    }
+
+    async fn watch(mut self) -> Result<(), Failure> {
+        let shape = OutputFormat::choose(self.format, None)?;
+        if shape.format.is_binary() {
+            return Err(Failure::usage("--watch writes answers one after the other, as text", "try --format json"));
+        }
+        let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
+        let statements = shoal_engine::statements(&text);
+        let is_query = |statement: &ScriptStatement| {
+            let is_plain = statement.analyzed().is_none() && matches!(statement.export(), Ok(None));
+            let reads_pipe = statement.tables().iter().any(|table| pipes::Pipes::is_pipe(table));
+            statement.only_reads() && !statement.names_query() && is_plain && !reads_pipe
+        };
+        let ([query], true) = (&statements[..], statements.iter().all(is_query)) else {
+            let hint = "shoal sql --watch \"SELECT count(*) FROM live.bids\"";
+            return Err(Failure::usage("--watch takes one query, which writes nothing and reads no pipe", hint));
+        };
+        let session = self.session(is_stdin_taken)?;
+        interruptible(watch::run(&session, query, shape), async || session.cancel().await).await
     }
 
     /// Hands one statement to the mesh, with the queries that are named before it.

@@ -100,6 +100,11 @@ impl Session {
         self.client.as_ref().filter(|_| !self.is_local)
     }
 
+    /// The peer that answered last, if the mesh answers.
+    pub(super) fn present_peer(&self) -> Option<Client> {
+        self.failover.get().map(Failover::client)
+    }
+
     /// Tells the user whether the mesh or this process answers.
     pub(super) fn greeting(&self) -> String {
         match (self.mesh(), &self.client) {
@@ -120,11 +125,20 @@ impl Session {
     pub(super) async fn answer(&self, statement: &ScriptStatement, sink: Option<&mut Sink>) -> Result<JobRun, Failure> {
         let mut events = Events::default();
         let job = match sink {
-            Some(sink) => self.receive(statement, sink).await,
-            None => self.receive(statement, &mut events).await,
+            Some(sink) => self.answer_into(statement, sink).await?,
+            None => self.answer_into(statement, &mut events).await?,
         };
-        match job {
-            Ok(job) => Ok(JobRun { events: events.of(&job), job }),
+        Ok(JobRun { events: events.of(&job), job })
+    }
+
+    /// Runs a statement, and passes its events and rows on.
+    pub(super) async fn answer_into(
+        &self,
+        statement: &ScriptStatement,
+        receiver: &mut impl Receiver,
+    ) -> Result<JobView, Failure> {
+        match self.receive(statement, receiver).await {
+            Ok(job) => Ok(job),
             Err(Trouble::Here(failure)) => Err(failure),
             Err(Trouble::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
                 if hint.contains("--allow-remote") =>
