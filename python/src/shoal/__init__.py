@@ -31,9 +31,11 @@ from ._job import JobHandle
 from ._listing import Job, Listing, Member, Object, Status
 from ._mesh import Mesh
 from ._params import Params
+from ._streams import Appended, Stream, Tail
 
 __all__ = [
     "Answer",
+    "Appended",
     "Error",
     "Folder",
     "Job",
@@ -43,13 +45,15 @@ __all__ = [
     "Mesh",
     "Object",
     "Status",
+    "Stream",
+    "Tail",
     "as_completed",
     "connect",
     "sql",
 ]
 
 # Tracebacks and help name them as programs do.
-for _public in (Answer, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status):
+for _public in (Answer, Appended, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status, Stream, Tail):
     _public.__module__ = __name__
 
 

@@ -22,6 +22,7 @@ from ._http import Gateway, PeerLost, object_path
 from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
 from ._python import Python
 from ._session import Session
+from ._streams import Appended, Stream, Tail, append, stream_of
 
 #: Where frames are while a query reads them, and large values while calls use them.
 FRAMES_BUCKET = "shoal-frames"
@@ -91,6 +92,22 @@ class Mesh(Session):
     def rm(self, name: str | Object) -> None:
         """Removes one object."""
         self._json("DELETE", object_path(_name_of(name)))
+
+    def append(self, name: str, rows: Any, *, request_id: str | None = None) -> Appended:
+        """Appends rows to a source: all of them, or none. Every query sees them once this returns.
+
+        ``rows`` is a dict, a list of dicts, a frame or the path of a file. If the peer dies, another one is asked,
+        and the rows are appended once. With a ``request_id`` that holds for a repeat by another program too.
+        """
+        return append(self, name, rows, request_id)
+
+    def tail(self, name: str, *, after: int | None = None, follow: bool = False) -> Tail:
+        """The rows of a source or an append-only view, behind the append ``after``. With ``follow`` they never end."""
+        return Tail(self, name, after, follow)
+
+    def streams(self) -> Listing[Stream]:
+        """The sources, materialized views and sinks, with their rows and lag."""
+        return Listing(stream_of(view) for view in self._json("GET", "streams"))
 
     def jobs(self) -> Listing[Job]:
         """The queries that run and ran, from all peers, newest first. :meth:`job` gives a handle of one."""

@@ -1,0 +1,236 @@
+"""Streams: rows into a source, rows out of a log, and the state of sources, views and sinks."""
+
+from __future__ import annotations
+
+import hashlib
+import http.client
+import json
+import os
+import struct
+import time
+import uuid
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import date, datetime
+from datetime import time as time_of_day
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
+
+import pyarrow as pa
+
+from ._error import Error, error_of
+from ._files import existing_file
+from ._frames import is_frame, to_arrow
+from ._http import Gateway, PeerLost
+from ._listing import _Listed
+
+if TYPE_CHECKING:
+    from ._mesh import Mesh
+
+#: What a peer takes in one append, in bytes.
+APPEND_BYTES_MAX = 64 << 20
+#: For how long a request is repeated while the mesh recovers from a death, and the pause between tries, in seconds.
+RECOVERY_SECONDS_MAX, RETRY_SECONDS = 30.0, 0.2
+
+_PASSING = ("no_quorum", "not_ready", "timeout", "busy", "stale_layout", "unreachable")
+_PARTS = "application/x-shoal-appends"
+_LENGTH = struct.Struct("<I")
+_ERROR_MARK = 0xFFFFFFFF
+_FORMATS = {".csv": "csv", ".json": "json", ".jsonl": "json", ".ndjson": "json"}
+
+
+@dataclass(frozen=True)
+class Appended:
+    """The receipt of an append."""
+
+    #: The number of the append, which its rows have as ``_append``.
+    append: int
+    rows: int
+    #: Whether this request id was appended before, so that nothing was added now.
+    is_repeated: bool
+
+
+@dataclass(frozen=True)
+class Stream(_Listed):
+    """A source, a materialized view or a sink."""
+
+    name: str
+    #: ``source``, ``view`` or ``sink``.
+    kind: str
+    rows: int
+    #: The rows of its inputs that wait, and about how long the oldest of them has waited.
+    behind_rows: int
+    lag_seconds: float
+    late_rows: int
+    #: Why it makes no progress.
+    error: str | None
+    #: All that the peer says of it.
+    details: dict[str, Any] = field(repr=False, compare=False)
+
+    _names = ("name", "kind", "rows", "behind", "lag", "late", "error")
+    _right_aligned = (False, False, True, True, True, True, False)
+
+    def _cells(self) -> list[str]:
+        figures = [f"{self.rows:,}", f"{self.behind_rows:,}", f"{self.lag_seconds:.1f} s", f"{self.late_rows:,}"]
+        return [self.name, self.kind, *figures, self.error or ""]
+
+
+def stream_of(view: dict[str, Any]) -> Stream:
+    figures = view["rows"], view["behind_rows"], view["lag_ms"] / 1000, view["late_rows"]
+    return Stream(view["name"], view["kind"], *figures, view["error"], view)
+
+
+class Tail:
+    """The rows of a log in the order of their appends, each as a dict. Made by :meth:`Mesh.tail`.
+
+    If the peer dies, another one goes on: no row is missed or given twice.
+    """
+
+    def __init__(self, mesh: Mesh, name: str, after: int | None, follow: bool) -> None:
+        self._mesh, self._name, self._follow = mesh, name, follow
+        #: The last append of which all rows were given. Another tail can go on from here.
+        self.after = after
+        self._rows = self._each_row()
+
+    def __iter__(self) -> Tail:
+        return self
+
+    def __next__(self) -> dict[str, Any]:
+        return next(self._rows)
+
+    def tables(self) -> Iterator[pa.Table]:
+        """The same rows as Arrow tables, each of whole appends. This is much faster."""
+        for table in self._each_table():
+            self.after = _last_append(table)
+            yield table
+
+    def _each_row(self) -> Iterator[dict[str, Any]]:
+        for table in self._each_table():
+            rows = table.to_pylist()
+            for row, following in zip(rows, [*rows[1:], None]):
+                if following is None or following["_append"] != row["_append"]:
+                    self.after = row["_append"]
+                yield row
+
+    def _each_table(self) -> Iterator[pa.Table]:
+        patience = _Patience(self._mesh)
+        while True:
+            peer = self._mesh._gateway()
+            asked = {"after": self.after, "follow": "true" if self._follow else "false"}
+            try:
+                with peer.ask(
+                    "GET", _path(self._name), asked, {"Accept": _PARTS}, tick=self._mesh._refresh_peers
+                ) as body:
+                    for table in _read_parts(peer, body):
+                        patience = _Patience(self._mesh)
+                        yield table.drop_columns([name for name in table.column_names if name == "_watermark"])
+                return
+            except Error as error:
+                patience.bear(error, peer)
+
+
+def append(mesh: Mesh, name: str, rows: Any, request_id: str | None) -> Appended:
+    """Sends rows as one append, at another peer if need be."""
+    body, row_format = _encode(rows)
+    if len(body) > APPEND_BYTES_MAX:
+        what = f"these rows have {len(body):,} bytes, and an append at most {APPEND_BYTES_MAX:,}"
+        raise Error(what, "append them in parts; or put them, and INSERT from there")
+    request_id = uuid.uuid4().hex if request_id is None else request_id
+    if not (request_id.isascii() and request_id.isprintable()):
+        # A header cannot carry it.
+        request_id = hashlib.sha256(request_id.encode()).hexdigest()
+    headers = {"x-shoal-append-id": request_id, **({"x-shoal-format": row_format} if row_format else {})}
+    patience = _Patience(mesh)
+    mesh._refresh_peers()
+    while True:
+        peer = mesh._gateway()
+        try:
+            with peer.ask("POST", _path(name), headers=headers, body=body) as response:
+                receipt = peer.json_of(response)
+            return Appended(receipt["append"], receipt["rows"], receipt["is_repeated"])
+        except Error as error:
+            patience.bear(error, peer)
+
+
+class _Patience:
+    """Decides whether a request that may be repeated is tried again."""
+
+    def __init__(self, mesh: Mesh) -> None:
+        self._mesh = mesh
+        self._until: float | None = None
+
+    def bear(self, error: Error, peer: Gateway) -> None:
+        """Returns when it is time for another try, or raises the error."""
+        self._until = self._until or time.monotonic() + RECOVERY_SECONDS_MAX
+        if time.monotonic() > self._until:
+            raise error
+        if isinstance(error, PeerLost):
+            if self._mesh._failover(peer) is None:
+                raise error
+        elif error.kind in _PASSING:
+            time.sleep(RETRY_SECONDS)
+        else:
+            raise error
+
+
+def _path(name: str) -> str:
+    """``live.bids`` is ``live/bids``, as in SQL."""
+    return "appends/" + quote(name if "/" in name else name.replace(".", "/", 1))
+
+
+def _last_append(table: pa.Table) -> int:
+    return int(table["_append"][-1].as_py())
+
+
+def _read_parts(peer: Gateway, body: http.client.HTTPResponse) -> Iterator[pa.Table]:
+    while True:
+        try:
+            head = body.read(_LENGTH.size)
+            if not head:
+                return
+            (length,) = _LENGTH.unpack(head)
+            part = body.read(None if length == _ERROR_MARK else length)
+        except (http.client.HTTPException, OSError, struct.error) as error:
+            raise peer.lost(error) from error
+        if length == _ERROR_MARK:
+            raise error_of(json.loads(part))
+        if part:
+            yield pa.ipc.open_stream(part).read_all()
+
+
+def _encode(rows: Any) -> tuple[bytes, str | None]:
+    """The body of an append, and its format if the peer cannot tell it."""
+    if isinstance(rows, (str, os.PathLike)):
+        path = existing_file(rows)
+        with open(path, "rb") as file:
+            return file.read(APPEND_BYTES_MAX + 1), _FORMATS.get(os.path.splitext(path)[1].lower())
+    if is_frame(rows):
+        table, sink = to_arrow(rows), pa.BufferOutputStream()
+        with pa.ipc.new_stream(sink, table.schema) as writer:
+            writer.write_table(table)
+        return sink.getvalue().to_pybytes(), "arrow"
+    rows = [rows] if isinstance(rows, Mapping) else rows
+    if not isinstance(rows, Iterable) or isinstance(rows, bytes):
+        raise Error(f"a {type(rows).__name__} has no rows", "append a dict, a list of dicts, a frame or a file")
+    return b"".join(_json_line(number, row) for number, row in enumerate(rows, 1)), "json"
+
+
+def _json_line(number: int, row: Any) -> bytes:
+    if not isinstance(row, Mapping):
+        raise Error(f"row {number} is a {type(row).__name__}", "a row is a dict of column names and values")
+    try:
+        return json.dumps(dict(row), default=_json_value, allow_nan=False).encode() + b"\n"
+    except (TypeError, ValueError) as error:
+        raise Error(f"row {number} cannot be written as JSON: {error}", "append a frame instead") from error
+
+
+def _json_value(value: Any) -> Any:
+    if isinstance(value, (datetime, date, time_of_day)):
+        return value.isoformat()
+    if isinstance(value, (Decimal, uuid.UUID)):
+        return str(value)
+    # The numbers and arrays of NumPy.
+    if hasattr(value, "tolist"):
+        return value.tolist()
+    raise TypeError(f"it has a {type(value).__name__}")

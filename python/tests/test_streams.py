@@ -1,0 +1,153 @@
+"""Streams from Python, the command line and plain HTTP."""
+
+import gzip
+import json
+import os
+import signal
+import subprocess
+import time
+import urllib.error
+import urllib.request
+from datetime import datetime
+from decimal import Decimal
+
+import pyarrow as pa
+import pyarrow.parquet
+import pytest
+
+import shoal
+from shoal._process import command
+
+from .conftest import PATIENCE_SECONDS, LocalMesh
+
+
+def run(gateway, *words, stdin=b""):
+    line = [command(), *words, "--peer", gateway]
+    return subprocess.run(line, input=stdin, capture_output=True, timeout=PATIENCE_SECONDS, check=False)
+
+
+def start(gateway, *words):
+    return subprocess.Popen([command(), *words, "--peer", gateway], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+
+def rows(mesh, query):
+    return mesh.sql(query).arrow().to_pylist()
+
+
+def wait_until(holds):
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not holds():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
+
+def test_python_appends_dicts_and_frames_once_and_reads_them_in_order(mesh):
+    mesh.sql("CREATE SOURCE py.bids (id BIGINT, price DECIMAL(20, 2), at TIMESTAMP, note VARCHAR)")
+    first = {"id": 1, "price": Decimal("123456789012345678.91"), "at": datetime(2026, 3, 1, 12), "note": "a\n'b'"}
+    assert mesh.append("py.bids", first, request_id="één") == shoal.Appended(1, 1, False)
+    assert mesh.append("py.bids", first, request_id="één").is_repeated
+    mesh.append("py/bids", pa.table({"id": [2, 3], "note": ["x", None]}))
+    with pytest.raises(shoal.Error, match="line 2"):
+        mesh.append("py/bids", [{"id": 4}, {"id": "five"}])
+
+    tail = mesh.tail("py/bids")
+    row = next(tail)
+    assert {name: row[name] for name in first} == first
+    assert (next(tail)["id"], tail.after) == (2, 1)
+    assert ([row["id"] for row in tail], tail.after) == ([3], 2)
+    assert [table["id"].to_pylist() for table in mesh.tail("py/bids", after=1).tables()] == [[2, 3]]
+    assert [(it.kind, it.rows) for it in mesh.streams() if it.name == "py/bids"] == [("source", 3)]
+
+
+def test_the_command_appends_files_of_each_format_and_names_a_bad_line(mesh, local_mesh, tmp_path):
+    peer = local_mesh.gateways[1]
+    mesh.sql("CREATE SOURCE files.log (id BIGINT, note VARCHAR)")
+    (tmp_path / "a.csv.gz").write_bytes(gzip.compress(b'note,id\r\n"two\nlines",1\r\n'))
+    (tmp_path / "b").write_text('{"id": 2}')
+    pyarrow.parquet.write_table(pa.table({"id": [3]}), tmp_path / "c.parquet")
+    (tmp_path / "bad.jsonl").write_text('{"id": 8}\n{"id": 9}\n{"id": }\n')
+    files = [tmp_path / name for name in ("a.csv.gz", "b", "c.parquet")]
+    for _ in range(2):
+        assert run(peer, "append", *files, "files.log", "--id", "7" * 32).returncode == 0
+    refused = run(peer, "append", tmp_path / "bad.jsonl", "files/log")
+    assert refused.returncode == 1 and b"bad.jsonl" in refused.stderr and b"line 3" in refused.stderr
+
+    told = [json.loads(line) for line in run(peer, "tail", "files/log").stdout.splitlines()]
+    assert [(row["_append"], row["id"], row["note"]) for row in told] == [
+        (1, 1, "two\nlines"),
+        (2, 2, None),
+        (3, 3, None),
+    ]
+    assert json.loads(run(peer, "tail", "files/log", "--last", "1").stdout)["id"] == 3
+    assert json.loads(run(peer, "stat", "files.log", "--json").stdout)["rows"] == 3
+    assert b"files/log" in run(peer, "streams").stdout
+    assert run(peer, "sql", "--watch", "DROP SOURCE files.log").returncode == 2
+
+
+def test_plain_http_appends_and_follows_and_the_metrics_name_each_view(mesh, local_mesh):
+    base = f"http://{local_mesh.gateways[2]}"
+    mesh.sql("CREATE SOURCE web.hits (n BIGINT)")
+    mesh.sql("CREATE MATERIALIZED VIEW web.total AS SELECT sum(n) AS n FROM web.hits")
+    send = urllib.request.build_opener(urllib.request.ProxyHandler({})).open
+
+    def append(name, body, **headers):
+        return json.load(send(urllib.request.Request(f"{base}/v1/appends/{name}", body, {"x-shoal": "1", **headers})))
+
+    with send(f"{base}/v1/appends/web/hits?follow=true", timeout=PATIENCE_SECONDS) as followed:
+        assert append("web/hits", b'{"n": 5}\n') == {"append": 1, "rows": 1, "is_repeated": False}
+        append("web/hits", b"n\n6\n", **{"content-type": "text/csv"})
+        lines = (json.loads(line) for line in followed if line.strip())
+        assert [next(lines)["n"], next(lines)["n"]] == [5, 6]
+    for name, status in [("web/nothing", 404), ("web/total", 400)]:
+        with pytest.raises(urllib.error.HTTPError) as refused:
+            append(name, b'{"n": 1}')
+        assert refused.value.code == status
+    assert rows(mesh, "FROM web.total") == [{"n": 11}]
+    metrics = send(f"{base}/metrics").read().decode()
+    assert 'shoal_stream_rows{name="web/hits",kind="source"} 2' in metrics
+    assert 'shoal_stream_lag_seconds{name="web/total",kind="view"}' in metrics
+
+
+def test_the_manual_leads_from_a_source_to_a_table(mesh):
+    mesh.sql("CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP, WATERMARK FOR at AS at - INTERVAL '4 seconds')")
+    mesh.sql("""CREATE MATERIALIZED VIEW live.minutes AS SELECT window_end, count(*) AS bids
+                FROM TUMBLE(live.bids, at, INTERVAL '1 minute') GROUP BY window_end EMIT ON WINDOW CLOSE""")
+    mesh.sql("CREATE SINK live.archive FROM live.minutes WITH (connector = 'delta', table = 'shop/minutes')")
+    for price, at in [(1, "12:00:05"), (2, "12:01:10"), (3, "12:00:30")]:
+        mesh.append("live.bids", {"price": price, "at": f"2026-03-01T{at}"})
+    closed = {"window_end": datetime(2026, 3, 1, 12, 1), "bids": 1}
+    assert rows(mesh, "FROM live.minutes") == [closed]
+    assert rows(mesh, "SELECT price FROM late('live/minutes')") == [{"price": 3}]
+    wait_until(lambda: any(it.name == "live/archive" and it.rows == 1 for it in mesh.streams()))
+    assert rows(mesh, "SELECT window_end, bids FROM shop.minutes") == [closed]
+
+
+def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed():
+    peers = LocalMesh(3)
+    peer, mesh = peers.gateways[0], shoal.connect(peers.gateways[0])
+    mesh.sql("CREATE SOURCE live.numbers (n BIGINT)")
+    mesh.sql("CREATE MATERIALIZED VIEW live.total AS SELECT sum(n) AS n FROM live.numbers")
+    producer, follower = start(peer, "append", "live/numbers"), start(peer, "tail", "live/numbers", "--follow")
+    watcher = start(peer, "sql", "--watch", "FROM live.total", "--format", "json")
+    watched = (json.loads(line)["n"] for line in watcher.stdout if line.strip())
+    tail = mesh.tail("live/numbers", follow=True)
+
+    def produce(number, total):
+        producer.stdin.write(b'{"n": %d}\n' % number)
+        producer.stdin.flush()
+        assert json.loads(follower.stdout.readline())["n"] == next(tail)["n"] == number
+        assert next(watched) == total
+
+    try:
+        assert next(watched) is None
+        produce(1, 1)
+        os.kill(next(it["pid"] for it in mesh.status().details["members"] if it["self"]), signal.SIGKILL)
+        produce(2, 3)
+        produce(4, 7)
+        producer.stdin.close()
+        assert producer.wait(PATIENCE_SECONDS) == 0
+        assert mesh.append("live/numbers", {"n": 8}).append == 4
+    finally:
+        for process in (producer, follower, watcher):
+            process.kill()
+        peers.end()
