@@ -100,6 +100,18 @@ pub async fn start_mesh(options: &MeshOptions) -> Result<LocalMesh, Failure> {
     LocalMesh::start(&MeshOptions { slots: options.slots.or(fitting), ..options.clone() }, memory_bytes()).await
 }
 
+/// Repeats a request while the mesh recovers from a death, for a minute at most.
+pub async fn repeat_while_in_trouble<T>(request: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
+    let began = std::time::Instant::now();
+    loop {
+        match request().await {
+            Err(failure) if failure.is_mesh_error() && began.elapsed() < Duration::from_secs(60) => {}
+            answer => return answer,
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
 /// The nearest-rank percentile of sorted times. `None` if there are none.
 fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);

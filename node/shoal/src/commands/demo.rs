@@ -1,9 +1,10 @@
 mod query_run;
 mod steps;
+mod streams;
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use shoal_bench::generate::parse_scale;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
@@ -13,9 +14,14 @@ use shoal_cli::interrupt::interruptible;
 #[command(after_help = "Examples:
   shoal demo
   shoal demo --open
+  shoal demo streams
   shoal demo --sf 1 --peers 7
   shoal demo --text ~/notes")]
 pub(crate) struct DemoArgs {
+    /// What is shown.
+    #[arg(value_enum, default_value_t = Demo::Query)]
+    demo: Demo,
+
     /// The scale factor of the TPC-H data.
     #[arg(long, default_value_t = 0.2, value_parser = parse_scale)]
     sf: f64,
@@ -33,8 +39,19 @@ pub(crate) struct DemoArgs {
     open: bool,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Demo {
+    /// A join that survives the peer that took it.
+    Query,
+    /// A dashboard over a stream that stays right while the peer that keeps it is killed.
+    Streams,
+}
+
 impl DemoArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        interruptible(steps::run_demo(self), async || {}).await
+        match self.demo {
+            Demo::Query => interruptible(steps::run_demo(self), async || {}).await,
+            Demo::Streams => interruptible(streams::run_demo(self), async || {}).await,
+        }
     }
 }
