@@ -27,6 +27,7 @@ mod http;
 mod interrupted;
 mod jobs;
 mod layering;
+mod live;
 mod log;
 mod machines;
 mod membership;
