@@ -13,7 +13,9 @@ use crate::failure::Failure;
 
 The object is copied to the new name, and then the old name is removed. If the old one changed meanwhile, it stays, \
 and that is reported. After an interruption an object may have both names; run the command again, without \
---if-absent. If one of several fails, it is reported and the others are moved; the exit code is then 1.")]
+--if-absent. If one of several fails, it is reported and the others are moved; the exit code is then 1.
+
+A source, materialized view or sink can be moved while nothing reads it. It replaces only one of its own kind.")]
 pub struct MvArgs {
     #[command(flatten)]
     copying: CopyOptions,
