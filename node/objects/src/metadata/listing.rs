@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_placement::Owners;
 use shoal_types::{
@@ -104,15 +104,18 @@ impl Metadata {
         let whole = require_coverage(layout, |peer| pages.contains_key(&peer), &span.prefix);
         whole.map_err(|error| behind.unwrap_or(error))?;
         let (newest, end) = merge_pages(span, pages);
-        let agreed = newest.into_iter().map(|(key, newest)| {
-            let owners = key.placed_by().map(|name| layout.acceptors(name));
-            let is_agreed = owners.is_some_and(|owners| newest.is_agreed(&owners));
-            async move {
-                let value = if is_agreed { newest.value } else { self.quorum_read(&key).await? };
-                Ok((key, value))
+        let (mut entries, mut unsettled) = (Vec::with_capacity(newest.len()), Vec::new());
+        for (key, newest) in newest {
+            if !key.placed_by().is_some_and(|name| newest.is_agreed(&layout.acceptors(name))) {
+                unsettled.push((entries.len(), key.clone()));
             }
-        });
-        let entries = stream::iter(agreed).buffered(SETTLED_AT_ONCE).try_collect().await?;
+            entries.push((key, newest.value));
+        }
+        let reads = stream::iter(unsettled).map(|(at, key)| async move { (at, self.quorum_read(&key).await) });
+        let mut reads = reads.buffered(SETTLED_AT_ONCE);
+        while let Some((at, value)) = reads.next().await {
+            entries[at].1 = value?;
+        }
         Ok(Page { entries, next: end.and_then(|end| end.place()) })
     }
 
