@@ -5,6 +5,7 @@ mod attending;
 mod credentials;
 mod error;
 mod http;
+mod keys;
 mod login;
 mod objects;
 mod peers;
@@ -32,7 +33,7 @@ pub use watched::{Step, Watched};
 
 use crate::job_options::with_options;
 use crate::routes::SqlRequest;
-use crate::view::{ExaminationView, JobDetailsView, JobView, LogView, StatusView};
+use crate::view::{ExaminationView, JobDetailsView, JobView, ListedJobView, LogView, StatusView};
 
 pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 
@@ -109,6 +110,11 @@ impl Client {
 
     /// Jobs, newest first, without their events.
     pub async fn jobs(&self) -> Result<Vec<JobView>> {
+        self.fetch(Method::GET, self.url(&["jobs"])).await
+    }
+
+    /// Like [`Client::jobs`], each with the key that has submitted it.
+    pub async fn jobs_with_keys(&self) -> Result<Vec<ListedJobView>> {
         self.fetch(Method::GET, self.url(&["jobs"])).await
     }
 

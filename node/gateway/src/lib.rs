@@ -15,6 +15,9 @@
 //!   PATCH  /v1/buckets/BUCKET           {history_s?, replicas?, write_copies?}
 //!   GET    /v1/credentials                                    keys for other stores, without their values
 //!   PUT    /v1/credentials/NAME         {scope, settings, replace?}; DELETE removes it
+//!   GET    /v1/key, /v1/keys                                  the key of this request; all keys
+//!   POST   /v1/keys                     {name, buckets?, read_only?, exec?, admin?, lifetime_ms?}
+//!   DELETE /v1/keys/NAME
 //!   GET    /v1/manifests/BUCKET/KEY     ?version=; what is known of an object, its chunks included;
 //!                                       with ?check=true also whether somebody has each of them
 //!   GET    /v1/chunks/HASH              a chunk by its name; needs no quorum

@@ -8,6 +8,7 @@ mod copy;
 mod credentials;
 mod health;
 mod jobs;
+mod keys;
 mod members;
 mod metrics;
 mod objects;
@@ -27,12 +28,13 @@ mod versions;
 
 use axum::extract::DefaultBodyLimit;
 use axum::middleware;
-use axum::routing::{get, post, put};
+use axum::routing::{delete, get, post, put};
 use axum::{Extension, Router};
 use shoal_runtime::Peer;
 
 pub(crate) use copy::CopyRequest;
 pub(crate) use credentials::CredentialRequest;
+pub(crate) use keys::KeyRequest;
 pub(crate) use recover::RecoverRequest;
 pub(crate) use rename::RenameRequest;
 pub(crate) use scrub::ScrubRequest;
@@ -61,6 +63,9 @@ const RECOVER_BYTES_MAX: usize = 256 << 10;
 
 /// The longest `/v1/copy` request, in bytes: two names, whatever is escaped in them.
 const COPY_BYTES_MAX: usize = 32 << 10;
+
+/// The longest `/v1/keys` request, in bytes: a name and its buckets.
+const KEY_BYTES_MAX: usize = 16 << 10;
 
 /// The longest credential, in bytes, whatever is escaped in it.
 const CREDENTIAL_BYTES_MAX: usize = 128 << 10;
@@ -99,6 +104,9 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
             put(credentials::add).delete(credentials::remove).layer(DefaultBodyLimit::max(CREDENTIAL_BYTES_MAX)),
         )
         .route("/v1/rename", post(rename::rename).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
+        .route("/v1/key", get(keys::own))
+        .route("/v1/keys", get(keys::list).post(keys::create).layer(DefaultBodyLimit::max(KEY_BYTES_MAX)))
+        .route("/v1/keys/{name}", delete(keys::remove))
         .route("/v1/copy", post(copy::copy).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers", post(transfers::transfer).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers/list", post(transfers::list).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))

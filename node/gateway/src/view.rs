@@ -6,6 +6,7 @@ mod examination;
 mod health;
 mod job;
 mod job_details;
+mod key;
 mod moving;
 mod object;
 mod recovery;
@@ -22,7 +23,8 @@ pub use error::{ErrorView, kind};
 pub use examination::ExaminationView;
 pub use health::{ConditionView, DiskView, HealthProgressView, HealthView, LastScrubView, MemberHealthView};
 pub use job::{EventView, JobStateView, JobView, TimedEvent};
-pub use job_details::{JobDetailsView, WaitView};
+pub use job_details::{JobDetailsView, ListedJobView, WaitView};
+pub use key::{KeyView, NewKeyView};
 pub use moving::{MeshMovingView, MovingView};
 
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};

@@ -9,7 +9,7 @@ use super::sql;
 use crate::caller::AsCaller;
 use crate::query::{Asked, Nothing, Parameters};
 use crate::reply::Failure;
-use crate::view::{JobDetailsView, JobView, LogView, RunReport, StatusView};
+use crate::view::{JobDetailsView, JobView, ListedJobView, LogView, RunReport, StatusView};
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Listing {
@@ -26,9 +26,12 @@ impl Parameters for Listing {
 pub(crate) async fn list(
     Asked(asked): Asked<Listing>,
     AsCaller(peer): AsCaller,
-) -> Result<Json<Vec<JobView>>, Failure> {
-    let jobs = if asked.recent { peer.recent_jobs().await? } else { peer.jobs().await? };
-    Ok(Json(jobs.iter().map(JobView::brief).collect()))
+) -> Result<Json<Vec<ListedJobView>>, Failure> {
+    let jobs = if asked.recent { peer.recent_jobs_with_keys().await } else { peer.jobs_with_keys().await };
+    let listed = jobs
+        .iter()
+        .map(|(job, key)| ListedJobView { job: JobView::brief(job), key: key.as_ref().map(ToString::to_string) });
+    Ok(Json(listed.collect()))
 }
 
 /// `GET /v1/jobs/ID`.
@@ -46,7 +49,9 @@ pub(crate) async fn show(
         let id = peer.to_string();
         members.iter().find(|member| member.id == id).map_or_else(|| peer.short(), |member| member.name.clone())
     };
-    Ok(Json(JobDetailsView::new(&details, name)))
+    // A job is shown even if nobody can tell its key any more.
+    let key = peer.job_key(details.summary.id).await.ok().flatten().map(|key| key.to_string());
+    Ok(Json(JobDetailsView { key, ..JobDetailsView::new(&details, name) }))
 }
 
 /// `GET /v1/jobs/ID/result`: its events, and after its end the stored answer. Closing the connection cancels nothing.

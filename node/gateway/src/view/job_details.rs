@@ -9,6 +9,9 @@ use super::{ErrorView, JobView};
 pub struct JobDetailsView {
     #[serde(flatten)]
     pub job: JobView,
+    /// The name of the key that has submitted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
     #[serde(default)]
     pub detached: bool,
     #[serde(default)]
@@ -27,6 +30,17 @@ pub struct JobDetailsView {
     /// The gravest first.
     #[serde(default)]
     pub waits: Vec<WaitView>,
+}
+
+/// A job in a listing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ListedJobView {
+    #[serde(flatten)]
+    pub job: JobView,
+    /// The name of the key that has submitted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
 }
 
 /// Something that a job waits for; see [`JobWait`].
@@ -64,6 +78,7 @@ impl JobDetailsView {
     pub(crate) fn new(details: &JobDetails, name: impl Fn(PeerId) -> String) -> Self {
         Self {
             job: JobView::from(&details.summary),
+            key: None,
             detached: details.options.is_detached,
             priority: details.options.priority,
             timeout_ms: details.options.timeout_ms,

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use shoal_types::{Faces, PeerId, Result, SecretText};
+use shoal_types::{Error, Faces, PeerId, Result, SecretText};
 
 use super::Peer;
 
 impl Peer {
     /// The mesh's certificate authority with its private key. A mesh that has none takes `proposal`.
-    /// It is for the hosting process, and checks no rights.
+    /// Only the owner gets it.
     pub async fn certificate_authority(&self, proposal: Option<SecretText>) -> Result<Option<SecretText>> {
+        if self.caller.key().is_some() {
+            return Err(Error::forbidden("no key may read the mesh's certificate authority", ""));
+        }
         self.services.certificate_authority(proposal).await
     }
 
