@@ -7,8 +7,24 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// It is a UTC timestamp (`2026-03-01`, `2026-03-01 14:05`, `2026-03-01T14:05:09Z`) or an age
 /// (`90s`, `15min`, `12h`, `2d`, `1w`).
 pub(crate) fn parse(text: &str) -> Result<u64, String> {
+    parse_at(text, now_ms())
+}
+
+/// Parses a duration or a UTC timestamp into the milliseconds from now until then.
+pub(crate) fn parse_time_left(text: &str) -> Result<u64, String> {
+    const YEARS_100_MS: u64 = 36_525 * 86_400_000;
+    let text = text.trim();
+    match age_ms(text).or_else(|| Some(timestamp_ms(text)?.saturating_sub(now_ms()))) {
+        None => Err(format!("'{text}' is no time: 12h, 90d, 2030-01-01 and '2030-01-01 14:05' (UTC) are")),
+        Some(0) => Err(format!("'{text}' is not in the future")),
+        Some(ms) if ms > YEARS_100_MS => Err(format!("'{text}' is more than a hundred years away")),
+        Some(ms) => Ok(ms),
+    }
+}
+
+pub(crate) fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    parse_at(text, u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 fn parse_at(text: &str, now_ms: u64) -> Result<u64, String> {

@@ -4,7 +4,9 @@ use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
-use shoal_cli::commands::{CredentialsArgs, DevArgs, DownArgs, LoginCommand, MeshCommand, ObjectCommand, SecretArgs};
+use shoal_cli::commands::{
+    CredentialsArgs, DevArgs, DownArgs, KeyArgs, LoginCommand, MeshCommand, ObjectCommand, SecretArgs,
+};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 
@@ -61,6 +63,7 @@ pub(crate) enum Command {
     Sim(shoal_sim_cli::SimArgs),
     #[cfg(feature = "bench")]
     Generate(shoal_bench::generate::GenerateArgs),
+    Key(KeyArgs),
     Credentials(CredentialsArgs),
     Secret(SecretArgs),
     #[command(flatten)]
@@ -121,6 +124,7 @@ impl Command {
             Self::Sim(args) => args.run().await,
             #[cfg(feature = "bench")]
             Self::Generate(args) => args.run().await,
+            Self::Key(args) => args.run().await,
             Self::Credentials(args) => args.run().await,
             Self::Secret(args) => args.run().await,
             Self::Login(command) => command.run().await,

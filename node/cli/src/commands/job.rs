@@ -3,7 +3,7 @@ mod show;
 mod watch;
 
 use clap::Subcommand;
-use shoal_gateway::view::{JobStateView, JobView, LogView};
+use shoal_gateway::view::{JobStateView, ListedJobView, LogView};
 
 use self::events::Names;
 use crate::CommandFuture;
@@ -81,7 +81,7 @@ impl JobCommand {
     async fn execute(self) -> Result<(), Failure> {
         match self {
             JobCommand::Ls { json, target } => {
-                let jobs = target.client()?.jobs().await?;
+                let jobs = target.client()?.jobs_with_keys().await?;
                 if json { stdout::json(&jobs) } else { list(&jobs) }
             }
             JobCommand::Show { id, json, target } => {
@@ -135,24 +135,30 @@ fn print_logs(logs: &[LogView], names: &Names) -> Result<(), Failure> {
     })
 }
 
-fn list(jobs: &[JobView]) -> Result<(), Failure> {
+fn list(jobs: &[ListedJobView]) -> Result<(), Failure> {
     if jobs.is_empty() {
         eprintln!("no jobs: each query that the mesh answers is one");
     }
+    // The column of keys is there only where keys are used.
+    let has_keys = jobs.iter().any(|listed| listed.key.is_some());
     let rows: Vec<_> = jobs
         .iter()
-        .map(|job| {
-            vec![
+        .map(|ListedJobView { job, key, .. }| {
+            let mut row = vec![
                 job.id.clone(),
                 job.state.as_str().into(),
                 format!("{}/{}", job.tasks_done(), job.tasks()),
                 units::duration(job.elapsed_ms),
                 units::time(job.submitted_ms),
-                title(&job.title),
-            ]
+            ];
+            row.extend(has_keys.then(|| key.clone().unwrap_or_else(|| "-".into())));
+            row.push(title(&job.title));
+            row
         })
         .collect();
-    stdout::table(&["ID", "STATE", "TASKS", "TIME", "SUBMITTED (UTC)", "QUERY"], &rows)
+    let mut header = vec!["ID", "STATE", "TASKS", "TIME", "SUBMITTED (UTC)", "KEY", "QUERY"];
+    header.retain(|column| has_keys || *column != "KEY");
+    stdout::table(&header, &rows)
 }
 
 fn title(query: &str) -> String {

@@ -18,6 +18,9 @@ pub(super) fn show(details: &JobDetailsView, names: &Names) -> Result<(), Failur
         stdout::line(format_args!("waits for    {}", wait.message))?;
     }
     stdout::line(format_args!("coordinator  {}", names.get(&job.coordinator)))?;
+    if let Some(key) = &details.key {
+        stdout::line(format_args!("key          {key}"))?;
+    }
     if details.takeovers > 0 {
         stdout::line(format_args!("takeovers    {}", details.takeovers))?;
     }
