@@ -26,6 +26,7 @@ mod floats;
 mod http;
 mod interrupted;
 mod jobs;
+mod keys;
 mod layering;
 mod live;
 mod log;

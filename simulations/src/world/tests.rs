@@ -5,6 +5,7 @@ mod crowd;
 mod disaster;
 mod history;
 mod jobs;
+mod keys;
 mod leaving;
 mod links;
 mod listing;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use shoal_runtime::{PutCondition, Update};
+use shoal_runtime::{Peer, PutCondition, Update};
 use shoal_types::{Error, JobId, JobOptions, JobWork, Query, Result};
 
 use super::asking::{GRACE, Mesh, SECOND, mesh, mesh_of};
@@ -29,14 +29,14 @@ impl Mesh {
     }
 
     async fn result(&self, host: u32, job: JobId) -> Result<Vec<Row>> {
-        let peer = self.peer(host);
-        self.ask(async move {
-            let updates: Vec<Update> = peer.job_result(job).await?.updates.try_collect().await?;
-            let frame = |update| if let Update::Frame(frame) = update { Some(frame) } else { None };
-            decode_answer(&updates.into_iter().filter_map(frame).collect::<Vec<_>>())
-        })
-        .await
+        self.ask(result_at(self.peer(host), job)).await
     }
+}
+
+pub(super) async fn result_at(peer: Peer, job: JobId) -> Result<Vec<Row>> {
+    let updates: Vec<Update> = peer.job_result(job).await?.updates.try_collect().await?;
+    let frame = |update| if let Update::Frame(frame) = update { Some(frame) } else { None };
+    decode_answer(&updates.into_iter().filter_map(frame).collect::<Vec<_>>())
 }
 
 #[test]
