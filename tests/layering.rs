@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 34] = [
+const ALLOWED: [(&str, &[&str]); 35] = [
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -62,6 +62,7 @@ const ALLOWED: [(&str, &[&str]); 34] = [
         ],
     ),
     ("shoal-listener", &["shoal-types"]),
+    ("shoal-s3", &["shoal-types", "shoal-runtime"]),
     ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     (
@@ -106,6 +107,7 @@ const ALLOWED: [(&str, &[&str]); 34] = [
             "shoal-cli",
             "shoal-bench",
             "shoal-sim-cli",
+            "shoal-s3",
             "shoal-webhdfs",
         ],
     ),

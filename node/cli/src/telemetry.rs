@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::Directive;
 
 /// A peer's default filter: Shoal's own events and other crates' warnings. It hides yamux's
 /// warnings about connections that the other end closed first.
@@ -30,6 +31,8 @@ pub fn start(peer: bool) {
         say(format!("warning: RUST_LOG is not a filter and is ignored: {error}"));
         EnvFilter::new(default)
     });
+    // s3s logs every refused request as an error, and at lower levels the signatures.
+    let filter = "s3s=off".parse::<Directive>().into_iter().fold(filter, EnvFilter::add_directive);
     let lines = LogQueue::begin();
     let started = tracing_subscriber::fmt()
         .with_env_filter(filter)

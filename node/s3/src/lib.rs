@@ -1,1 +1,30 @@
-//! The S3 protocol on a peer.
+//! The S3 protocol on a peer: [`router`].
+//!
+//! The crate `s3s` parses requests, verifies their signatures and writes the XML. This crate maps its operations to
+//! those of a [`Peer`](shoal_runtime::Peer), and holds no state: every request may go to another peer.
+//!
+//! ```text
+//!   request ─▶ service ─▶ s3s ─▶ access ─▶ operations ─▶ Peer, acting for the key
+//!              the clock   the     the key,  one module
+//!              and bodies  signa-  and what  for each
+//!                          ture    is absent group
+//! ```
+
+mod access;
+mod attributes;
+mod checksum;
+mod conditions;
+mod copy_source;
+mod error;
+mod header;
+mod history;
+mod limits;
+mod names;
+mod operations;
+mod paging;
+mod service;
+mod signature;
+mod unsupported;
+mod verification;
+
+pub use service::router;

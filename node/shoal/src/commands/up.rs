@@ -66,6 +66,7 @@ const GATEWAY_PORT: u16 = 7480;
   SHOAL_SECRET=… shoal up --join 192.168.1.5:7400   the same with the secret from 'shoal secret'
   shoal up --zone rack-2 --weight 200               twice the usual share of the data
   shoal up --https 0.0.0.0:7443                     also serves other machines: see 'shoal login'
+  shoal up --s3 127.0.0.1:9000                      also serves S3: see 'shoal key new'
   shoal up --allow-exec --local-access owner        also runs programs: see 'shoal run'
   shoal up --allow-remote s3://lake                 also reads and writes that bucket
   shoal up --drain                                  hands its data over before it stops

@@ -32,6 +32,10 @@ pub(super) struct FaceArgs {
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     https: Option<SocketAddr>,
 
+    /// Also serve S3 here, for aws, rclone, boto3 and others. Each request needs a key: see 'shoal key new'.
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
+    s3: Option<SocketAddr>,
+
     /// Also serve WebHDFS here, for Hadoop, Spark and fsspec. Their user name is a key: see 'shoal key new'.
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     webhdfs: Option<SocketAddr>,
@@ -75,6 +79,13 @@ impl FaceArgs {
                 always_tls: true,
                 limits: Api::limits(),
                 router: Box::new(move |peer, _| api.router(peer)),
+            },
+            Face {
+                name: "s3",
+                address: self.s3,
+                always_tls: false,
+                limits: Limits::default(),
+                router: Box::new(|peer, _| shoal_s3::router(peer)),
             },
             Face {
                 name: "webhdfs",

@@ -1,0 +1,64 @@
+//! The table from Shoal's errors to those of S3.
+
+use http::StatusCode;
+use s3s::{S3Error, S3ErrorCode, S3Result};
+use shoal_types::{Error, ErrorClass};
+
+use crate::names::xml_text;
+
+/// What can be tried again is `SlowDown`, which every client does try again.
+pub(crate) fn to_s3(error: Error) -> S3Error {
+    let code = match &error {
+        Error::Unauthenticated { .. } => S3ErrorCode::InvalidAccessKeyId,
+        Error::Forbidden { .. } => S3ErrorCode::AccessDenied,
+        Error::NotFound { .. } => S3ErrorCode::NoSuchKey,
+        // Of a write without a condition: others were faster.
+        Error::Conflict { .. } => S3ErrorCode::SlowDown,
+        Error::DiskFull { .. } => S3ErrorCode::Custom("InsufficientStorage".into()),
+        other => match other.class() {
+            ErrorClass::User => S3ErrorCode::InvalidArgument,
+            ErrorClass::Retry => S3ErrorCode::SlowDown,
+            ErrorClass::Bug => S3ErrorCode::InternalError,
+        },
+    };
+    if error.class() == ErrorClass::Bug {
+        tracing::error!(%error, "an S3 request has failed");
+    }
+    let mut answer = with_code(code, &error);
+    if matches!(error, Error::DiskFull { .. }) {
+        answer.set_status_code(StatusCode::INSUFFICIENT_STORAGE);
+    }
+    answer
+}
+
+/// The message and the hint of an error under a code that the caller knows better.
+pub(crate) fn with_code(code: S3ErrorCode, error: &Error) -> S3Error {
+    let hint = error.hint();
+    let message = if hint.is_empty() { error.to_string() } else { format!("{error}; {hint}") };
+    S3Error::with_message(code, xml_text(&message))
+}
+
+/// [`to_s3`] for results.
+pub(crate) trait OrS3<T> {
+    fn or_s3(self) -> S3Result<T>;
+}
+
+impl<T> OrS3<T> for shoal_types::Result<T> {
+    fn or_s3(self) -> S3Result<T> {
+        self.map_err(to_s3)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_can_be_tried_again_stays_so() {
+        let status = |error| to_s3(error).status_code().unwrap().as_u16();
+        assert_eq!(status(Error::NoQuorum { what: "a name".into(), answered: 1, needed: 2 }), 503);
+        assert_eq!(status(Error::Conflict { name: "b/k".into(), found: Error::IN_DOUBT.into() }), 503);
+        assert_eq!(status(Error::invalid("wrong", "")), 400);
+        assert_eq!(status(Error::forbidden("no", "")), 403);
+    }
+}

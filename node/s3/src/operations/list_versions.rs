@@ -1,0 +1,180 @@
+//! `ListObjectVersions`. See [`history`] for what a version is.
+
+use std::collections::BTreeSet;
+
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use s3s::dto::{
+    DeleteMarkerEntry, ETag, ListObjectVersionsInput, ListObjectVersionsOutput, ObjectVersion,
+    ObjectVersionStorageClass,
+};
+use s3s::{S3Request, S3Result};
+use shoal_runtime::Peer;
+use shoal_types::{BucketName, ListEntry, ListQuery, Manifest, ObjectName, ObjectSummary, RegisterPlace};
+
+use super::list;
+use crate::error::OrS3;
+use crate::history::{self, History};
+use crate::limits::NAMES_AT_ONCE;
+use crate::names;
+use crate::paging::{self, Encoding};
+
+/// An entry of the listing.
+enum Row {
+    Prefix(String),
+    Version { object: ObjectSummary, id: String, is_latest: bool },
+    DeleteMarker { key: String, deleted_ms: u64 },
+}
+
+impl Row {
+    /// The key and the version after which the next page begins.
+    fn markers(&self) -> (&str, Option<&str>) {
+        match self {
+            Self::Prefix(prefix) => (prefix, None),
+            Self::Version { object, id, .. } => (&object.key, Some(id)),
+            Self::DeleteMarker { key, .. } => (key, Some(history::DELETED)),
+        }
+    }
+}
+
+pub(super) async fn list_object_versions(
+    peer: &Peer,
+    request: S3Request<ListObjectVersionsInput>,
+) -> S3Result<ListObjectVersionsOutput> {
+    let input = request.input;
+    let (bucket, encoding) = (names::bucket_name(&input.bucket)?, Encoding::parse(input.encoding_type.as_ref())?);
+    let query = paging::query(input.prefix, input.delimiter, input.key_marker, input.max_keys)?;
+    let after_version = input.version_id_marker.filter(|id| !id.is_empty());
+    let page = list::read_page(peer, &input.bucket, &query).await?;
+    let (rows, is_truncated) = if query.limit > 0 && history::is_kept(peer, &bucket).await? {
+        let mut keys = keys_with_old_versions(peer, &bucket, &query).await?;
+        keys.extend(page.entries.iter().map(|entry| entry.key().to_owned()));
+        let (rows, more) = rows_of_keys(peer, &bucket, &query, after_version.as_deref(), keys).await?;
+        (rows, more || page.is_truncated)
+    } else {
+        let row = |entry| match entry {
+            ListEntry::Prefix(prefix) => Row::Prefix(prefix),
+            ListEntry::Object(object) => Row::Version { object, id: history::NULL.into(), is_latest: true },
+        };
+        (page.entries.into_iter().map(row).collect(), page.is_truncated)
+    };
+
+    let (next_key, next_version) = rows.last().filter(|_| is_truncated).map(Row::markers).unzip();
+    let mut answer = ListObjectVersionsOutput {
+        name: Some(input.bucket),
+        prefix: Some(encoding.apply(&query.prefix)),
+        delimiter: encoding.apply_to(query.delimiter.as_deref()),
+        key_marker: Some(encoding.apply(query.after.as_deref().unwrap_or_default())),
+        version_id_marker: Some(names::xml_text(after_version.as_deref().unwrap_or_default())),
+        next_key_marker: encoding.apply_to(next_key),
+        next_version_id_marker: next_version.flatten().map(String::from),
+        max_keys: Some(query.limit as i32),
+        is_truncated: Some(is_truncated),
+        encoding_type: input.encoding_type,
+        ..Default::default()
+    };
+    for row in rows {
+        add(&mut answer, row, encoding);
+    }
+    Ok(answer)
+}
+
+/// The keys and common prefixes of old versions: the first ones, and more than a page if there are.
+async fn keys_with_old_versions(peer: &Peer, bucket: &BucketName, query: &ListQuery) -> S3Result<BTreeSet<String>> {
+    let place = |key: &str| RegisterPlace::of_name(&format!("{bucket}/{key}"));
+    let (mut keys, mut after) = (BTreeSet::new(), query.after.as_deref().map(place));
+    while keys.len() <= query.limit as usize {
+        let (page, more) = peer.versions(format!("{bucket}/{}", query.prefix), after, history::PAGE).await.or_s3()?;
+        for key in page.iter().map(|version| version.name.folder_key()).filter(|key| key.starts_with(&query.prefix)) {
+            let key = query.common_prefix(key).unwrap_or(key);
+            keys.extend((query.after.as_deref() < Some(key)).then(|| key.to_owned()));
+        }
+        let Some(last) = page.last().filter(|_| more) else { break };
+        let behind_folder = query.common_prefix(last.name.folder_key()).map(|it| place(&format!("{it}{}", char::MAX)));
+        after = Some(behind_folder.filter(|behind| behind.name > last.place.name).unwrap_or(last.place.clone()));
+    }
+    Ok(keys)
+}
+
+/// A page of rows, and whether more follow. It begins with the rest of the key at which the last page has ended.
+async fn rows_of_keys(
+    peer: &Peer,
+    bucket: &BucketName,
+    query: &ListQuery,
+    after_version: Option<&str>,
+    keys: BTreeSet<String>,
+) -> S3Result<(Vec<Row>, bool)> {
+    let mut rows = Vec::new();
+    if let (Some(key), Some(id)) = (query.after.clone(), after_version)
+        && key.starts_with(&query.prefix)
+        && query.common_prefix(&key).is_none()
+    {
+        rows = rows_of_key(peer, bucket, query, key).await?;
+        // If that version was deleted since, the client is deleting what it has listed.
+        let listed = rows.iter().position(|row| row.markers().1 == Some(id)).map_or(0, |at| at + 1);
+        rows.drain(..listed);
+    }
+    let work: Vec<_> = keys.into_iter().map(|key| rows_of_key(peer, bucket, query, key).boxed()).collect();
+    let mut histories = stream::iter(work).buffered(NAMES_AT_ONCE);
+    while rows.len() <= query.limit as usize
+        && let Some(more) = histories.try_next().await?
+    {
+        rows.extend(more);
+    }
+    let more = rows.len() > query.limit as usize;
+    rows.truncate(query.limit as usize);
+    Ok((rows, more))
+}
+
+async fn rows_of_key(peer: &Peer, bucket: &BucketName, query: &ListQuery, key: String) -> S3Result<Vec<Row>> {
+    if query.common_prefix(&key).is_some() {
+        return Ok(vec![Row::Prefix(key)]);
+    }
+    let name = ObjectName::of_key(bucket, &key).or_s3()?;
+    let History { current, old } = History::read(peer, &name).await?;
+    let mut rows = Vec::new();
+    match (current, old.first()) {
+        (Some(object), _) => rows.push(version(&key, &object.manifest, object.s3_etag(), true)),
+        (None, Some(last)) => rows.push(Row::DeleteMarker { key: key.clone(), deleted_ms: last.replaced_ms }),
+        (None, None) => {}
+    }
+    for former in old {
+        // The ETag of an upload in parts is not in its manifest.
+        let etag = match former.manifest.md5.clone() {
+            Some(md5) => md5,
+            None => history::require_version(peer, &name, &former.manifest.etag.0).await?.s3_etag(),
+        };
+        rows.push(version(&key, &former.manifest, etag, false));
+    }
+    Ok(rows)
+}
+
+fn version(key: &str, manifest: &Manifest, s3_etag: String, is_latest: bool) -> Row {
+    let object = ObjectSummary { key: key.into(), bytes: manifest.bytes, modified_ms: manifest.modified_ms, s3_etag };
+    Row::Version { object, id: manifest.etag.0.clone(), is_latest }
+}
+
+fn add(answer: &mut ListObjectVersionsOutput, row: Row, encoding: Encoding) {
+    match row {
+        Row::Prefix(prefix) => answer.common_prefixes.get_or_insert_default().push(encoding.common_prefix(&prefix)),
+        Row::Version { object, id, is_latest } => answer.versions.get_or_insert_default().push(ObjectVersion {
+            key: Some(encoding.apply(&object.key)),
+            version_id: Some(id),
+            is_latest: Some(is_latest),
+            e_tag: Some(ETag::Strong(object.s3_etag)),
+            size: Some(object.bytes as i64),
+            last_modified: Some(names::timestamp(object.modified_ms)),
+            storage_class: Some(ObjectVersionStorageClass::from_static(ObjectVersionStorageClass::STANDARD)),
+            owner: Some(names::owner()),
+            ..Default::default()
+        }),
+        Row::DeleteMarker { key, deleted_ms } => {
+            answer.delete_markers.get_or_insert_default().push(DeleteMarkerEntry {
+                key: Some(encoding.apply(&key)),
+                version_id: Some(history::DELETED.into()),
+                is_latest: Some(true),
+                last_modified: Some(names::timestamp(deleted_ms)),
+                owner: Some(names::owner()),
+            })
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Puts the service together, and does what comes before and after s3s.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::response::{IntoResponse, Response};
+use futures::StreamExt;
+use http::{HeaderValue, Method, StatusCode};
+use s3s::config::{S3Config, StaticConfigProvider};
+use s3s::service::{S3Service, S3ServiceBuilder};
+use s3s::{HttpResponse, S3Error, S3Result, s3_error};
+use shoal_runtime::Peer;
+
+use crate::access::{Keys, Signed};
+use crate::copy_source::Detour;
+use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, FORM_FILE_BYTES_MAX};
+use crate::names::BucketNames;
+use crate::operations::Operations;
+use crate::verification::{self, Backlog, Verdict, Verifier};
+use crate::{header, signature};
+
+#[derive(Clone)]
+struct Endpoint {
+    service: S3Service,
+    keys: Keys,
+}
+
+/// The S3 endpoint of a peer, with buckets in the path. Every request needs a key of the mesh.
+pub fn router(peer: Peer) -> Router {
+    let keys = Keys(peer);
+    let mut service = builder();
+    service.set_auth(keys.clone());
+    service.set_access(keys.clone());
+    service.set_route(Detour { keys: keys.clone(), service: builder().build() });
+    Router::new().fallback(handle).with_state(Endpoint { service: service.build(), keys })
+}
+
+fn builder() -> S3ServiceBuilder {
+    let mut config = S3Config::default();
+    config.xml_max_body_size = DOCUMENT_BYTES_MAX;
+    config.post_object_max_file_size = FORM_FILE_BYTES_MAX;
+    config.form_max_field_size = FORM_FIELDS_BYTES_MAX;
+    config.form_max_fields_size = FORM_FIELDS_BYTES_MAX;
+    config.presigned_url_max_skew_time_secs = CLOCK_SKEW_MAX.as_secs() as u32;
+    let mut builder = S3ServiceBuilder::new(Operations);
+    builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
+    builder.set_validation(BucketNames);
+    builder
+}
+
+async fn handle(State(endpoint): State<Endpoint>, request: Request) -> Response {
+    let Ok(answer) = endpoint.call(request).await.or_else(S3Error::to_http_response) else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    let (mut parts, body) = answer.into_parts();
+    // s3s answers a HEAD with a range as if it had none.
+    if parts.status == StatusCode::OK && parts.headers.contains_key("content-range") {
+        parts.status = StatusCode::PARTIAL_CONTENT;
+    }
+    parts.headers.insert("x-content-type-options", HeaderValue::from_static("nosniff"));
+    let body = if parts.status == StatusCode::NOT_MODIFIED { Body::empty() } else { Body::new(body) };
+    Response::from_parts(parts, body)
+}
+
+impl Endpoint {
+    async fn call(&self, mut request: Request) -> S3Result<HttpResponse> {
+        signature::check(request.uri(), request.headers(), SystemTime::now())?;
+        let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|client| client.0.ip());
+        let claims_key = request.method() == Method::POST && request.uri().query().is_none()
+            || request.headers().contains_key("authorization")
+            || header::parameters(request.uri()).any(|(name, _)| name.ends_with("Signature"));
+        let signed = Signed::default();
+        request.extensions_mut().insert(signed.clone());
+        let (request, verdict) = watch_body(request)?;
+        let answer = self.service.call(request.map(s3s::Body::http_body_unsync)).await;
+        let answer = answer.map_err(|error| s3_error!(InternalError, "{error:?}"))?;
+        if answer.status() == StatusCode::FORBIDDEN && claims_key && !signed.is_good() {
+            self.keys.0.slow_down_wrong_key(client).await;
+        }
+        verdict.take_error().map_or(Ok(answer), Err)
+    }
+}
+
+/// Watches the bodies that s3s holds in memory: it bounds chunks, and verifies the checksums of XML documents.
+fn watch_body(request: Request) -> S3Result<(Request, Verdict)> {
+    let (mut parts, body) = request.into_parts();
+    if header::text(&parts.headers, "x-amz-content-sha256").is_some_and(|hash| hash.starts_with("STREAMING-")) {
+        let backlog = Backlog::default();
+        parts.extensions.insert(backlog.clone());
+        let body = Body::from_stream(body.into_data_stream().map(move |piece| backlog.add(piece?)));
+        return Ok((Request::from_parts(parts, body), Verdict::default()));
+    }
+    let has = |name: &str| header::parameter(&parts.uri, name).is_some();
+    let is_completion = parts.method == Method::POST && has("uploadId");
+    let is_document = is_completion || ["delete", "tagging", "acl", "versioning"].into_iter().any(has);
+    if !is_document || !parts.headers.contains_key("content-length") {
+        return Ok((Request::from_parts(parts, body), Verdict::default()));
+    }
+    let verifier = Verifier::of_document(&parts.headers, !is_completion)?;
+    let (body, verdict) = verifier.verify(verification::from_client(body.into_data_stream()));
+    Ok((Request::from_parts(parts, Body::from_stream(body)), verdict))
+}

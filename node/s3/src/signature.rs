@@ -1,0 +1,97 @@
+//! The rules of signatures that s3s leaves out: the age of a request, and what its signature must cover.
+
+use std::time::{Duration, SystemTime};
+
+use chrono::{DateTime, NaiveDateTime};
+use http::{HeaderMap, Uri};
+use s3s::{S3Result, s3_error};
+
+use crate::header;
+use crate::limits::{CLOCK_SKEW_MAX, LINK_TIME_MAX};
+
+/// Headers that need no signature: they change nothing, or enter it in another way.
+const UNSIGNED: [&str; 3] = ["x-amz-content-sha256", "x-amz-date", "x-amz-user-agent"];
+
+/// Checks a request before its signature is verified.
+pub(crate) fn check(uri: &Uri, headers: &HeaderMap, now: SystemTime) -> S3Result<()> {
+    if let Some(signed) = header::parameter(uri, "X-Amz-SignedHeaders") {
+        let seconds = header::parameter(uri, "X-Amz-Expires").and_then(|seconds| seconds.parse().ok());
+        if seconds.is_none_or(|seconds| Duration::from_secs(seconds) > LINK_TIME_MAX) {
+            return Err(s3_error!(AccessDenied, "X-Amz-Expires is 0 to {} seconds", LINK_TIME_MAX.as_secs()));
+        }
+        check_coverage(&signed, headers)?;
+    }
+    let Some(authorization) = header::text(headers, "authorization") else { return Ok(()) };
+    if let Some((_, rest)) = authorization.split_once("SignedHeaders=") {
+        check_coverage(rest.split([',', ' ']).next().unwrap_or_default(), headers)?;
+    }
+    check_clock(headers, now)
+}
+
+/// Otherwise the holder of a link for a put could add `x-amz-copy-source`, and read whatever the key may.
+fn check_coverage(signed: &str, headers: &HeaderMap) -> S3Result<()> {
+    let is_covered = |name: &str| UNSIGNED.contains(&name) || signed.split(';').any(|it| it == name);
+    match headers.keys().find(|name| name.as_str().starts_with("x-amz-") && !is_covered(name.as_str())) {
+        Some(name) => Err(s3_error!(AccessDenied, "the header {name} is not signed: sign it, or leave it out")),
+        None => Ok(()),
+    }
+}
+
+/// Otherwise a request with a V2 signature could be repeated for ever.
+fn check_clock(headers: &HeaderMap, now: SystemTime) -> S3Result<()> {
+    let date = header::text(headers, "x-amz-date").or_else(|| header::text(headers, "date"));
+    let Some(date) = date.and_then(parse_date) else {
+        return Err(s3_error!(AccessDenied, "a signed request needs a valid x-amz-date or Date"));
+    };
+    let skew = now.duration_since(date).unwrap_or_else(|ahead| ahead.duration());
+    if skew > CLOCK_SKEW_MAX {
+        let (off, most) = (skew.as_secs().div_ceil(60), CLOCK_SKEW_MAX.as_secs() / 60);
+        return Err(s3_error!(
+            RequestTimeTooSkewed,
+            "the clocks of client and peer are {off} minutes apart, and may be {most}: set the one that is wrong"
+        ));
+    }
+    Ok(())
+}
+
+fn parse_date(text: &str) -> Option<SystemTime> {
+    let basic = NaiveDateTime::parse_from_str(text, "%Y%m%dT%H%M%SZ").map(|date| date.and_utc().timestamp());
+    let seconds = basic.or_else(|_| DateTime::parse_from_rfc2822(text).map(|date| date.timestamp())).ok()?;
+    SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds.try_into().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use http::HeaderValue;
+
+    use super::*;
+
+    /// The code with which a request is refused at 2026-01-01 00:00.
+    fn refusal(uri: &'static str, headers: &[(&'static str, &'static str)]) -> Option<String> {
+        let mut map = HeaderMap::new();
+        for (name, value) in headers {
+            map.insert(*name, HeaderValue::from_static(value));
+        }
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_767_225_600);
+        check(&Uri::from_static(uri), &map, now).err().map(|error| error.code().as_str().to_owned())
+    }
+
+    #[test]
+    fn a_request_is_good_for_a_quarter_of_an_hour() {
+        let at = |date| refusal("/b/k", &[("authorization", "AWS id:signature"), ("x-amz-date", date)]);
+        assert_eq!(at("20260101T001400Z"), None);
+        assert_eq!(at("Wed, 31 Dec 2025 23:50:00 GMT"), None);
+        assert_eq!(at("Wed, 31 Dec 2025 23:50:00 +0000"), None);
+        assert_eq!(at("20260101T001600Z").as_deref(), Some("RequestTimeTooSkewed"));
+        assert_eq!(at("Wed, 31 Dec 2025 23:40:00 GMT").as_deref(), Some("RequestTimeTooSkewed"));
+        assert_eq!(at("yesterday").as_deref(), Some("AccessDenied"));
+    }
+
+    #[test]
+    fn a_link_allows_only_the_headers_that_it_signs() {
+        let link = "/b/k?X-Amz-Expires=60&X-Amz-SignedHeaders=host%3Bx-amz-meta-a";
+        assert_eq!(refusal(link, &[("x-amz-meta-a", "1"), ("content-type", "text/csv")]), None);
+        assert_eq!(refusal(link, &[("x-amz-copy-source", "b/other")]).as_deref(), Some("AccessDenied"));
+        assert_eq!(refusal("/b/k?X-Amz-Expires=604801&X-Amz-SignedHeaders=host", &[]).as_deref(), Some("AccessDenied"));
+    }
+}
