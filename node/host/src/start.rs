@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use shoal_connectors::Connectors;
 use shoal_engine::{Engine, EngineConfig};
 use shoal_net::{NetConfig, Secret};
 use shoal_ports::{Compute, Disk, Inbound, LocalFiles, Ports, Programs, Store, Transport};
@@ -151,6 +152,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let configured = PeerInfo { id, incarnation, ..parts.info };
     let mut info = remembered_role(&*parts.store, configured, &parts.role)?;
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
+    let connectors = Arc::new(Connectors::new(remote.dialer()));
     let engine: Arc<dyn Compute> = Engine::with_remote(parts.engine, id, Vec::new(), Some(remote))?;
     let rng = Arc::new(OsRng::new()?);
     let secrets = parts.network.secrets();
@@ -173,6 +175,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     (config.join, config.form) = (parts.join, parts.form);
     match Peer::start(config, ports, inbound).await {
         Ok(peer) => {
+            peer.use_connector(connectors);
             peer.limit_remote_cache(Shares::of(parts.memory_bytes).remote_files);
             Ok(Running { peer, addresses, transport, spawner })
         }

@@ -14,7 +14,7 @@ mod compaction;
 mod gather;
 mod hints;
 mod keeper;
-mod position;
+mod pipe;
 mod registry;
 mod rename;
 mod retention;
@@ -25,7 +25,7 @@ pub(crate) mod tail;
 pub(crate) mod watch;
 
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -35,7 +35,7 @@ use shoal_objects::metadata::Metadata;
 use shoal_objects::metadata::live::{Changed, Occupant};
 use shoal_objects::objects::Objects;
 use shoal_objects::objects::live::Unlisted;
-use shoal_ports::{LiveCompute, Rows};
+use shoal_ports::{Connector, LiveCompute, Rows};
 use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result};
 
 use crate::jobs::Jobs;
@@ -56,6 +56,7 @@ pub(crate) struct Streams {
     admission: Admission,
     queues: Queues,
     registry: Registry,
+    connector: OnceLock<Arc<dyn Connector>>,
 }
 
 impl Streams {
@@ -69,6 +70,7 @@ impl Streams {
             admission: Admission::default(),
             queues: Queues::default(),
             registry: Registry::default(),
+            connector: OnceLock::new(),
         });
         streams.serve_statements();
         streams

@@ -16,6 +16,7 @@ pub struct Append {
     /// The greatest event time of its rows.
     pub latest_us: Option<i64>,
     /// Event times move the watermark no further than this: a connector's slowest partition.
+    /// With `i64::MIN` they do not move it at all.
     pub watermark_max_us: Option<i64>,
     /// The time for which the source was idle. The watermark moves on by as much.
     pub idle_us: i64,
@@ -38,7 +39,8 @@ pub fn commit_append(name: &str, source: &mut Live, append: &Append, now_us: i64
 fn watermark_after(source: &Live, append: &Append) -> Option<i64> {
     let delay_us = source.definition.watermark.as_ref()?.delay_us;
     let limit = append.watermark_max_us.unwrap_or(i64::MAX);
-    let by_rows = source.latest_us.map(|latest| latest.saturating_sub(delay_us).min(limit));
+    let by_rows =
+        source.latest_us.filter(|_| limit > i64::MIN).map(|latest| latest.saturating_sub(delay_us).min(limit));
     source.log.end.watermark_us.map(|before| before.saturating_add(append.idle_us)).max(by_rows)
 }
 

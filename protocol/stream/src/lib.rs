@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! append      rows and time enter a source
+//! partitions  the slowest partition of a broker holds the watermark
 //! step        new appends enter a view
 //! compaction  segments are joined, runs are merged
 //! retention   old segments go
@@ -15,6 +16,7 @@
 
 mod append;
 mod compaction;
+mod partitions;
 mod retention;
 mod status;
 mod step;
@@ -26,6 +28,7 @@ mod tests;
 
 pub use append::{Append, REQUESTS_MAX, SEGMENTS_MAX, append_of, commit_append, remember};
 pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
+pub use partitions::Partitions;
 pub use retention::{expire, expired_until, has_expired};
 pub use status::status;
 pub use step::{StepResult, check_input, commit_step, is_step_due, read_until};

@@ -36,7 +36,7 @@ pub(super) struct Committed {
     pub(super) lost: Option<String>,
 }
 
-/// Reads from offset `from`, until `budget` bytes are decompressed. A last batch may be cut short.
+/// Reads from offset `from`, until the records take `budget` bytes. A last batch may be cut short.
 ///
 /// Tombstones, which have no value, are no records.
 pub(super) fn read(
@@ -98,7 +98,7 @@ fn records(batch: &Bytes, header: &BatchDecodeInfo, budget: &mut usize) -> io::R
         return Ok(records);
     }
     let mut plain = decompress(batch.slice(HEADER_BYTES..), header.compression)?;
-    *budget = budget.saturating_sub(plain.len());
+    *budget = budget.saturating_sub(plain.len() + header.record_count as usize * size_of::<Record>());
     for _ in 0..header.record_count {
         let mut record = sized(&mut plain)?.ok_or_else(malformed)?;
         let (_attributes, _timestamp_delta) = (record.try_get_u8()?, varint(&mut record)?);

@@ -26,7 +26,7 @@ const LATEST: i64 = -1;
 /// The least that is asked of one partition.
 const PARTITION_BYTES_MIN: usize = 64 << 10;
 
-/// Reading one answer stops after this many bytes are decompressed. The rest is fetched again.
+/// Reading one answer stops when its records take this many bytes. The rest is fetched again.
 const PLAIN_BYTES_MAX: usize = 2 * FETCH_BYTES;
 
 pub(super) struct Reader {

@@ -35,6 +35,7 @@ impl Streams {
         if let Some(is_ours) = is_taken(name, &self.metadata.read_occupant(name).await?, &live)? {
             return Ok(is_ours);
         }
+        self.check_connector(caller, name, &live.definition).await?;
         live.origins = self.origins_of(caller, &live.definition).await?;
         let reader = LiveRef { name: name.clone(), id };
         live.read = self.enter_reader(&reader, &live.definition.inputs).await?;

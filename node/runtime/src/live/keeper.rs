@@ -113,9 +113,11 @@ impl Keeper {
         self.abandoned = None;
         let duties = match &mut self.duties {
             Some(duties) if duties.id == live.id => duties,
-            other => {
-                other.insert(Duties { id: live.id, _connector: connect(&streams, &name, &live), ..Duties::default() })
-            }
+            other => other.insert(Duties {
+                id: live.id,
+                _connector: super::pipe::start(&streams, &name, &live),
+                ..Duties::default()
+            }),
         };
         let next = duties.perform(&streams, &name, &live, rank).await;
         if let Err(error) = &next
@@ -144,11 +146,6 @@ impl Keeper {
         }
         Ok(Next::AtHint(PACE))
     }
-}
-
-/// Starts what feeds a source from outside, or empties a sink.
-fn connect(_streams: &Arc<Streams>, _name: &ObjectName, _live: &Arc<Live>) -> Option<Task> {
-    None
 }
 
 impl Duties {

@@ -88,7 +88,7 @@ impl Services {
             }
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
             Request::Faces => Ok(Response::Faces(self.faces.own.get().cloned())),
-            Request::MayConnect { .. } => Err(self.not_ready("it has no connectors")),
+            Request::MayConnect { kind, options } => self.streams.may_connect(kind, &options).map(|()| Response::Done),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),

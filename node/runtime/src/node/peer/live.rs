@@ -9,6 +9,7 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::terms::{PutCondition, Terms};
+use shoal_ports::Connector;
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveDefinition, LiveStatus, ObjectName, RequestId, Result};
 
 use super::Peer;
@@ -20,6 +21,11 @@ use crate::live::watch::LiveVersion;
 const KEY_CHECK_EVERY: Duration = Duration::from_secs(2);
 
 impl Peer {
+    /// Gives this peer's sources and sinks their way to brokers and web hooks. Only the first call counts.
+    pub fn use_connector(&self, connector: Arc<dyn Connector>) {
+        self.services.streams.use_connector(connector);
+    }
+
     /// The whole value of a live name; `None` for an object, or nothing.
     pub async fn live_value(&self, name: ObjectName) -> Result<Option<Arc<Live>>> {
         self.check_read(name.as_str())?;

@@ -1,0 +1,232 @@
+//! Runs the connector of a source or sink. See docs/design/connectors.md.
+//!
+//! Each keeper has a pipe. The first in rank whose owner allows the connector works, and the others
+//! stand by. A pipe remembers nothing across a failure: it starts again from the register.
+//!
+//! | module | job |
+//! |---|---|
+//! | `spec` | reads and checks the options |
+//! | `turn` | finds the keeper that works |
+//! | `feed`, `files` | append what a broker or a folder has |
+//! | `errors` | sets bad records aside |
+//! | `deliver` | sends rows to a broker, a web hook or a table |
+
+mod deliver;
+mod errors;
+mod feed;
+mod files;
+mod spec;
+mod turn;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{Either, select};
+use shoal_objects::objects::live::Unlisted;
+use shoal_ports::{Connector, Intake};
+use shoal_stream::Append;
+use shoal_types::{Error, Live, ObjectName, Position, Result};
+
+use self::spec::Spec;
+use self::turn::Turn;
+use crate::live::Streams;
+use crate::live::registry::Task;
+
+/// The pause after a first failure. It doubles with each further one.
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// Failures that are not recorded: a leader that moves causes one or two.
+const FAILURES_UNTOLD: u32 = 2;
+
+/// A source counts as healthy after so long without a failure. One partition may work while another fails.
+const STEADY: Duration = Duration::from_secs(2);
+
+/// How often a pipe with nothing to do reads its register.
+const REFRESH_EVERY: Duration = Duration::from_secs(2);
+
+/// Starts the pipe of a name that has a connector.
+pub(super) fn start(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) -> Option<Task> {
+    live.definition.connector()?;
+    let now = streams.ports.clock.now();
+    let (name, live) = (name.clone(), live.clone());
+    let pipe = Pipe { streams: streams.clone(), name, live, failures: 0, began: now, read_at: now, appended_at: now };
+    Some(Task(streams.spawn("pipe", pipe.run())))
+}
+
+struct Pipe {
+    streams: Arc<Streams>,
+    name: ObjectName,
+    /// The value as this pipe has last read or written it.
+    live: Arc<Live>,
+    failures: u32,
+    /// When this attempt began.
+    began: Duration,
+    read_at: Duration,
+    /// When this attempt last added rows or idle time.
+    appended_at: Duration,
+}
+
+/// Why an attempt has ended.
+enum Stop {
+    /// Another peer has moved the position, or the name is gone.
+    Overtaken,
+    Failed(Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl Pipe {
+    async fn run(mut self) {
+        let (streams, name, first) = (self.streams.clone(), self.name.clone(), self.live.clone());
+        loop {
+            let stop = match streams.turn(&name, &first.definition).await {
+                Turn::Others => {
+                    streams.until_ranks_may_change().await;
+                    continue;
+                }
+                Turn::Nobodys(error) => Stop::Failed(error),
+                Turn::Mine => {
+                    let passed = streams.until_turn_passes(&name, &first.definition).boxed();
+                    match select(self.attempt().boxed(), passed).await {
+                        Either::Left((Err(stop), _)) => stop,
+                        _ => Stop::Overtaken,
+                    }
+                }
+            };
+            if let Stop::Failed(error) = stop {
+                self.fail(&error).await;
+            }
+            let pause = (RETRY_PAUSE_MIN * (1 << self.failures.saturating_sub(1).min(8))).min(RETRY_PAUSE_MAX);
+            streams.ports.clock.sleep(pause).await;
+        }
+    }
+
+    /// Works for as long as nothing stops it.
+    async fn attempt(&mut self) -> Result<(), Stop> {
+        self.live = self.read().await?.ok_or(Stop::Overtaken)?;
+        let now = self.now();
+        (self.began, self.read_at, self.appended_at) = (now, now, now);
+        match Spec::of(self.live.definition.kind, &self.live.definition.options, self.live.id)? {
+            Spec::Broker { endpoint, format } => self.feed(&endpoint, format).await,
+            Spec::Files { folder, format, interval } => self.feed_files(&folder, format, interval).await,
+            Spec::Outlet(endpoint) => self.deliver(&endpoint).await,
+            Spec::Table { folder, interval } => self.deliver_to_table(&folder, interval).await,
+        }
+    }
+
+    async fn fail(&mut self, error: &Error) {
+        self.failures = self.failures.saturating_add(1);
+        if self.failures == FAILURES_UNTOLD + 1 {
+            tracing::warn!(%error, name = %self.name, "a connector fails, and is tried again");
+        }
+        if self.failures > FAILURES_UNTOLD
+            && let Ok(Some(live)) = self.read().await
+        {
+            self.streams.report(&self.name, &live, Some(error)).await;
+        }
+    }
+
+    /// Follows each round that went well: notices what others have changed, and clears the error.
+    async fn went_well(&mut self) -> Result<(), Stop> {
+        let now = self.now();
+        if now >= self.read_at + REFRESH_EVERY {
+            let found = self.read().await?.filter(|found| is_in_place(found, &self.live));
+            (self.live, self.read_at) = (found.ok_or(Stop::Overtaken)?, now);
+        }
+        if now >= self.began + STEADY {
+            self.failures = 0;
+            if self.live.error.is_some() {
+                let clear = |found: &mut Live| {
+                    found.error = None;
+                    Ok(())
+                };
+                self.commit(&[], clear).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds rows to the source and moves its position, in one compare-and-set.
+    async fn append(
+        &mut self,
+        intakes: Vec<Intake>,
+        mut append: Append,
+        to: Position,
+        memo: Option<Unlisted>,
+    ) -> Result<(), Stop> {
+        let (streams, name) = (self.streams.clone(), self.name.clone());
+        append.latest_us = intakes.iter().filter_map(|intake| intake.latest_us).max();
+        let rows: Vec<_> = intakes.into_iter().map(|intake| intake.rows).filter(|rows| rows.count > 0).collect();
+        let mut unlisted = Vec::from_iter(memo);
+        if !rows.is_empty() {
+            let (block, stored) = streams.store_rows(&name, streams.concat(rows).await?).await?;
+            append.block = Some(block);
+            unlisted.push(stored);
+        }
+        let end = self.live.log.end;
+        let add = |found: &mut Live| {
+            // Idle time leaves the position as it is, and must not count twice.
+            let idle_us = if found.log.end == end { append.idle_us } else { 0 };
+            found.position.clone_from(&to);
+            streams.add_append(&name, found, &Append { idle_us, ..append.clone() })
+        };
+        self.commit(&unlisted, add).await?;
+        if append.block.is_some() || append.idle_us > 0 {
+            self.appended_at = self.now();
+        }
+        streams.appended(&name, &self.live).await;
+        Ok(())
+    }
+
+    /// The time by which a source that has read everything moves on now; 0 unless it is idle.
+    fn idle_us(&self) -> i64 {
+        let (source, quiet) = (&self.live, self.now().saturating_sub(self.appended_at));
+        let idle = Duration::from_millis(source.definition.idle_ms);
+        let is_idle = !source.readers.is_empty() && source.log.end.rows > 0 && !idle.is_zero() && quiet >= idle;
+        if is_idle { i64::try_from(quiet.as_micros()).unwrap_or(i64::MAX) } else { 0 }
+    }
+
+    /// Changes the value, unless another peer has moved it on since this pipe saw it.
+    async fn commit(
+        &mut self,
+        unlisted: &[Unlisted],
+        change: impl Fn(&mut Live) -> Result<()> + Send + Sync,
+    ) -> Result<(), Stop> {
+        let before = &self.live;
+        let if_in_place = |found: &mut Live| -> Result<bool> {
+            if is_in_place(found, before) { change(found).map(|()| true) } else { Ok(false) }
+        };
+        let written = self.streams.update(&self.name, before.id, unlisted, if_in_place).await?;
+        (self.live, self.read_at) = (written.ok_or(Stop::Overtaken)?, self.now());
+        Ok(())
+    }
+
+    async fn read(&self) -> Result<Option<Arc<Live>>> {
+        Ok(self.streams.read(&self.name).await?.filter(|found| found.id == self.live.id))
+    }
+
+    fn now(&self) -> Duration {
+        self.streams.ports.clock.now()
+    }
+}
+
+fn is_in_place(found: &Live, seen: &Live) -> bool {
+    found.position == seen.position && found.read == seen.read
+}
+
+impl Streams {
+    pub(crate) fn use_connector(&self, connector: Arc<dyn Connector>) {
+        // The first stays: readers that are open use it.
+        let _ = self.connector.set(connector);
+    }
+
+    fn connector(&self) -> Result<&Arc<dyn Connector>> {
+        self.connector.get().ok_or_else(|| Error::invalid("this peer has no connectors for brokers", ""))
+    }
+}

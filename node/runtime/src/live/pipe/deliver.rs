@@ -1,0 +1,92 @@
+//! Delivers the appends of a sink's input, and only then notes that in the sink's register.
+//!
+//! A peer that dies in between has delivered rows that the next one delivers again. A table knows
+//! them by its own log, and other systems can by the rows' ids.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::{TryStreamExt, future};
+use shoal_ports::{Endpoint, TableDelivery};
+use shoal_types::{Error, Live, Mark, ObjectName, Result};
+
+use super::{Pipe, Stop};
+
+/// One commit to a table takes about so many bytes of the log.
+const COMMIT_BYTES_MAX: u64 = 256 << 20;
+
+impl Pipe {
+    pub(super) async fn deliver(&mut self, endpoint: &Endpoint) -> Result<(), Stop> {
+        let mut writer = self.streams.connector()?.write(endpoint).await?;
+        loop {
+            let input = self.wait_for_appends().await?;
+            let Some(next) = self.streams.rows_after(&input, self.input()?.1.append).await? else { continue };
+            if next.rows.count > 0 {
+                writer.deliver(next.rows.bytes).await?;
+            }
+            self.advance(next.end).await?;
+        }
+    }
+
+    pub(super) async fn deliver_to_table(&mut self, folder: &str, interval: Duration) -> Result<(), Stop> {
+        if self.input()?.1.append == 0 {
+            // The table is there before the first row is.
+            self.write_table(folder, 0).await?;
+        }
+        loop {
+            let input = self.wait_for_appends().await?;
+            let (began, from) = (self.now(), self.input()?.1);
+            let to = shoal_stream::read_until(&input.log, from.append, COMMIT_BYTES_MAX);
+            let has_rows = to.rows > from.rows;
+            if has_rows {
+                self.write_table(folder, to.append).await?;
+            }
+            self.advance(to).await?;
+            if has_rows && to == input.log.end {
+                self.streams.ports.clock.sleep((began + interval).saturating_sub(self.now())).await;
+            }
+        }
+    }
+
+    async fn write_table(&self, folder: &str, until: u64) -> Result<()> {
+        let (input, from) = self.input()?;
+        let tables = self.streams.jobs.step_tables(format!("delivering '{}'", self.name), self.live.creator.clone());
+        let (table, sink) = (folder.to_owned(), format!("shoal-{:016x}", self.live.id));
+        let delivery = TableDelivery { table, sink, input: input.to_string(), after: from.append, until };
+        let plan = self.streams.ports.compute.plan_delivery(delivery, tables.clone()).await?;
+        // The planner has read the input anew. If it still has these appends, it had them then.
+        self.streams.read_input(&self.name, &self.live, 0).await?;
+        tables.run(plan).try_for_each(|_| future::ok(())).await
+    }
+
+    /// The input, once it has appends that are not delivered.
+    async fn wait_for_appends(&mut self) -> Result<Arc<Live>, Stop> {
+        loop {
+            let (name, read) = self.input()?;
+            let input = self.streams.read_input(&self.name, &self.live, 0).await?;
+            if input.log.end.append > read.append {
+                return Ok(input);
+            }
+            self.went_well().await?;
+            self.streams.wait(&name, input.version).await;
+        }
+    }
+
+    async fn advance(&mut self, to: Mark) -> Result<(), Stop> {
+        let advance = |sink: &mut Live| {
+            (sink.read, sink.error) = (vec![to], None);
+            Ok(())
+        };
+        self.commit(&[], advance).await?;
+        self.failures = 0;
+        Ok(())
+    }
+
+    /// The name that the sink reads, and how far it is delivered.
+    fn input(&self) -> Result<(ObjectName, Mark)> {
+        match (self.live.definition.inputs.as_slice(), self.live.read.as_slice()) {
+            ([input], [read]) => Ok((input.name.clone(), *read)),
+            _ => Err(Error::bug(format!("the sink '{}' has not exactly one input", self.name))),
+        }
+    }
+}

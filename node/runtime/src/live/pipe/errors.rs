@@ -1,0 +1,88 @@
+//! Sets bad records aside in the source `NAME.errors`.
+//!
+//! They get there before the position moves past them. That source has a position of its own, which
+//! says how far it is covered, so a second attempt adds none of them again.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use shoal_ports::{Offsets, Records, Rejected};
+use shoal_stream::Append;
+use shoal_types::{Error, Format, Live, LiveKind, ObjectName, Result};
+
+use super::{Pipe, Stop};
+
+/// The characters that are kept of a record, and of a reason.
+const TEXT_CHARS_MAX: usize = 16 << 10;
+
+/// The entry of the position that names the source whose offsets the others are.
+const SOURCE_ID: &str = "source id";
+
+/// A row of `NAME.errors`.
+#[derive(Serialize)]
+pub(super) struct BadRecord {
+    pub(super) origin: String,
+    pub(super) record: Option<String>,
+    pub(super) reason: String,
+}
+
+impl BadRecord {
+    pub(super) fn of(origin: String, rejected: &Rejected) -> Self {
+        let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
+        Self { origin, record: Some(cut(&rejected.record)), reason: cut(&rejected.reason) }
+    }
+}
+
+/// `NAME.errors` as it was read.
+pub(super) struct Errors {
+    name: ObjectName,
+    live: Arc<Live>,
+    source_id: u64,
+}
+
+impl Errors {
+    /// What the last call of [`Pipe::set_aside`] for this source has recorded.
+    pub(super) fn covered(&self) -> Offsets {
+        let offsets = &self.live.position.offsets;
+        if offsets.get(SOURCE_ID) == Some(&self.source_id) { offsets.clone() } else { Offsets::new() }
+    }
+}
+
+impl Pipe {
+    pub(super) async fn read_errors(&self) -> Result<Errors> {
+        let name = ObjectName::new(format!("{}.errors", self.name))?;
+        let is_plain = |it: &Arc<Live>| it.definition.kind == LiveKind::Source && it.definition.connector().is_none();
+        let live = self.streams.read(&name).await?.filter(is_plain).ok_or_else(|| {
+            Error::invalid(
+                format!("a bad record cannot be set aside: there is no source '{name}'"),
+                format!("CREATE SOURCE '{name}' (origin VARCHAR, record VARCHAR, reason VARCHAR)"),
+            )
+        })?;
+        Ok(Errors { name, live, source_id: self.live.id })
+    }
+
+    pub(super) async fn set_aside(&self, errors: Errors, bad: &[BadRecord], mut covered: Offsets) -> Result<(), Stop> {
+        if bad.is_empty() {
+            return Ok(());
+        }
+        let (streams, Errors { name, live, source_id }) = (&self.streams, errors);
+        let mut lines = Vec::new();
+        for record in bad {
+            serde_json::to_writer(&mut lines, record).map_err(|error| Error::bug(error.to_string()))?;
+            lines.push(b'\n');
+        }
+        let records = Records::Pushed { format: Format::Json, bytes: lines.into() };
+        let intake = streams.engine()?.intake(&name, &live.definition, records);
+        let (block, stored) = streams.store_rows(&name, intake.await?.rows).await?;
+        let append = Append { block: Some(block), ..Append::default() };
+        covered.insert(SOURCE_ID.to_owned(), source_id);
+        let add = |found: &mut Live| -> Result<bool> {
+            let is_unmoved = found.position == live.position;
+            found.position.offsets.clone_from(&covered);
+            streams.add_append(&name, found, &append).map(|()| is_unmoved)
+        };
+        let written = streams.update(&name, live.id, &[stored], add).await?.ok_or(Stop::Overtaken)?;
+        streams.appended(&name, &written).await;
+        Ok(())
+    }
+}

@@ -1,0 +1,119 @@
+//! Feeds a source from a broker. One fetch is in memory at a time, so the mesh sets the pace.
+
+use std::time::Duration;
+
+use shoal_ports::{Endpoint, Fetched, Intake, Offsets, PartitionRecords, Record, Records};
+use shoal_stream::{Append, Partitions};
+use shoal_types::{Format, Position, Result};
+
+use super::errors::BadRecord;
+use super::{Pipe, Stop};
+
+/// Offsets that have moved without a record are committed no more often than this.
+const OFFSETS_EVERY: Duration = Duration::from_secs(10);
+
+/// The last messages of a partition that tell how far its event time is.
+const SAMPLED_MESSAGES: usize = 8;
+
+impl Pipe {
+    pub(super) async fn feed(&mut self, endpoint: &Endpoint, format: Format) -> Result<(), Stop> {
+        let mut reader = self.streams.connector()?.read(endpoint, self.live.position.offsets.clone()).await?;
+        let mut partitions = Partitions::new(&self.live.definition);
+        let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
+        loop {
+            let fetched = reader.fetch().await?;
+            let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).cloned().collect();
+            let intake = self.take_in(format, &records).await?;
+            self.observe(&mut partitions, &fetched, format, &intake).await?;
+            let now = self.now();
+            let is_caught_up = records.is_empty() && fetched.iter().all(|it| it.behind == 0);
+            let idle_us = if is_caught_up { self.idle_us() } else { 0 };
+            let watermark_max_us = partitions.watermark_max_us(now);
+            let mut offsets = self.live.position.offsets.clone();
+            offsets.extend(fetched.iter().map(|it| (it.partition.clone(), it.next)));
+            let before = &self.live.position.offsets;
+            let is_due = !records.is_empty()
+                || fetched.iter().any(|it| it.lost.is_some())
+                || idle_us > 0
+                || (watermark_max_us != committed_max_us && self.live.latest_us.is_some())
+                || offsets.len() != before.len()
+                || (offsets != *before && now >= committed_at + OFFSETS_EVERY);
+            if is_due {
+                self.set_aside_fetched(&fetched, &intake, &offsets).await?;
+                let append = Append { watermark_max_us, idle_us, ..Append::default() };
+                self.append(vec![intake], append, Position { offsets, memo: None }, None).await?;
+                (committed_at, committed_max_us) = (now, watermark_max_us);
+                reader.acknowledge().await?;
+            }
+            self.went_well().await?;
+        }
+    }
+
+    async fn take_in(&self, format: Format, records: &[Record]) -> Result<Intake> {
+        if records.is_empty() {
+            return Ok(Intake::default());
+        }
+        let messages = records.iter().map(|record| record.payload.clone()).collect();
+        let intake =
+            self.streams.engine()?.intake(&self.name, &self.live.definition, Records::Messages { format, messages });
+        intake.await
+    }
+
+    /// Notes how far each partition is. A sample can only tell too early a time, which is safe.
+    async fn observe(
+        &self,
+        partitions: &mut Partitions,
+        fetched: &Fetched,
+        format: Format,
+        all: &Intake,
+    ) -> Result<()> {
+        let has_several = fetched.iter().filter(|it| !it.records.is_empty()).count() > 1;
+        for PartitionRecords { partition, records, behind, .. } in fetched {
+            let latest_us = if records.is_empty() || all.latest_us.is_none() {
+                None
+            } else if has_several {
+                self.take_in(format, &records[records.len().saturating_sub(SAMPLED_MESSAGES)..]).await?.latest_us
+            } else {
+                all.latest_us
+            };
+            partitions.observe(partition, latest_us, !records.is_empty() || *behind > 0, self.now());
+        }
+        Ok(())
+    }
+
+    /// Sets aside the bad records and the losses of a fetch, but for those that an earlier attempt has.
+    async fn set_aside_fetched(&self, fetched: &Fetched, intake: &Intake, to: &Offsets) -> Result<(), Stop> {
+        if intake.rejected.is_empty() && fetched.iter().all(|it| it.lost.is_none()) {
+            return Ok(());
+        }
+        let errors = self.read_errors().await?;
+        let (mut covered, mut bad) = (errors.covered(), Vec::new());
+        for it in fetched {
+            let Some(reason) = &it.lost else { continue };
+            tracing::warn!(name = %self.name, partition = it.partition, reason, "a source has lost records");
+            let before = self.live.position.offsets.get(&it.partition);
+            let is_told = covered.get(&it.partition) == Some(&it.next) && before != Some(&it.next);
+            if !is_told {
+                let origin = format!("partition {}", it.partition);
+                bad.push(BadRecord { origin, record: None, reason: reason.clone() });
+            }
+            // The partition has started anew, and its offsets will come again.
+            if before.is_some_and(|before| it.next < *before) {
+                covered.remove(&it.partition);
+            }
+        }
+        let places: Vec<(&String, u64)> =
+            fetched.iter().flat_map(|it| it.records.iter().map(|record| (&it.partition, record.offset))).collect();
+        for rejected in &intake.rejected {
+            let Some(&(partition, offset)) = places.get(rejected.place as usize) else { continue };
+            if covered.get(partition).is_none_or(|next| offset >= *next) {
+                bad.push(BadRecord::of(format!("partition {partition}, offset {offset}"), rejected));
+            }
+        }
+        for (partition, next) in to {
+            let known = covered.entry(partition.clone()).or_default();
+            *known = (*known).max(*next);
+        }
+        self.set_aside(errors, &bad, covered).await
+    }
+}

@@ -1,0 +1,68 @@
+//! Finds the keeper that runs a connector: the first in rank that answers and may dial.
+//!
+//! It is no lock. If two run it, one of them finds that the position has moved.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{join_all, select};
+use shoal_types::{Error, LiveDefinition, ObjectName, PeerId, Request, Result};
+
+use crate::live::Streams;
+
+/// How often a keeper asks those before it.
+const ASK_EVERY: Duration = Duration::from_secs(2);
+
+pub(super) enum Turn {
+    Mine,
+    Others,
+    /// No keeper may run it, and this one is to say so.
+    Nobodys(Error),
+}
+
+impl Streams {
+    pub(super) async fn turn(&self, name: &ObjectName, definition: &LiveDefinition) -> Turn {
+        let keepers = self.keepers(name);
+        let Some(rank) = keepers.iter().position(|peer| *peer == self.me) else { return Turn::Others };
+        let (asked, turn) = match self.may_connect(definition.kind, &definition.options) {
+            Ok(()) => (&keepers[..rank], Turn::Mine),
+            Err(error) if rank == 0 => (&keepers[1..], Turn::Nobodys(error)),
+            Err(_) => return Turn::Others,
+        };
+        if self.is_any_willing(asked, definition).await { Turn::Others } else { turn }
+    }
+
+    pub(super) async fn until_turn_passes(&self, name: &ObjectName, definition: &LiveDefinition) {
+        loop {
+            self.until_ranks_may_change().await;
+            if !matches!(self.turn(name, definition).await, Turn::Mine) {
+                return;
+            }
+        }
+    }
+
+    pub(super) async fn until_ranks_may_change(&self) {
+        select(pin!(self.members.after(self.members.version())), self.ports.clock.sleep(ASK_EVERY)).await;
+    }
+
+    pub(super) async fn require_willing_keeper(&self, name: &ObjectName, definition: &LiveDefinition) -> Result<()> {
+        self.require_layout()?;
+        let keepers = self.keepers(name);
+        let own = self.may_connect(definition.kind, &definition.options);
+        if (own.is_ok() && keepers.contains(&self.me)) || self.is_any_willing(&keepers, definition).await {
+            return Ok(());
+        }
+        own?;
+        let keepers: Vec<String> = keepers.iter().map(|peer| peer.short().to_string()).collect();
+        Err(Error::invalid(
+            format!("none of the peers that would keep '{name}' answers and may run its connector"),
+            format!("start one of them with --allow-remote: {}", keepers.join(", ")),
+        ))
+    }
+
+    async fn is_any_willing(&self, peers: &[PeerId], definition: &LiveDefinition) -> bool {
+        let request = Request::MayConnect { kind: definition.kind, options: definition.options.clone() };
+        let asked: Vec<_> = peers.iter().map(|peer| self.call(*peer, request.clone())).collect();
+        join_all(asked).await.iter().any(Result::is_ok)
+    }
+}
