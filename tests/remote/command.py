@@ -97,7 +97,7 @@ def peers(owner: Shoal, count: int, *options: str) -> Iterator[list[Peer]]:
 @contextmanager
 def peer(owner: Shoal, name: str, *options: str) -> Iterator[Peer]:
     folder, gateway = owner.home / name, f"127.0.0.1:{free_port()}"
-    folder.mkdir()
+    folder.mkdir(exist_ok=True)
     command = [os.environ["SHOAL"], "up", "--dir", str(folder / "data"), "--name", name, "--zone", name, "--no-mdns"]
     command += ["--gateway", gateway, "--slots", "2", "--memory", "2GiB", *options]
     variables = owner.given(SHOAL_SECRET="the mesh of the tests of remote data").variables()

@@ -1,0 +1,55 @@
+"""Fixtures of the tests of connectors. `.ci/brokers` runs them.
+
+Every broker is on loopback, and is started by the tests.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+import pytest
+from certificates import Certificates, issue
+from command import Peer, Shoal, peers
+from kafka_mock import Kafka, kafka_cluster
+from streams import Streams
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--all", action="store_true", help="also the slow tests")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "slow: runs only with --all")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
+    if not config.getoption("--all"):
+        config.hook.pytest_deselected(items=[it for it in items if it.get_closest_marker("slow")])
+        items[:] = [it for it in items if not it.get_closest_marker("slow")]
+
+
+@pytest.fixture(scope="session")
+def certificates(tmp_path_factory: pytest.TempPathFactory) -> Certificates:
+    return issue(tmp_path_factory.mktemp("tls"))
+
+
+@pytest.fixture(scope="session")
+def one_peer(tmp_path_factory: pytest.TempPathFactory, certificates: Certificates) -> Iterator[Peer]:
+    owner = Shoal(tmp_path_factory.mktemp("mesh"), {"SSL_CERT_FILE": str(certificates.authority)})
+    with peers(owner, 1, "--allow-remote") as started:
+        yield started[0]
+
+
+@pytest.fixture
+def mesh(one_peer: Peer, request: pytest.FixtureRequest) -> Iterator[Streams]:
+    """A peer that all tests share, and a bucket in it. What a test has created there is dropped."""
+    streams = Streams(one_peer, re.sub(r"[^a-z0-9]+", "-", request.node.name.lower())[5:45].strip("-"))
+    yield streams
+    streams.drop_all()
+
+
+@pytest.fixture
+def kafka() -> Iterator[Kafka]:
+    with kafka_cluster(brokers=3) as cluster:
+        yield cluster

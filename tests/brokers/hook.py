@@ -1,0 +1,45 @@
+"""A web hook that remembers what it is sent."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from email.message import Message
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+@dataclass
+class Hook:
+    url: str = ""
+    #: The path, headers and body of each request.
+    requests: list[tuple[str, Message, bytes]] = field(default_factory=list)
+    #: The statuses of the next answers. After them comes 204.
+    statuses: list[int] = field(default_factory=list)
+    #: Where the path `/moved` redirects to.
+    moved_to: str = "/hook"
+
+
+@contextmanager
+def web_hook() -> Iterator[Hook]:
+    hook = Hook()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            hook.requests.append((self.path, self.headers, self.rfile.read(int(self.headers["Content-Length"]))))
+            self.send_response(307 if self.path == "/moved" else hook.statuses.pop(0) if hook.statuses else 204)
+            self.send_header("Location", hook.moved_to)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        hook.url = f"http://127.0.0.1:{server.server_port}"
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        try:
+            yield hook
+        finally:
+            server.shutdown()

@@ -1,0 +1,100 @@
+"""Kafka, a view and a Delta table stay right while peers are killed."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections import Counter
+from contextlib import ExitStack
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import deltalake
+import pytest
+from command import Shoal, is_settled, peer
+from kafka_mock import Kafka
+from servers import free_port, wait
+from streams import Streams, eventually
+
+START = datetime(2026, 1, 1, tzinfo=UTC)
+PARTITIONS = 3
+
+
+class Bidders(threading.Thread):
+    """Sends bids a second apart in event time, and now and then a bad record."""
+
+    def __init__(self, kafka: Kafka) -> None:
+        super().__init__(daemon=True)
+        self.kafka, self.count, self.bad, self.done = kafka, 0, 0, threading.Event()
+
+    def run(self) -> None:
+        while not self.done.wait(0.05):
+            partition = self.count // 5 % PARTITIONS
+            records = [bid(n) for n in range(self.count, self.count + 5)] + [b"bad"] * (self.count % 50 == 0)
+            self.kafka.produce("bids", partition, records)
+            self.count, self.bad = self.count + 5, self.bad + len(records) - 5
+
+
+def bid(n: int) -> bytes:
+    return json.dumps({"n": n, "auction": n % 3, "at": f"{START + timedelta(seconds=n):%FT%T}"}).encode()
+
+
+@pytest.mark.parametrize("deaths", [1, pytest.param(6, marks=pytest.mark.slow)])
+def test_a_view_and_its_table_stay_right_while_peers_are_killed(deaths: int, tmp_path: Path, kafka: Kafka) -> None:
+    kafka.create("bids", PARTITIONS)
+    owner, addresses = Shoal(tmp_path, {}), [f"127.0.0.1:{free_port()}" for _ in range(3)]
+    with ExitStack() as stack:
+
+        def start(number: int, *options: str) -> Streams:
+            options = ("--listen", addresses[number], "--allow-remote", "kafka://", *options)
+            return Streams(stack.enter_context(peer(owner, f"peer-{number}", *options)), "live")
+
+        meshes = [start(0, "--new"), start(1, "--join", addresses[0]), start(2, "--join", addresses[0])]
+        wait("one mesh", lambda: all(is_settled(it.peer, 3) for it in meshes))
+        mesh = meshes[0]
+        columns = "n BIGINT, auction BIGINT, at TIMESTAMP, WATERMARK FOR at AS at - INTERVAL '1 second'"
+        mesh.create("SOURCE", "@/bids", f"({columns}) WITH ({kafka.options('bids')}, idle = 0)")
+        windows = "FROM TUMBLE('@/bids', at, INTERVAL '10 seconds') GROUP BY window_end, auction EMIT ON WINDOW CLOSE"
+        mesh.create("MATERIALIZED VIEW", "@/sums", f"AS SELECT window_end, auction, sum(n) AS total {windows}")
+        mesh.create(
+            "SINK", "@/out", "FROM '@/sums' WITH (connector = 'delta', table = 'lake.sums', interval = '200 ms')"
+        )
+        bidders = Bidders(kafka)
+        bidders.start()
+        stack.callback(bidders.done.set)
+
+        def moves_on() -> None:
+            delivered = mesh.state("@/out")["rows"]
+            eventually(lambda: mesh.state("@/out")["rows"] > delivered, True)
+            # At every moment, no bid is there twice.
+            assert mesh.rows("SELECT count(*) - count(DISTINCT n) FROM '@/bids'") == [(0,)]
+
+        ids = [json.loads(it.run("status", "--json"))["peer"] for it in meshes]
+        moves_on()
+        for death in range(deaths):
+            victim = ids.index(mesh.state(["@/bids", "@/out", "@/sums"][death % 3])["keeper"])
+            meshes[victim].peer.process.kill()
+            meshes[victim].peer.process.wait()
+            mesh = meshes[victim - 1]
+            sent = bidders.count
+            mesh.shows(f"SELECT count(*) > {sent} FROM '@/bids'", [(True,)])
+            moves_on()
+            if death + 1 < deaths:
+                meshes[victim] = start(victim)
+                meshes[victim].shows("SELECT count(*) > 0 FROM '@/bids'", [(True,)])
+        bidders.done.set()
+        bidders.join()
+        for partition in range(PARTITIONS):
+            kafka.produce("bids", partition, [bid(bidders.count + 100)])
+
+        totals: Counter[tuple[datetime, int]] = Counter()
+        for n in range(bidders.count):
+            totals[(START + timedelta(seconds=n // 10 * 10 + 10)).replace(tzinfo=None), n % 3] += n
+        expected = sorted((*key, total) for key, total in totals.items())
+        mesh.shows("FROM '@/sums' ORDER BY ALL", expected)
+        mesh.shows("FROM lake.sums ORDER BY ALL", expected)
+        assert mesh.rows("SELECT count(*) FROM '@/bids'") == [(bidders.count + PARTITIONS,)]
+        assert mesh.rows("SELECT count(*) FROM '@/bids.errors'") == [(bidders.bad,)]
+        mesh.run("cp", "-r", "lake/sums/", str(tmp_path / "sums"))
+        rows = deltalake.DeltaTable(tmp_path / "sums").to_pyarrow_table().to_pylist()
+        assert sorted(tuple(row.values()) for row in rows) == expected

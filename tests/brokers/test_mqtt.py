@@ -1,0 +1,91 @@
+"""MQTT as a source, against Mosquitto."""
+
+from __future__ import annotations
+
+import getpass
+import socket
+import subprocess
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+from certificates import Certificates
+from command import Shoal, peer, peers
+from paho.mqtt.publish import multiple
+from servers import free_port, running
+from streams import Streams, eventually, numbers
+
+
+@dataclass
+class Mosquitto:
+    folder: Path
+    port: int = field(default_factory=free_port)
+
+    def up(self, *settings: str) -> AbstractContextManager[None]:
+        lines = [
+            f"user {getpass.getuser()}",
+            f"listener {self.port} 127.0.0.1",
+            *(settings or ["allow_anonymous true"]),
+        ]
+        (self.folder / "mosquitto.conf").write_text("\n".join(lines) + "\n")
+        server: AbstractContextManager[None] = running(
+            ["mosquitto", "-c", "mosquitto.conf"],
+            self.folder / "log",
+            lambda: socket.create_connection(("127.0.0.1", self.port)).close(),
+        )
+        return server
+
+    def subscribe(self, mesh: Streams, more: str = "") -> None:
+        options = f"connector = 'mqtt', brokers = '127.0.0.1:{self.port}', topic = 'heat/+'{more}"
+        mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({options})")
+        eventually(lambda: mesh.state("@/t")["position"], {"heat/+": 0})
+
+    def publish(self, topic: str, values: list[bytes], qos: int = 1, **login: Any) -> None:
+        multiple([(topic, value, qos, False) for value in values], hostname="127.0.0.1", port=self.port, **login)
+
+
+def test_messages_of_a_filter_are_read_and_a_lost_session_is_told(mesh: Streams, tmp_path: Path) -> None:
+    server = Mosquitto(tmp_path)
+    with server.up():
+        server.subscribe(mesh)
+        server.publish("heat/cellar", [*numbers(range(100)), b"warm"])
+        server.publish("wind/roof", numbers([-1]))
+        server.publish("heat/roof", numbers([100]), qos=0)
+        mesh.holds("@/t", range(101))
+    with server.up():
+        lost = "the broker has forgotten the session, and the messages that it kept for it"
+        mesh.shows("SELECT coalesce(record, reason) FROM '@/t.errors' ORDER BY _append", [("warm",), (lost,)])
+        server.publish("heat/roof", numbers([101]))
+        mesh.holds("@/t", range(102))
+
+
+@pytest.mark.slow
+def test_the_broker_keeps_what_comes_while_the_peer_is_dead(tmp_path: Path) -> None:
+    server, owner = Mosquitto(tmp_path), Shoal(tmp_path, {})
+    with server.up():
+        with peers(owner, 1, "--allow-remote") as [first]:
+            mesh = Streams(first, "live")
+            server.subscribe(mesh)
+            # The broker sends no more than 4,096 before the first is acknowledged.
+            for start in range(0, 5000, 500):
+                server.publish("heat/cellar", numbers(range(start, start + 500)))
+                mesh.shows("SELECT count(*) FROM '@/t'", [(start + 500,)])
+        server.publish("heat/cellar", numbers(range(5000, 5010)))
+        with peer(owner, "peer-0", "--allow-remote", "--listen", "127.0.0.1:0") as again:
+            mesh = Streams(again, "live")
+            mesh.shows("SELECT count(DISTINCT n), count(*) < 5600 FROM '@/t'", [(5010, True)])
+            assert mesh.rows("FROM '@/t.errors'") == []
+
+
+@pytest.mark.slow
+def test_login_to_mqtt_over_tls(mesh: Streams, tmp_path: Path, certificates: Certificates) -> None:
+    server = Mosquitto(tmp_path)
+    subprocess.run(["mosquitto_passwd", "-b", "-c", tmp_path / "passwords", "ada", "correct-horse"], check=True)
+    with server.up("password_file passwords", f"certfile {certificates.certificate}", f"keyfile {certificates.key}"):
+        mesh.run("credentials", "add", "mqtt", f"mqtt://127.0.0.1:{server.port}", "user=ada", "password=correct-horse")
+        server.subscribe(mesh, ", tls = true")
+        login = {"username": "ada", "password": "correct-horse"}
+        server.publish("heat/roof", numbers(range(3)), auth=login, tls={"ca_certs": str(certificates.authority)})
+        mesh.holds("@/t", range(3))

@@ -1,0 +1,119 @@
+"""NATS JetStream as a source and as a sink, against nats-server."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+import ssl
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import nats
+import pytest
+from certificates import Certificates
+from servers import free_port, running
+from streams import Streams, eventually, numbers
+
+
+@dataclass
+class Nats:
+    folder: Path
+    port: int = field(default_factory=free_port)
+    #: For the client of the tests.
+    login: dict[str, Any] = field(default_factory=dict)
+
+    def up(self, *options: str) -> AbstractContextManager[None]:
+        command = ["nats-server", "--addr", "127.0.0.1", "--port", str(self.port), "-js", "-sd", str(self.folder)]
+        server: AbstractContextManager[None] = running([*command, *options], self.folder / "log", self.greets)
+        return server
+
+    def greets(self) -> None:
+        with socket.create_connection(("127.0.0.1", self.port)) as connection:
+            connection.recv(1)
+
+    def options(self) -> str:
+        return f"connector = 'nats', brokers = '127.0.0.1:{self.port}'"
+
+    def call(self, work: Callable[[Any], Awaitable[Any]]) -> Any:
+        """Runs `work` with a context of JetStream."""
+
+        async def connected() -> Any:
+            client = await nats.connect(f"nats://127.0.0.1:{self.port}", **self.login)
+            try:
+                return await work(client.jetstream(timeout=60))
+            finally:
+                await client.close()
+
+        return asyncio.run(connected())
+
+    def publish(self, subject: str, values: list[bytes]) -> None:
+        async def each(stream: Any) -> None:
+            for value in values:
+                await stream.publish(subject, value)
+
+        self.call(each)
+
+
+def test_a_subject_is_read_and_delivered_to_another_stream(mesh: Streams, tmp_path: Path) -> None:
+    server = Nats(tmp_path)
+    with server.up():
+        server.call(lambda it: it.add_stream(name="IN", subjects=["in.>"]))
+        server.call(lambda it: it.add_stream(name="OUT", subjects=["out"]))
+        server.publish("in.ours", [*numbers(range(50)), b"}{"])
+        server.publish("in.theirs", numbers([-1]))
+        mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({server.options()}, stream = 'IN', subject = 'in.ours')")
+        mesh.create("SINK", "@/out", f"FROM '@/t' WITH ({server.options()}, subject = 'out')")
+        mesh.holds("@/t", range(50))
+        server.publish("in.ours", numbers(range(50, 60)))
+        mesh.holds("@/t", range(60))
+        assert mesh.rows("SELECT origin, record FROM '@/t.errors'") == [("partition IN, offset 51", "}{")]
+        eventually(lambda: server.call(lambda it: it.stream_info("OUT")).state.messages, 60)
+        last = server.call(lambda it: it.get_msg("OUT", 60))
+        assert json.loads(last.data) == {"n": 59} and last.headers["Nats-Msg-Id"]
+
+
+@pytest.mark.slow
+def test_more_bytes_than_one_fetch_holds_arrive_once(mesh: Streams, tmp_path: Path) -> None:
+    server = Nats(tmp_path)
+    with server.up():
+        server.call(lambda it: it.add_stream(name="IN", subjects=["in"]))
+        server.publish("in", [json.dumps({"n": n, "text": "x" * 500_000}).encode() for n in range(25)])
+        mesh.create("SOURCE", "@/t", f"(n BIGINT, text VARCHAR) WITH ({server.options()}, stream = 'IN')")
+        mesh.holds("@/t", range(25))
+        assert mesh.state("@/t")["appends"] >= 3
+
+
+@pytest.mark.slow
+def test_sequences_that_the_stream_dropped_while_it_was_away_are_told(mesh: Streams, tmp_path: Path) -> None:
+    server = Nats(tmp_path)
+    with server.up():
+        server.call(lambda it: it.add_stream(name="IN", subjects=["in"], max_msgs=5))
+        server.publish("in", numbers(range(3)))
+        mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({server.options()}, stream = 'IN')")
+        mesh.holds("@/t", range(3))
+    mesh.fails_with("@/t", f"nats://127.0.0.1:{server.port} cannot be reached")
+    elsewhere = Nats(tmp_path)
+    with elsewhere.up():
+        elsewhere.publish("in", numbers(range(3, 12)))
+    with server.up():
+        mesh.holds("@/t", [0, 1, 2, *range(7, 12)])
+        told = "the broker has deleted 4 of the sequences 4 to 7 before they were read"
+        assert mesh.rows("SELECT reason FROM '@/t.errors'") == [(told,)]
+
+
+@pytest.mark.slow
+def test_login_to_nats_over_tls(mesh: Streams, tmp_path: Path, certificates: Certificates) -> None:
+    trust = ssl.create_default_context(cafile=certificates.authority)
+    server = Nats(tmp_path, login={"user": "ada", "password": "correct-horse", "tls": trust})
+    tls = ["--tls", "--tlscert", str(certificates.certificate), "--tlskey", str(certificates.key)]
+    with server.up("--user", "ada", "--pass", "correct-horse", *tls):
+        server.call(lambda it: it.add_stream(name="IN", subjects=["in"]))
+        server.publish("in", numbers(range(3)))
+        mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({server.options()}, stream = 'IN', tls = true)")
+        mesh.fails_with("@/t", "shoal credentials add")
+        mesh.run("credentials", "add", "nats", f"nats://127.0.0.1:{server.port}", "user=ada", "password=correct-horse")
+        mesh.holds("@/t", range(3))
