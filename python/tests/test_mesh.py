@@ -93,7 +93,7 @@ def test_a_peer_that_is_named_must_be_there() -> None:
         shoal.connect("nonsense")
 
 
-def test_a_peer_elsewhere_is_asked_through_ssh() -> None:
+def test_a_peer_elsewhere_is_asked_with_tls() -> None:
     refused = Gateway("data7.example:7480").lost(ConnectionRefusedError("refused"))
-    assert "ssh -L 7480:127.0.0.1:7480 data7.example" in refused.hint
+    assert "shoal up --https" in refused.hint
     assert "shoal up" in Gateway("[::1]:7480").lost(ConnectionRefusedError("refused")).hint

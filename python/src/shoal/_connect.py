@@ -2,40 +2,102 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import socket
+import ssl
 import sys
+from dataclasses import replace
 from pathlib import Path
 
+from ._error import Error
 from ._folder import Folder
-from ._http import CONNECT_SECONDS_MAX
+from ._http import CONNECT_SECONDS_MAX, Gateway
+from ._login import Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
+
+#: The longest certificate that is read, in bytes.
+CERTIFICATE_BYTES_MAX = 16 << 10
 
 
 def connect(
-    address: str | None = None, *, python: str | None = None, memory: int | None = None, threads: int = 1
+    address: str | None = None,
+    *,
+    key: str | None = None,
+    pin: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+    python: str | None = None,
+    memory: int | None = None,
+    threads: int = 1,
 ) -> Mesh | Folder:
-    """The mesh of the peer at ``HOST:PORT``; by default of the one that runs on this machine.
+    """The mesh of the peer at ``https://HOST:PORT``, or at ``HOST:PORT`` on this machine.
 
-    That is the one that the variable ``SHOAL_PEER`` names, or whose data is in
-    ``SHOAL_DIR`` or the user's own directory. Where none runs, queries are
-    answered on the files of the program's folder, and a line on standard error
-    says so.
+    By default it is the peer that the variable ``SHOAL_PEER`` names, the one
+    whose data is in ``SHOAL_DIR``, the mesh of ``shoal login``, or the peer in
+    the user's own directory. Where there is none, queries are answered on the
+    files of the program's folder, and a line on standard error says so.
+
+    ``key`` is one from ``shoal key new``: by default ``SHOAL_KEY``, or the
+    login's. A mesh with certificates of its own is trusted by the ``pin`` that
+    ``shoal cert --pin`` prints, or by the login. ``ca_file`` names a PEM file
+    of issuers to trust instead of the system's; so does ``SHOAL_CA_FILE``.
 
     ``python`` is the interpreter that runs functions on the peers, as a path
     there: by default ``python3``, and without a peer the program's own.
     ``memory`` is how many bytes one process of them may use, by default 4 GiB,
     and ``threads`` how many its numerical libraries start.
     """
+    login = _find(address)
+    if login is None:
+        if key or pin:
+            raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
+        print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
+        return Folder(python, memory, threads)
+    first = Gateway(login.peers[0])
+    if pin:
+        login = replace(login, trust=_pinned(first.address, pin))
+    elif first.is_tls and (issuers := ca_file or (not login.trust and os.environ.get("SHOAL_CA_FILE"))):
+        login = replace(login, trust=_issuers(issuers))
+    key = key or os.environ.get("SHOAL_KEY", "").strip() or login.key
+    mesh = Mesh(first.address, python, memory, threads, login=replace(login, key=checked_key(key) if key else None))
     # One that is named is meant, and must be there.
-    found = address or os.environ.get("SHOAL_PEER", "").strip() or _running()
-    if found:
-        mesh = Mesh(found, python, memory, threads)
-        mesh.status()
-        return mesh
-    print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
-    return Folder(python, memory, threads)
+    mesh.status()
+    return mesh
+
+
+def _find(address: str | None) -> Login | None:
+    named = address or os.environ.get("SHOAL_PEER", "").strip()
+    if named:
+        # The key of a login goes only to the peers that are stored with it.
+        named, stored = Gateway(named).address, stored_login()
+        return replace(stored if stored and named in stored.peers else Login(), peers=(named,))
+    running = _running()
+    is_local_meant = "SHOAL_PEER" in os.environ or (running and os.environ.get("SHOAL_DIR"))
+    return (None if is_local_meant else stored_login()) or (Login((running,)) if running else None)
+
+
+def _pinned(address: str, pin: str) -> ssl.SSLContext:
+    """Fetches the mesh's authority, without a key, and trusts it if it has this fingerprint."""
+    anybody = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    anybody.check_hostname, anybody.verify_mode = False, ssl.CERT_NONE
+    with Gateway(address, login=Login(trust=anybody)).ask("GET", "authority", seconds_max=60) as response:
+        try:
+            authority = ssl.PEM_cert_to_DER_cert(response.read(CERTIFICATE_BYTES_MAX).decode())
+        except (OSError, ValueError):
+            raise Error(f"the peer at {address} sends no certificate", "is it a peer of Shoal?", "bad_frame") from None
+    found = hashlib.sha256(authority).hexdigest()
+    if found != pin.strip().lower().removeprefix("sha256:").replace(":", ""):
+        what = f"the authority at {address} has the pin sha256:{found}, not the one given; no key was sent"
+        raise Error(what, "compare it with what 'shoal cert --pin' prints on a peer", "unauthenticated")
+    return trusting_mesh(ssl.DER_cert_to_PEM_cert(authority))
+
+
+def _issuers(file: str | os.PathLike[str]) -> ssl.SSLContext:
+    try:
+        return trusting_issuers(Path(file).read_text("utf-8", "ignore"))
+    except (OSError, ValueError) as error:
+        raise Error(f"cannot read certificates from '{file}': {error}", "a PEM file is wanted") from None
 
 
 def _running() -> str | None:

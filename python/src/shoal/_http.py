@@ -1,27 +1,36 @@
-"""HTTP to a gateway: over TCP to a peer, over a Unix socket to a process of our own."""
+"""HTTP to a gateway: over TCP or TLS to a peer, over a Unix socket to a process of our own."""
 
 from __future__ import annotations
 
+import functools
 import http.client
 import io
+import ipaddress
 import json
-import select
 import socket
+import ssl
 import time
 from collections.abc import Iterable, Mapping
 from typing import IO, Any, Callable, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._error import Error, error_of
+from ._login import Login
 
 #: How long a gateway on this machine may take to take a connection, in seconds.
 CONNECT_SECONDS_MAX = 3.0
+#: The same for a peer that speaks TLS, with the handshake.
+HANDSHAKE_SECONDS_MAX = 10.0
+#: After so many seconds of silence, and as often again, the kernel probes the machine of such a peer.
+KEEPALIVE_SECONDS = 10
 #: How long a small answer may take, in seconds. Peers give up on each other well before.
 ANSWER_SECONDS_MAX = 60.0
 #: How much of a body is sent at a time, in bytes.
 PIECE_BYTES = 1 << 18
 #: How often a request that waits calls back, in seconds.
 TICK_SECONDS = 0.2
+
+_HTTPS = "https://"
 
 Body = Union[bytes, IO[bytes], Iterable[bytes]]
 Tick = Callable[[], None]
@@ -30,10 +39,8 @@ Tick = Callable[[], None]
 class PeerLost(Error):
     """The peer that was asked does not answer, or no more."""
 
-    @property
-    def was_refused(self) -> bool:
-        """Whether the peer took no connection, and so never heard of the request."""
-        return isinstance(self.__cause__, (ConnectionRefusedError, FileNotFoundError))
+    #: Whether the peer took no connection, and so never heard of the request.
+    was_refused = False
 
 
 class PeersLost(Error):
@@ -41,11 +48,24 @@ class PeersLost(Error):
 
 
 class Gateway:
-    """Where requests go: ``HOST:PORT``, or the path of a Unix socket."""
+    """Where requests go: ``HOST:PORT``, ``https://HOST:PORT``, or the path of a Unix socket."""
 
-    def __init__(self, address: str, is_path: bool = False) -> None:
-        self.address = address if is_path else _host_and_port(address)
-        self._is_path = is_path
+    def __init__(self, address: str, is_path: bool = False, login: Login | None = None) -> None:
+        self.address = address if is_path else _checked_address(address)
+        self.is_tls = not is_path and self.address.startswith(_HTTPS)
+        self._path = address if is_path else None
+        self._host = "localhost" if is_path else self.address.removeprefix(_HTTPS)
+        self._login = login or Login()
+        self._headers = {"x-shoal": "1"}
+        if self._login.key:
+            if not self.is_tls and not _is_loopback(self._host):
+                what = f"a key is sent to another machine only with TLS, so not to {self.address}"
+                raise Error(what, "https://HOST:PORT is wanted")
+            self._headers["authorization"] = f"Bearer {self._login.key}"
+
+    def at(self, address: str) -> Gateway:
+        """Another peer, with the same key and trust."""
+        return Gateway(address, login=self._login)
 
     def ask(
         self,
@@ -65,13 +85,20 @@ class Gateway:
         url = f"/v1/{path}"
         if parameters:
             url += "?" + urlencode({name: value for name, value in parameters.items() if value is not None})
-        connection = _Connection(self.address, self._is_path, tick, seconds_max)
+        trust = (self._login.trust or _system_trust()) if self.is_tls else None
+        connection = _Connection(self._host, self._path, trust, tick, seconds_max)
+        try:
+            connection.connect()
+        except OSError as error:
+            lost = self.lost(error)
+            lost.was_refused = True
+            raise lost from error
         try:
             # A large body may break off because the peer has refused it: its answer says why.
             broken: OSError | None = None
             try:
-                connection.request(method, url, body, {"x-shoal": "1", **(headers or {})})
-            except (BrokenPipeError, ConnectionResetError) as error:
+                connection.request(method, url, body, {**self._headers, **(headers or {})})
+            except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as error:
                 broken = error
             try:
                 response = connection.getresponse()
@@ -104,9 +131,12 @@ class Gateway:
 
     def lost(self, error: Exception) -> PeerLost:
         """The error that a connection which failed is told as."""
-        host = "localhost" if self._is_path else str(urlsplit(f"//{self.address}").hostname)
-        if not (host in ("localhost", "::1") or host.startswith("127.")):
-            hint = f"a peer answers its own machine only; go through SSH: ssh -L 7480:127.0.0.1:7480 {host}"
+        if isinstance(error, ssl.SSLCertVerificationError):
+            what = f"the certificate at {self.address} is not trusted here: {error.verify_message}"
+            hint = f"give pin=, which 'shoal cert --pin' prints on a peer, or ca_file=; or: shoal login {self.address}"
+            return PeerLost(what, hint, "unreachable")
+        if self.is_tls or not _is_loopback(self._host):
+            hint = "a peer serves other machines at https://HOST:7443 after: shoal up --https 0.0.0.0:7443"
             return PeerLost(f"no answer from {self.address}: {error}", hint, "unreachable")
         if isinstance(error, (ConnectionRefusedError, FileNotFoundError)):
             return PeerLost(f"no peer answers at {self.address}", "start one with: shoal up", "unreachable")
@@ -121,17 +151,31 @@ def object_path(name: str) -> str:
     return "objects/" + quote(name)
 
 
-def _host_and_port(address: str) -> str:
-    bare = address.removeprefix("http://")
-    bare = bare.rstrip("/")
+def _checked_address(address: str) -> str:
+    shown = address.removeprefix("http://").rstrip("/")
+    bare = shown.removeprefix(_HTTPS)
     try:
         parts = urlsplit(f"//{bare}")
-        is_address = bool(parts.hostname and parts.port) and parts.netloc == bare and "@" not in bare
+        is_address = bool(parts.hostname and (parts.port or bare != shown)) and parts.netloc == bare and "@" not in bare
     except ValueError:
         is_address = False
     if not is_address:
-        raise Error(f"'{address}' is no address of a peer", "HOST:PORT is wanted, for example 127.0.0.1:7480")
-    return bare
+        hint = "HOST:PORT is wanted, for example 127.0.0.1:7480, or https://HOST:PORT"
+        raise Error(f"'{address}' is no address of a peer", hint)
+    return shown
+
+
+def _is_loopback(host_and_port: str) -> bool:
+    host = str(urlsplit(f"//{host_and_port}").hostname)
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+@functools.cache
+def _system_trust() -> ssl.SSLContext:
+    return ssl.create_default_context()
 
 
 def _refusal(response: http.client.HTTPResponse) -> Error:
@@ -145,16 +189,25 @@ def _refusal(response: http.client.HTTPResponse) -> Error:
 class _Connection(http.client.HTTPConnection):
     """One request's connection."""
 
-    def __init__(self, address: str, is_path: bool, tick: Tick | None, seconds_max: float | None) -> None:
-        self._path = address if is_path else None
-        super().__init__("localhost" if is_path else address, blocksize=PIECE_BYTES)
+    def __init__(
+        self, host: str, path: str | None, trust: ssl.SSLContext | None, tick: Tick | None, seconds_max: float | None
+    ) -> None:
+        self.default_port = http.client.HTTPS_PORT if trust else http.client.HTTP_PORT
+        super().__init__(host, blocksize=PIECE_BYTES)
+        self._path = path
+        self._trust = trust
         self._tick = tick
         self._seconds_max = seconds_max
 
     def connect(self) -> None:
         if self._path is None:
-            plain = socket.create_connection((self.host.strip("[]"), self.port), CONNECT_SECONDS_MAX)
+            host = self.host.strip("[]")
+            seconds_max = HANDSHAKE_SECONDS_MAX if self._trust else CONNECT_SECONDS_MAX
+            plain = socket.create_connection((host, self.port), seconds_max)
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if self._trust:
+                _keep_alive(plain)
+                plain = self._trust.wrap_socket(plain, server_hostname=host)
         else:
             plain = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             try:
@@ -164,6 +217,16 @@ class _Connection(http.client.HTTPConnection):
                 raise
         plain.settimeout(None)
         self.sock = _Socket(plain, self._tick, self._seconds_max)
+
+
+def _keep_alive(plain: socket.socket) -> None:
+    """A machine that dies closes no connection, so a request would wait for ever."""
+    plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    # Each system has some of them.
+    seconds = ("TCP_KEEPIDLE", "TCP_KEEPALIVE", "TCP_KEEPINTVL")
+    for option, value in {**dict.fromkeys(seconds, KEEPALIVE_SECONDS), "TCP_KEEPCNT": 3}.items():
+        if hasattr(socket, option):
+            plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
 
 
 class _Socket:
@@ -194,19 +257,23 @@ class _Reader(io.RawIOBase):
         self._plain = plain
         self._tick = tick
         self._until = None if seconds_max is None else time.monotonic() + seconds_max
-        self._poll = select.poll()
-        self._poll.register(plain, select.POLLIN)
+        plain.settimeout(TICK_SECONDS)
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        while not self._poll.poll(TICK_SECONDS * 1000):
+        while True:
+            try:
+                return self._plain.recv_into(buffer)
+            except socket.timeout as error:
+                # With a number it is the kernel that has given the connection up.
+                if error.errno is not None:
+                    raise
             if self._until is not None and time.monotonic() > self._until:
                 raise TimeoutError("it took too long")
             if self._tick is not None:
                 self._tick()
-        return self._plain.recv_into(buffer)
 
     def close(self) -> None:
         if not self.closed:

@@ -20,6 +20,7 @@ from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
 from ._http import Gateway, PeerLost, object_path
 from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
+from ._login import Login
 from ._python import Python
 from ._session import Session
 from ._streams import Appended, Stream, Tail, append, stream_of
@@ -41,11 +42,20 @@ class Mesh(Session):
 
     _is_mesh = True
 
-    def __init__(self, address: str, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
-        self._peer = Gateway(address)
+    def __init__(
+        self,
+        address: str,
+        python: str | None = None,
+        memory: int | None = None,
+        threads: int = 1,
+        *,
+        login: Login | None = None,
+    ) -> None:
+        self._peer = Gateway(address, login=login)
         self._python = Python(python or "python3", memory, threads)
         self._failover_turn = threading.Lock()
-        self._others: list[str] = []
+        self._others = list(login.peers[1:]) if login else []
+        self._frames: str | None = None if login and login.key else f"{FRAMES_BUCKET}/"
         self._refresher: threading.Thread | None = None
         self._refresh_at = time.monotonic() + REFRESH_SECONDS
         self._has_removed_stale = False
@@ -123,9 +133,10 @@ class Mesh(Session):
 
     def _status_of(self, peer: Gateway) -> Status:
         status = status_of(peer.json("GET", "status"))
-        # Gateways serve their own machine only: of those elsewhere the process is not told.
-        near = [its for its in status.details["members"] if its["pid"] and its["gateway"] and its["state"] == "alive"]
-        self._others = [its["gateway"] for its in near if its["gateway"] != peer.address]
+        alive = [its for its in status.details["members"] if its["state"] == "alive"]
+        # Without TLS only the gateways on this machine can be reached: those whose process is told.
+        others = [its.get("faces", {}).get("https") if peer.is_tls else its["pid"] and its["gateway"] for its in alive]
+        self._others = [address for address in others if address and address != peer.address]
         return status
 
     def _refresh_peers(self) -> None:
@@ -149,7 +160,7 @@ class Mesh(Session):
                 return self._peer
             for address in self._others:
                 try:
-                    other = Gateway(address)
+                    other = lost.at(address)
                     self._status_of(other)
                 except PeerLost:
                     continue
@@ -179,14 +190,14 @@ class Mesh(Session):
 
     def _upload_file(self, path: str, cleanup: ExitStack) -> str:
         self._remove_stale_frames()
-        there = f"{FRAMES_BUCKET}/{temporary_name(path)}"
+        there = self._frames_folder() + temporary_name(path)
         cleanup.callback(self._remove_quietly, there)
         self._put_file(path, there)
         return there
 
     def _store_blob(self, data: bytes) -> str:
         self._remove_stale_frames()
-        name = f"{FRAMES_BUCKET}/{uuid.uuid4().hex}.bin"
+        name = f"{self._frames_folder()}{uuid.uuid4().hex}.bin"
 
         def put(peer: Gateway) -> None:
             with peer.ask("PUT", object_path(name), body=data) as response:
@@ -194,6 +205,13 @@ class Mesh(Session):
 
         self._with_failover(put)
         return name
+
+    def _frames_folder(self) -> str:
+        """A key that reaches only some buckets keeps its frames in the first of them."""
+        if self._frames is None:
+            buckets = self._json("GET", "key")["buckets"] or [FRAMES_BUCKET]
+            self._frames = f"{FRAMES_BUCKET}/" if FRAMES_BUCKET in buckets else f"{buckets[0]}/_{FRAMES_BUCKET}/"
+        return self._frames
 
     def _remove_blob(self, name: str) -> None:
         self._remove_quietly(name)
@@ -210,7 +228,7 @@ class Mesh(Session):
         if self._has_removed_stale:
             return
         self._has_removed_stale = True
-        for found in self.ls(f"{FRAMES_BUCKET}/"):
+        for found in self.ls(self._frames_folder()):
             if time.time() - found.modified.timestamp() > FRAME_SECONDS_MAX:
                 self._remove_quietly(found.name)
 
