@@ -67,6 +67,25 @@ fn a_browser_shows_members_jobs_and_objects_and_strangers_words_as_text() {
 }
 
 #[test]
+fn the_page_asks_for_another_key_when_its_own_is_refused_and_shows_what_that_may_see() {
+    let Some(browser) = Browser::start() else { return };
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    for name in ["mine/x.csv", "theirs/x.csv"] {
+        peer.ok(&["put", &mesh.file("x.csv", b"a\n1\n"), name]);
+    }
+    let key = peer.ok(&["key", "new", "ada", "--bucket", "mine"]);
+    browser.open(&page_of(peer));
+    browser.value("sessionStorage.setItem('key', 'stale')");
+    browser.reads("#key-form", &["This peer wants a key", "what was given as a key is none"]);
+    browser.write("#key", key.trim());
+    browser.click("#key-form button");
+    browser.reads("#figures", &["1 of 1", "shown to admin keys"]);
+    browser.click("nav a[href='#objects']");
+    assert!(!browser.reads("#object-list", &["mine"]).contains("theirs"));
+}
+
+#[test]
 fn sql_on_the_page_gives_a_table_a_chart_and_the_place_of_an_error() {
     let Some(browser) = Browser::start() else { return };
     let mesh = Mesh::of(1);

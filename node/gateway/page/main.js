@@ -1,6 +1,7 @@
 // Which part of the page is shown, and when its peer is asked.
 
-import { broughtAlong, goOn, ask, askLines } from "./peer.js";
+import { askForKey, asksForKey } from "./key.js";
+import { broughtAlong, goOn, ask, askLines, isRemote, pageOf, reachable } from "./peer.js";
 import { el, forgetColours, put, say } from "./words.js";
 import * as mesh from "./mesh.js";
 import * as jobs from "./jobs.js";
@@ -17,6 +18,8 @@ const [ANSWER_MS, JOBS_MS] = [5000, 700];
 const HEALTH_MS = 10_000;
 /** In vain so often, the peer counts as gone. */
 const FAILURES_MAX = 2;
+/** So many other peers are offered then. */
+const LINKS_MAX = 5;
 
 const state = { status: undefined, jobs: [], details: new Map(), health: undefined };
 const parts = { mesh, jobs, objects, tables, streams, sql: query };
@@ -57,7 +60,7 @@ async function look() {
   state.status = await ask("/v1/status", { signal: AbortSignal.timeout(ANSWER_MS) });
   if (performance.now() - healthAt > HEALTH_MS) {
     healthAt = performance.now();
-    askLines("/v1/health?quick=true").then((health) => (state.health = health), () => {});
+    askLines("/v1/health?quick=true").then((health) => (state.health = health), (error) => (state.isLimited = error.kind === "forbidden"));
   }
   // Jobs are asked of all peers, of which one may take seconds to answer or to be given up.
   await Promise.race([lookAtJobs(), new Promise((done) => setTimeout(done, JOBS_MS))]);
@@ -75,12 +78,13 @@ function lookAtJobs() {
 
 async function tick() {
   clearTimeout(timer);
-  if (document.hidden) return;
+  if (document.hidden || asksForKey()) return;
   try {
     await look();
     greet();
     failures = 0;
-  } catch {
+  } catch (error) {
+    if (error.kind === "unauthenticated") return askForKey(error);
     if (++failures >= FAILURES_MAX) await lost();
   }
   draw();
@@ -104,6 +108,11 @@ async function lost() {
   const members = state.status?.members ?? [];
   const here = members.find((member) => member.self)?.name ?? "The peer";
   const along = { from: here, mesh: state.status?.mesh, draft: query.draft(), theme: document.documentElement.dataset.theme };
+  if (isRemote) {
+    // The key stays with this address, so the user chooses the next one.
+    const links = reachable(members).slice(0, LINKS_MAX).flatMap((member) => [" ", el("a", { href: pageOf(member) + location.hash }, member.name)]);
+    return banner(`${here} does not answer. What you see is as it was.`, links.length > 0 && " Other peers:", ...links);
+  }
   if (await goOn(members, along)) return;
   const elsewhere = members.some((member) => !member.self && member.pid === null);
   banner(

@@ -40,15 +40,15 @@ export function draw(state) {
   keep(document.querySelector("#peers tbody"), shown, (member) => member.id, makePeer, (row, member) => updatePeer(row, member, members.length));
 }
 
-function drawFigures({ status, health, jobs: list }) {
+function drawFigures({ status, health, isLimited, jobs: list }) {
   const alive = status.members.filter((member) => member.state === "alive").length;
   const running = list.filter(jobs.runs).length;
   const stored = health?.members.reduce((sum, member) => sum + (member.chunk_bytes ?? 0), 0);
   const figures = [
     ["Peers", `${count(alive)} of ${count(status.members.length)}`, "alive", alive < status.members.length && "warn"],
     ["Running", count(running), running === 1 ? "job" : "jobs"],
-    ["Stored", stored === undefined ? "…" : bytes(stored), `with ${status.layout?.replicas ?? 0} replicas`],
-    replicas(status, health),
+    ["Stored", isLimited ? "–" : stored === undefined ? "…" : bytes(stored), `with ${status.layout?.replicas ?? 0} replicas`],
+    isLimited && !status.moving ? ["Replicas", "–", "shown to admin keys"] : replicas(status, health),
   ];
   const make = ([name]) => el("div", {}, el("dt", {}, name), el("dd"), el("dd", { class: "quiet" }));
   keep(document.getElementById("figures"), figures, ([name]) => name, make, (box, [, figure, words, mood]) => {

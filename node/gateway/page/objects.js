@@ -1,6 +1,7 @@
 // Objects: folders as their names have them, and one with its first rows.
 
-import { ask } from "./peer.js";
+import { hasKey } from "./key.js";
+import { ask, save } from "./peer.js";
 import { rowsTable } from "./query.js";
 import { bytes, count, el, keep, moment, plural, put, say } from "./words.js";
 
@@ -97,10 +98,15 @@ async function drawObject(name) {
     const facts = [bytes(object.bytes), object.format, plural(object.chunks, "chunk"), `stored ${moment(object.modified_ms)}`];
     const from = `FROM ${quoted(name)}`;
     const rows = el("div", {}, el("p", { class: "quiet" }, object.format === "bytes" ? "Plain bytes have no rows." : "…"));
+    const [href, download] = [`/v1/objects/${path(name)}`, name.split("/").at(-1)];
+    const saveWithKey = (event) => {
+      event.preventDefault();
+      save(href, download).catch((error) => panel.append(el("p", { class: "notice bad" }, error.message)));
+    };
     put(panel,
       el("div", { class: "bar" },
         el("h2", { class: "most cut" }, name),
-        el("a", { class: "button", href: `/v1/objects/${path(name)}`, download: name.split("/").at(-1) }, "Download"),
+        el("a", { class: "button", href, download, onclick: hasKey() && saveWithKey }, "Download"),
         object.format !== "bytes" && el("a", { class: "button", href: `#sql/${encodeURIComponent(`SELECT *\n${from}\nLIMIT 100`)}` }, "Query")),
       el("p", { class: "quiet" }, facts.join(" · ")),
       object.whole === false && el("p", { class: "notice bad" }, "Parts of it are on no peer that answers now."),

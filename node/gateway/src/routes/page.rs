@@ -40,6 +40,7 @@ const FILES: &[PageFile] = files![
     "icon.svg" SVG,
     "main.js" SCRIPT,
     "peer.js" SCRIPT,
+    "key.js" SCRIPT,
     "words.js" SCRIPT,
     "mesh.js" SCRIPT,
     "jobs.js" SCRIPT,
