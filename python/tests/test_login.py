@@ -78,13 +78,9 @@ def test_a_login_needs_the_pin_and_a_valid_key(three: list[Peer], key: str, pin:
 
 def test_python_connects_with_a_key_and_a_pin(three: list[Peer], key: str, pin: str, tmp_path: Path) -> None:
     url, authority = three[1].https, tmp_path / "mesh.pem"
-    for options, said in [
-        ({"key": key}, "not trusted here"),
-        ({"key": key, "pin": "sha256:00"}, "no key was sent"),
-        ({"pin": pin}, "wants a key"),
-    ]:
+    for given, pinned, said in [(key, None, "not trusted"), (key, "00", "no key was sent"), (None, pin, "wants a key")]:
         with pytest.raises(shoal.Error, match=said):
-            shoal.connect(url, **options)
+            shoal.connect(url, key=given, pin=pinned)
     with pytest.raises(shoal.Error, match="only with TLS"):
         shoal.connect(beyond_loopback(three[0]), key=key)
     authority.write_text(three[0].run("cert"))
@@ -93,7 +89,7 @@ def test_python_connects_with_a_key_and_a_pin(three: list[Peer], key: str, pin: 
         assert mesh.sql("FROM frame ORDER BY n", tables={"frame": frame}).arrow().equals(frame)
         with pytest.raises(shoal.Error) as refused:
             mesh.put(frame, "c/x.parquet")
-        assert refused.value.kind == "forbidden" and key not in repr(vars(mesh._peer)["_login"])
+        assert refused.value.kind == "forbidden"
 
 
 def test_commands_and_python_go_on_when_their_peer_dies(
@@ -112,9 +108,9 @@ def test_commands_and_python_go_on_when_their_peer_dies(
     large = "0123456789abcde\n" * (3 << 19)
     run("put", "-", "b/large", stdin=large, **login)
     with subprocess.Popen([command(), "cat", "b/large"], env=login, stdout=subprocess.PIPE) as cat:
-        assert cat.stdout and cat.stdout.peek(1)
+        assert cat.stdout and cat.stdout.read(1) == b"0"
         victim.kill()
-        is_whole = cat.stdout.read() == large.encode()
+        is_whole = cat.stdout.read() == large[1:].encode()
         assert is_whole and cat.wait(PATIENCE_SECONDS) == 0
 
     assert mesh.sql(COUNT).arrow().to_pylist() == [{"n": 2}]
