@@ -1,10 +1,12 @@
 mod command;
+mod variables;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 
+use self::variables::Variables;
 use crate::CommandFuture;
 use crate::browser;
 use crate::failure::Failure;
@@ -21,9 +23,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
   shoal dev -n 5                                 until Ctrl-C
   shoal dev -n 5 --dir /tmp/mesh                 the same peers and data at the next start
   shoal dev --allow-exec                         peers that also run programs
+  shoal dev --s3 -- aws s3 mb s3://trips         any S3 client, with a key
   shoal dev -n 3 -- sh -c 'shoal put data/ d/ && shoal sql \"SELECT count(*) FROM '\\''d/*.csv'\\''\"'
 
 COMMAND finds the first peer in SHOAL_PEER, and all gateways in SHOAL_DEV_PEERS, separated by commas. \
+With --s3 it gets AWS_ENDPOINT_URL, a region and an admin key; with --webhdfs, SHOAL_WEBHDFS and HADOOP_USER_NAME. \
 Its exit code becomes that of this command.")]
 pub struct DevArgs {
     /// How many peers.
@@ -45,6 +49,14 @@ pub struct DevArgs {
     /// Let the peers run programs: see 'shoal run'.
     #[arg(long)]
     allow_exec: bool,
+
+    /// Let the peers serve S3.
+    #[arg(long)]
+    s3: bool,
+
+    /// Let the peers serve WebHDFS.
+    #[arg(long)]
+    webhdfs: bool,
 
     /// Seconds to wait for the peers to be one mesh [default: 60 and 2 per peer].
     #[arg(long, value_name = "SECONDS")]
@@ -71,9 +83,11 @@ impl DevArgs {
             timeout: self.timeout.map(Duration::from_secs),
             ..MeshOptions::default()
         };
+        let faces: Vec<_> =
+            [self.s3.then_some("s3"), self.webhdfs.then_some("webhdfs")].into_iter().flatten().collect();
         // Dropping the mesh kills the peers, on any return path.
         let mut mesh = tokio::select! {
-            mesh = LocalMesh::start(&options, machine_memory_bytes) => mesh?,
+            mesh = LocalMesh::start_with_faces(&options, &faces, machine_memory_bytes) => mesh?,
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
         let outcome = self.run_with(&mut mesh, &mut interrupts).await;
@@ -82,13 +96,16 @@ impl DevArgs {
     }
 
     async fn run_with(&self, mesh: &mut LocalMesh, interrupts: &mut Interrupts) -> Result<(), Failure> {
-        let gateways = mesh.gateways();
+        let (gateways, variables) = (mesh.gateways(), Variables::of(mesh).await?);
         let children = &mut mesh.children;
         if let Some((program, args)) = self.command.split_first() {
-            return command::run(program, args, &gateways, interrupts).await;
+            return command::run(program, args, &variables, interrupts).await;
         }
         print(children)?;
         eprintln!("\nask any of them, for example: SHOAL_PEER={} shoal status", gateways[0]);
+        if self.s3 || self.webhdfs {
+            eprintln!("for other clients, in another shell:\n{}", variables.for_shell());
+        }
         eprintln!("watch them in a browser: {}\nCtrl-C ends all", browser::page(&gateways[0]));
         loop {
             tokio::select! {

@@ -8,28 +8,29 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio::signal::unix::SignalKind;
 
+use super::variables::Variables;
 use crate::failure::Failure;
 use crate::interrupt::Interrupts;
 
 /// Runs the command to its end. A non-zero exit code is passed on as a failure.
-pub(crate) async fn run(
+pub(super) async fn run(
     program: &str,
     args: &[String],
-    gateways: &[String],
+    variables: &Variables,
     interrupts: &mut Interrupts,
 ) -> Result<(), Failure> {
-    let mut child = Command::new(program)
-        .args(args)
-        .env("SHOAL_PEER", gateways.first().map_or("", String::as_str))
-        .env("SHOAL_DEV_PEERS", gateways.join(","))
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(|error| Failure::Message {
+    let mut command = Command::new(program);
+    for name in &variables.unset {
+        command.env_remove(name);
+    }
+    let mut child = command.args(args).envs(variables.set.clone()).kill_on_drop(true).spawn().map_err(|error| {
+        Failure::Message {
             // The exit codes that shells use.
             code: if error.kind() == std::io::ErrorKind::NotFound { 127 } else { 126 },
             message: format!("cannot run '{program}': {error}"),
             hint: String::new(),
-        })?;
+        }
+    })?;
     loop {
         tokio::select! {
             status = child.wait() => {
@@ -70,8 +71,8 @@ mod tests {
 
     async fn run_shell(script: &str) -> Result<(), Failure> {
         let mut interrupts = Interrupts::listen().unwrap();
-        let gateways = ["127.0.0.1:1".to_owned(), "127.0.0.1:2".to_owned()];
-        run("sh", &["-c".to_owned(), script.to_owned()], &gateways, &mut interrupts).await
+        let variables = Variables { set: vec![("SHOAL_PEER", "127.0.0.1:1".into())], unset: vec!["HOME"] };
+        run("sh", &["-c".to_owned(), script.to_owned()], &variables, &mut interrupts).await
     }
 
     #[tokio::test]
@@ -82,15 +83,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_command_is_told_the_gateways() {
-        let test = "test \"$SHOAL_PEER $SHOAL_DEV_PEERS\" = '127.0.0.1:1 127.0.0.1:1,127.0.0.1:2'";
+    async fn the_command_gets_the_variables() {
+        let test = "test \"$SHOAL_PEER,$HOME\" = 127.0.0.1:1,";
         assert_eq!(run_shell(test).await, Ok(()));
     }
 
     #[tokio::test]
     async fn a_command_that_is_not_there_is_named() {
         let mut interrupts = Interrupts::listen().unwrap();
-        let failure = run("no-such-program", &[], &[], &mut interrupts).await.unwrap_err();
+        let failure = run("no-such-program", &[], &Variables::default(), &mut interrupts).await.unwrap_err();
         let Failure::Message { code: 127, message, .. } = failure else { panic!("{failure:?}") };
         assert!(message.contains("no-such-program"));
     }
