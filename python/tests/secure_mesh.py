@@ -103,7 +103,7 @@ def send(
     trust: ssl.SSLContext | None = None,
     headers: Mapping[str, str] | None = None,
 ) -> tuple[int, bytes]:
-    """The status and the body of one request. A body that is not bytes goes as JSON."""
+    """The status and the body of one request. A body that is not bytes goes as JSON. A watch has no end."""
     parts = urlsplit(url)
     connection = (
         http.client.HTTPSConnection(parts.netloc, timeout=PATIENCE_SECONDS, context=trust)
@@ -115,6 +115,6 @@ def send(
         authorization = {} if key is None else {"authorization": f"Bearer {key}"}
         connection.request(method, url.split(parts.netloc, 1)[1], data, {**authorization, **(headers or {})})
         answer = connection.getresponse()
-        return answer.status, answer.read()
+        return answer.status, answer.readline() if url.endswith("/watch") else answer.read()
     finally:
         connection.close()

@@ -91,6 +91,10 @@ ROWS = [
     Row("GET /v1/jobs/{id}/logs", SUBMITTER, "/v1/jobs/$JOB/logs", refusal=404),
     Row("GET /v1/jobs/{id}/report", SUBMITTER, "/v1/jobs/$JOB/report", refusal=404),
     Row("DELETE /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", status=204, refusal=404),
+    # Streams
+    Row("GET /v1/streams", ANY_KEY),
+    Row("GET /v1/streams/{*name}", READERS, "/v1/streams/b/none", status=404),
+    Row("POST /v1/sql/watch", READERS, body={"sql": "FROM 'b/x.csv'"}),
     # The mesh
     Row("GET /v1/health", ADMIN, "/v1/health?quick=true"),
     Row("GET /v1/examinations", ADMIN),

@@ -77,10 +77,10 @@ impl LoginArgs {
         };
         let mut login = Login { peers: vec![address.clone()], key: Some(key), trust };
         let client = Client::open(&login)?;
-        let status = client.status().await?;
+        let (key, status) = (client.own_key().await?, client.status().await?);
         login.peers.extend(client.addresses_in(&status));
         file.write(&login)?;
-        say(format_args!("logged in at {address}"));
+        say(format_args!("logged in at {address} with the key '{}'", key.map(|key| key.name).unwrap_or_default()));
         say(format_args!("the key is kept in {}; forget it with: shoal logout", file.path().display()));
         if target::peer_from_environment().is_some() {
             say("warning: SHOAL_PEER is set, and commands ask that peer instead");
