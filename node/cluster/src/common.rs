@@ -19,7 +19,7 @@ pub mod rpc;
 pub mod shutdown;
 pub mod subscriber;
 pub mod timestamp;
-pub(crate) mod watch;
+pub mod watch;
 
 /// The value behind a lock. What it guards is whole even if a holder panicked.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
