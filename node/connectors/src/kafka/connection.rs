@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
+use kafka_protocol::messages::{self, ApiKey, ApiVersionsRequest, RequestHeader, ResponseHeader};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
 use shoal_types::{Error, Result};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -16,6 +16,29 @@ use crate::brokers::{ANSWER_TIME_MAX, Broker, Socket};
 
 /// The longest answer. It is also what brokers take as a request by default.
 const ANSWER_BYTES_MAX: u32 = 100 << 20;
+
+/// The library pairs requests with their answers only if a broker's side is compiled too.
+pub(super) trait Request: Encodable + HeaderVersion + Sync {
+    const KEY: ApiKey;
+    type Response: Decodable + HeaderVersion;
+}
+
+macro_rules! request {
+    ($key:ident, $request:ident, $response:ident) => {
+        impl Request for messages::$request {
+            const KEY: ApiKey = ApiKey::$key;
+            type Response = messages::$response;
+        }
+    };
+}
+
+request!(ApiVersions, ApiVersionsRequest, ApiVersionsResponse);
+request!(Fetch, FetchRequest, FetchResponse);
+request!(ListOffsets, ListOffsetsRequest, ListOffsetsResponse);
+request!(Metadata, MetadataRequest, MetadataResponse);
+request!(Produce, ProduceRequest, ProduceResponse);
+request!(SaslAuthenticate, SaslAuthenticateRequest, SaslAuthenticateResponse);
+request!(SaslHandshake, SaslHandshakeRequest, SaslHandshakeResponse);
 
 pub(super) struct Connection {
     pub(super) broker: Broker,
@@ -37,15 +60,11 @@ impl Connection {
     }
 
     /// Sends a request in the newest of these versions that the broker has.
-    pub(super) async fn ask<R: Request + Sync>(
-        &mut self,
-        request: &R,
-        ours: RangeInclusive<i16>,
-    ) -> Result<R::Response> {
-        let theirs = self.versions.get(&R::KEY);
+    pub(super) async fn ask<R: Request>(&mut self, request: &R, ours: RangeInclusive<i16>) -> Result<R::Response> {
+        let theirs = self.versions.get(&(R::KEY as i16));
         let version = ours.rev().find(|version| theirs.is_some_and(|theirs| theirs.contains(version)));
         let version = version.ok_or_else(|| {
-            let what = format_args!("has no version of the request {} that Shoal speaks", R::KEY);
+            let what = format_args!("has no version of the request {:?} that Shoal speaks", R::KEY);
             self.broker.error(what, "Shoal needs the protocol of Kafka 1.0 or later")
         })?;
         self.exchange(request, version).await
@@ -66,10 +85,10 @@ impl Connection {
         Err(self.broker.error(format_args!("answers {error} for {about}"), hint))
     }
 
-    async fn exchange<R: Request + Sync>(&mut self, request: &R, version: i16) -> Result<R::Response> {
+    async fn exchange<R: Request>(&mut self, request: &R, version: i16) -> Result<R::Response> {
         self.correlation = self.correlation.wrapping_add(1);
         let header = RequestHeader::default()
-            .with_request_api_key(R::KEY)
+            .with_request_api_key(R::KEY as i16)
             .with_request_api_version(version)
             .with_correlation_id(self.correlation)
             .with_client_id(Some("shoal".into()));

@@ -78,7 +78,7 @@ mod tests {
     fn where_all_leave_they_do_the_work() {
         assert_eq!(slots(&[true, true]), [2, 2]);
         assert_eq!(slots(&[true]), [2]);
-        assert_eq!(slots(&[]), []);
+        assert!(slots(&[]).is_empty());
     }
 
     #[test]
