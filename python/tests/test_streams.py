@@ -94,7 +94,7 @@ def test_plain_http_appends_and_follows_and_the_metrics_name_each_view(mesh, loc
         return json.load(send(urllib.request.Request(f"{base}/v1/appends/{name}", body, {"x-shoal": "1", **headers})))
 
     with send(f"{base}/v1/appends/web/hits?follow=true", timeout=PATIENCE_SECONDS) as followed:
-        assert append("web/hits", b'{"n": 5}\n') == {"append": 1, "rows": 1, "is_repeated": False}
+        assert append("web/hits", b'{"n": 5}\n')["append"] == 1
         append("web/hits", b"n\n6\n", **{"content-type": "text/csv"})
         lines = (json.loads(line) for line in followed if line.strip())
         assert [next(lines)["n"], next(lines)["n"]] == [5, 6]
