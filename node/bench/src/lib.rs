@@ -13,6 +13,7 @@ mod placement;
 mod processes;
 mod programs;
 mod remote;
+mod s3;
 pub mod sample_text;
 mod sort;
 mod store;
@@ -47,6 +48,7 @@ use shoal_host::{memory_bytes, slots};
   shoal bench programs --mb 256
   shoal bench placement
   shoal bench store --peers 1,3
+  shoal bench s3 --minio servers/bin/minio --garage servers/bin/garage
 
 Ratios are what counts: both sides are measured in turn, so that a busy machine slows both.")]
 pub struct BenchArgs {
@@ -67,6 +69,7 @@ enum Benchmark {
     Programs(programs::ProgramsArgs),
     Placement(placement::PlacementArgs),
     Store(store::StoreArgs),
+    S3(s3::S3Args),
 }
 
 impl BenchArgs {
@@ -88,6 +91,7 @@ impl BenchArgs {
                 Benchmark::Programs(args) => args.run().await,
                 Benchmark::Placement(args) => args.run().await,
                 Benchmark::Store(args) => args.run().await,
+                Benchmark::S3(args) => args.run().await,
             }
         };
         interruptible(work, async || {}).await

@@ -31,7 +31,7 @@ pub mod local_mesh;
 pub mod login_file;
 mod object_name;
 pub mod program_report;
-mod random;
+pub mod random;
 mod rebalance_status;
 mod selection;
 pub mod spot_notice;

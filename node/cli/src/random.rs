@@ -5,7 +5,7 @@ use rand::{Rng, SeedableRng};
 use shoal_types::{Error, RequestId, Result};
 
 /// Draws an id under which a write takes effect once, however often it is sent.
-pub(crate) fn request_id() -> Result<RequestId> {
+pub fn request_id() -> Result<RequestId> {
     bytes().map(RequestId::from_bytes)
 }
 
