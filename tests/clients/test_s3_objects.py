@@ -1,0 +1,182 @@
+"""Objects, listings and buckets by boto3."""
+
+from __future__ import annotations
+
+import hashlib
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from mesh import Mesh
+from s3 import client, keys, noise, outcome, read, send, sign
+
+
+def test_an_object_comes_back_from_another_peer_with_its_headers(mesh: Mesh, s3: Any, made: str) -> None:
+    body = noise(10_000)
+    headers = {"ContentType": "text/x-odd", "CacheControl": "max-age=5", "ContentEncoding": "br"}
+    headers |= {"ContentDisposition": 'attachment; filename="a b"', "ContentLanguage": "de"}
+    metadata = {"mtime": "1.5", "note": '<a href="x">&amp;', "empty": ""}
+    put = s3.put_object(Bucket=made, Key="a", Body=body, Metadata=metadata, Tagging="b=2&a=%3C1", **headers)
+    assert put["ETag"] == f'"{hashlib.md5(body).hexdigest()}"'
+    other = client(mesh.s3_of_peers[2], mesh.key)
+    got = other.get_object(Bucket=made, Key="a")
+    assert got["Body"].read() == body
+    for answer in [got, other.head_object(Bucket=made, Key="a")]:
+        assert {name: answer[name] for name in headers} == headers
+        assert (answer["Metadata"], answer["ETag"], answer["ContentLength"]) == (metadata, put["ETag"], len(body))
+    assert other.get_object(Bucket=made, Key="a", ResponseContentType="text/csv")["ContentType"] == "text/csv"
+
+    assert s3.get_object_tagging(Bucket=made, Key="a")["TagSet"] == [
+        {"Key": "a", "Value": "<1"},
+        {"Key": "b", "Value": "2"},
+    ]
+    s3.delete_object_tagging(Bucket=made, Key="a")
+    assert s3.get_object_tagging(Bucket=made, Key="a")["TagSet"] == []
+    assert s3.head_object(Bucket=made, Key="a")["Metadata"] == metadata
+    assert outcome(s3.put_object, Bucket=made, Key="a", Metadata={"a": "x" * 9000}) == "MetadataTooLarge"
+
+
+def test_ranges_and_conditions_of_reads(s3: Any, made: str) -> None:
+    etag = s3.put_object(Bucket=made, Key="a", Body=b"0123456789")["ETag"]
+    for wanted, expected in {"2-4": b"234", "7-": b"789", "-2": b"89", "8-99": b"89"}.items():
+        assert read(s3, made, "a", Range=f"bytes={wanted}") == expected
+    modified = s3.head_object(Bucket=made, Key="a")["LastModified"]
+    before = modified - timedelta(seconds=1)
+    cases: list[tuple[dict[str, Any], str]] = [
+        ({"Range": "bytes=10-"}, "InvalidRange"),
+        ({"IfMatch": etag, "IfUnmodifiedSince": before}, "ok"),
+        ({"IfMatch": f'"other", {etag}'}, "ok"),
+        ({"IfMatch": '"other"'}, "PreconditionFailed"),
+        ({"IfUnmodifiedSince": before}, "PreconditionFailed"),
+        ({"IfUnmodifiedSince": modified}, "ok"),
+        ({"IfNoneMatch": etag}, "304"),
+        ({"IfModifiedSince": modified}, "304"),
+        ({"IfModifiedSince": before}, "ok"),
+    ]
+    assert [(case, outcome(s3.get_object, Bucket=made, Key="a", **case)) for case, _ in cases] == cases
+
+
+def test_of_conditional_writes_at_three_peers_one_wins(mesh: Mesh, s3: Any, made: str) -> None:
+    clients = [client(endpoint, mesh.key) for endpoint in mesh.s3_of_peers] * 2
+
+    def race(tag: str, **condition: str) -> None:
+        def put(number: int) -> str:
+            return outcome(clients[number].put_object, Bucket=made, Key="a", Body=f"{tag}{number}", **condition)
+
+        outcomes = list(ThreadPoolExecutor(6).map(put, range(6)))
+        assert sorted(outcomes) == ["PreconditionFailed"] * 5 + ["ok"]
+        assert read(s3, made, "a") == f"{tag}{outcomes.index('ok')}".encode()
+
+    race("first", IfNoneMatch="*")
+    race("second", IfMatch=s3.head_object(Bucket=made, Key="a")["ETag"])
+    assert outcome(s3.put_object, Bucket=made, Key="b", IfMatch='"x"') == "NoSuchKey"
+    assert outcome(s3.delete_object, Bucket=made, Key="a", IfMatch='"x"') == "PreconditionFailed"
+    s3.delete_object(Bucket=made, Key="a", IfMatch=s3.head_object(Bucket=made, Key="a")["ETag"])
+    assert keys(s3, made) == []
+
+
+def test_listings_agree_with_a_model_page_by_page(s3: Any, made: str) -> None:
+    names = ["a", "a!", "a/", "a/ b", "a/b/", "a/b/c", "a/c", "a0", "b&<c>", "b+c d/%41", "d/", "ü/😀"]
+    for name in names:
+        s3.put_object(Bucket=made, Key=name)
+    for prefix, delimiter in [("", ""), ("", "/"), ("a/", "/"), ("a", "/"), ("", "b"), ("b+c d/", "/"), ("z", "/")]:
+        rests = [name[len(prefix) :] for name in names if name.startswith(prefix)]
+        cuts = [rest.partition(delimiter) if delimiter else (rest, "", "") for rest in rests]
+        objects = [prefix + head for head, cut, _ in cuts if not cut]
+        folders = sorted({prefix + head + cut for head, cut, _ in cuts if cut})
+        for operation, size in [("list_objects", 2), ("list_objects_v2", 1), ("list_object_versions", 3)]:
+            asked = {"Prefix": prefix, "Delimiter": delimiter, "PaginationConfig": {"PageSize": size}}
+            pages = list(s3.get_paginator(operation).paginate(Bucket=made, **asked))
+            entries = [entry for page in pages for entry in page.get("Contents", page.get("Versions", []))]
+            assert [entry["Key"] for entry in entries] == objects, (operation, asked)
+            assert [it["Prefix"] for page in pages for it in page.get("CommonPrefixes", [])] == folders
+
+    answer = s3.delete_objects(Bucket=made, Delete={"Objects": [{"Key": name} for name in [*names[1:], "absent"]]})
+    assert len(answer["Deleted"]) == len(names) and keys(s3, made) == ["a"]
+
+
+def test_a_copy_keeps_or_replaces_metadata(mesh: Mesh, s3: Any, made: str) -> None:
+    etag = s3.put_object(Bucket=made, Key="a +?", Body=noise(5000), Metadata={"a": "1"})["ETag"]
+    source = {"Bucket": made, "CopySource": {"Bucket": made, "Key": "a +?"}}
+    assert s3.copy_object(**source, Key="kept", Metadata={"b": "2"})["CopyObjectResult"]["ETag"] == etag
+    assert s3.head_object(Bucket=made, Key="kept")["Metadata"] == {"a": "1"}
+    assert outcome(s3.copy_object, **source, Key="a +?") == "InvalidRequest"
+    s3.copy_object(**source, Key="a +?", Metadata={"b": "2"}, MetadataDirective="REPLACE")
+    assert s3.head_object(Bucket=made, Key="a +?")["Metadata"] == {"b": "2"}
+    assert read(s3, made, "a +?") == read(s3, made, "kept") == noise(5000)
+    assert outcome(s3.copy_object, **source, Key="kept", IfNoneMatch="*") == "PreconditionFailed"
+    assert outcome(s3.copy_object, **source, Key="c", CopySourceIfMatch='"x"') == "PreconditionFailed"
+
+    # A name of a bucket that Amazon would refuse, and an object that S3 did not put.
+    mesh.run("put", "-", "B_/native", stdin=b"native")
+    s3.copy_object(Bucket=made, Key="c", CopySource="B_/native")
+    assert read(s3, "B_", "native") == read(s3, made, "c") == b"native"
+
+
+def test_a_bucket_exists_from_its_making_to_its_removal(s3: Any, bucket: str) -> None:
+    assert outcome(s3.head_bucket, Bucket=bucket) == "404"
+    for operation in [s3.put_object, s3.get_object, s3.delete_object, s3.create_multipart_upload]:
+        assert outcome(operation, Bucket=bucket, Key="a") == "NoSuchBucket"
+    assert outcome(s3.list_objects_v2, Bucket=bucket) == "NoSuchBucket"
+    for _ in range(2):
+        s3.create_bucket(Bucket=bucket)
+    assert bucket in [it["Name"] for it in s3.list_buckets()["Buckets"]]
+    assert outcome(s3.get_object, Bucket=bucket, Key="a") == "NoSuchKey"
+    assert s3.get_bucket_location(Bucket=bucket)["LocationConstraint"] is None
+    assert "Status" not in s3.get_bucket_versioning(Bucket=bucket)
+    assert s3.get_bucket_acl(Bucket=bucket)["Grants"][0]["Permission"] == "FULL_CONTROL"
+    assert outcome(s3.get_bucket_policy, Bucket=bucket) == "NoSuchBucketPolicy"
+    assert outcome(s3.get_bucket_cors, Bucket=bucket) == "NoSuchCORSConfiguration"
+    s3.put_object(Bucket=bucket, Key="a")
+    assert outcome(s3.delete_bucket, Bucket=bucket) == "BucketNotEmpty"
+    s3.delete_object(Bucket=bucket, Key="a")
+    s3.delete_bucket(Bucket=bucket)
+    assert outcome(s3.delete_bucket, Bucket=bucket) == "NoSuchBucket"
+
+
+def test_what_is_not_there_is_refused_and_changes_nothing(mesh: Mesh, s3: Any, made: str) -> None:
+    s3.put_object(Bucket=made, Key="a", Body=b"kept")
+    options: list[dict[str, Any]] = [
+        {"ServerSideEncryption": "AES256"},
+        {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32},
+        {"ObjectLockLegalHoldStatus": "ON"},
+        {"ACL": "public-read"},
+        {"StorageClass": "GLACIER"},
+        {"WriteOffsetBytes": 4},
+    ]
+    for option in options:
+        assert outcome(s3.put_object, Bucket=made, Key="a", **option) == "NotImplemented", option
+    assert outcome(s3.put_bucket_policy, Bucket=made, Policy="{}") == "NotImplemented"
+    for method, path in [("PUT", f"/{made}/a?renameObject="), ("DELETE", f"/{made}/a?unknown=")]:
+        assert send(method, mesh.s3 + path, b"", sign(mesh, method, path, {}))[0] == 501
+    assert outcome(s3.put_object, Bucket=made, Key="a//b") == "InvalidArgument"
+    assert outcome(s3.get_object, Bucket=made, Key="a//b") == "NoSuchKey"
+    assert outcome(s3.list_objects_v2, Bucket=".shoal") == "InvalidBucketName"
+    assert outcome(s3.copy_object, Bucket=made, Key="a", CopySource=".shoal/a") == "InvalidBucketName"
+    assert keys(s3, made) == ["a"] and read(s3, made, "a") == b"kept"
+
+
+@pytest.mark.slow
+def test_a_history_is_versioning(s3: Any, made: str) -> None:
+    s3.put_bucket_versioning(Bucket=made, VersioningConfiguration={"Status": "Enabled"})
+    assert s3.get_bucket_versioning(Bucket=made)["Status"] == "Enabled"
+    ids = [s3.put_object(Bucket=made, Key="a", Body=str(n), Metadata={"n": str(n)})["VersionId"] for n in range(3)]
+    s3.put_object(Bucket=made, Key="b/c")
+    assert [read(s3, made, "a", VersionId=it) for it in ids] == [b"0", b"1", b"2"]
+    assert s3.head_object(Bucket=made, Key="a", VersionId=ids[0])["Metadata"] == {"n": "0"}
+
+    def listed(kind: str) -> list[tuple[str, bool]]:
+        pages = s3.get_paginator("list_object_versions").paginate(Bucket=made, PaginationConfig={"PageSize": 2})
+        return [(it["VersionId"], it["IsLatest"]) for page in pages for it in page.get(kind, []) if it["Key"] == "a"]
+
+    assert listed("Versions") == [(ids[2], True), (ids[1], False), (ids[0], False)]
+    marker = s3.delete_object(Bucket=made, Key="a")["VersionId"]
+    assert listed("DeleteMarkers") == [(marker, True)] and keys(s3, made) == ["b/c"]
+    for removed, content in [(marker, b"2"), (ids[2], b"1"), (ids[0], b"1")]:
+        s3.delete_object(Bucket=made, Key="a", VersionId=removed)
+        assert read(s3, made, "a") == content
+    assert listed("Versions") == [(ids[1], True)]
+    assert outcome(s3.get_object, Bucket=made, Key="a", VersionId=ids[2]) == "NoSuchVersion"
+    s3.delete_object(Bucket=made, Key="a", VersionId=ids[1])
+    assert listed("Versions") == listed("DeleteMarkers") == []
