@@ -51,6 +51,9 @@ enum CredentialsCommand {
             connection_string, endpoint, anonymous
   gs://     service_account_key, token, endpoint, anonymous
   https://  token, or user and password
+  kafka://  user, password, mechanism (PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512)
+  nats://   token, or user and password
+  mqtt://   user and password
 
 Other users of this machine can see a command line. Give secrets by --from-env, --stdin or @FILE.
 Everybody who can use the mesh can use its credentials; no command shows their values.
