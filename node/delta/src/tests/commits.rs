@@ -161,3 +161,26 @@ async fn the_life_of_a_table_runs_in_a_spawned_task() {
     tokio::spawn(life).await.unwrap().unwrap();
     assert!(store.names().is_empty());
 }
+
+#[tokio::test]
+async fn a_stream_is_written_by_one_at_a_time_and_its_progress_outlives_checkpoints() {
+    let table = Table::with_files(&[]).await;
+    let begin = async |id: &str, app_id: &str, version| Transaction {
+        progress: Some(Progress { app_id: app_id.into(), version }),
+        ..table.begin(id, Isolation::BlindAppend, &[]).await
+    };
+    let (first, rival, other) =
+        (begin("a", "sink", 7).await, begin("b", "sink", 9).await, begin("c", "other", 1).await);
+    table.commit(&first, &["a"]).await.unwrap();
+    assert!(table.commit(&rival, &["b"]).await.unwrap_err().to_string().contains("the same stream"));
+    table.commit(&other, &["c"]).await.unwrap();
+    assert_eq!(table.log.progress(&*table.latest().await, "sink").await.unwrap(), Some(7));
+    let mut version = 0;
+    for number in 0..5 {
+        version = table.append(&number.to_string()).await;
+    }
+    let latest = table.latest().await;
+    table.log.write_checkpoint(version, &latest.anchor).await.unwrap();
+    assert_eq!(table.log.progress(&latest, "sink").await.unwrap(), Some(7));
+    assert_eq!(table.log.progress(&latest, "nobody").await.unwrap(), None);
+}

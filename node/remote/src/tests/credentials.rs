@@ -55,6 +55,15 @@ fn keys_of_the_environment_go_only_to_their_own_account_or_server() {
     let catalog = [("SHOAL_ICEBERG_URI", "https://a.test/api"), ("SHOAL_ICEBERG_TOKEN", "hush")];
     assert!(settings("https://a.test/api/v1/config?x=1", &catalog).unwrap().has_keys());
     assert!(!settings("https://b.test/api/v1/config", &catalog).unwrap().has_keys());
+    let kafka = [("SHOAL_KAFKA_BROKERS", "a.test, b.test:9093"), ("SHOAL_KAFKA_USER", "me")];
+    for (url, is_bound) in [
+        ("kafka://a.test:9092", true),
+        ("kafka://b.test:9093", true),
+        ("kafka://b.test", false),
+        ("nats://a.test", false),
+    ] {
+        assert_eq!(settings(url, &kafka).unwrap().has_keys(), is_bound, "{url}");
+    }
 }
 
 #[test]

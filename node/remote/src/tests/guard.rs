@@ -25,6 +25,7 @@ fn no_spelling_of_a_link_local_or_metadata_address_is_allowed() {
             assert!(complaint(guard(&["*"]).locate(&url)).contains("link-local or metadata"), "{url}");
         }
         assert!(guard(&["*"]).locate(&format!("hdfs://{host}:8020/a")).is_err(), "{host}");
+        assert!(guard(&["*"]).locate(&format!("kafka://{host}:9092")).is_err(), "{host}");
     }
     assert!(guard(&["http://169.254.169.254"]).locate("http://169.254.169.254/a").is_err());
     for host in
@@ -43,6 +44,20 @@ fn a_forbidden_address_in_a_dns_answer_is_never_dialled() {
     assert!(complaint(permitted_addresses("a.test", answer(&mixed[..1]))).contains("'a.test' is a link-local"));
     assert!(check_addresses("a.test", answer(&mixed)).is_err());
     assert!(check_addresses("a.test", answer(&mixed[1..2])).is_ok());
+}
+
+#[test]
+fn a_broker_is_allowed_by_its_kind_host_and_port() {
+    let guard = guard(&["kafka://K1.test", "mqtt://"]);
+    for url in ["kafka://k1.test:9092", "mqtt://m.test:8883", "mqtt://[::1]"] {
+        assert!(guard.locate(url).is_ok(), "{url}");
+    }
+    for url in ["kafka://k1.test:9093", "kafka://k1.test.evil.test", "nats://k1.test:9092", "http://k1.test:9092"] {
+        assert!(complaint(guard.locate(url)).contains("not allowed"), "{url}");
+    }
+    for url in ["mqtt://me:hush@m.test", "mqtt://m.test/topic", "mqtt://m.test:port", "mqtt://"] {
+        assert!(guard.locate(url).is_err(), "{url}");
+    }
 }
 
 #[test]
