@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::Serialize;
 use shoal_types::{
-    AppliedRequests, Ballot, BucketSettings, ChunkId, ChunkRef, DiskState, Error, Etag, FlowHeader, Format, FragmentId,
-    Gossip, InputPin, JobEvent, JobId, JobState, JobSummary, LastScrub, Layout, Manifest, Member, MeshId, NameValue,
-    OutputId, PeerCondition, PeerId, PrepareReply, ProgramLog, RecoveryStats, ReferencesFrom, RegisterEntry,
+    AppliedRequests, Attributes, Ballot, BucketSettings, ChunkId, ChunkRef, DiskState, Error, Etag, FlowHeader, Format,
+    FragmentId, Gossip, InputPin, JobEvent, JobId, JobState, JobSummary, LastScrub, Layout, Manifest, Member, MeshId,
+    NameValue, OutputId, PeerCondition, PeerId, PrepareReply, ProgramLog, RecoveryStats, ReferencesFrom, RegisterEntry,
     RegisterKey, RegisterKind, RegisterOp, RegisterPlace, RegisterReply, RegisterSlot, RegisterSpan, ReplicationFactor,
     Request, RequestId, Response, ScrubProgress, SliceProof, StageId, StageProgress, TaskId, TaskReport, TaskSpec,
     wire,
@@ -240,6 +240,9 @@ pub(crate) fn all_kept() -> Vec<Vec<u8>> {
     let appends = AppliedRequests::default().and(RequestId::from_bytes([1; 16])).and(RequestId::from_bytes([2; 16]));
     let gone = NameValue::TombstoneWithRequests { nonce: 7, appends: appends.clone() };
     let told = NameValue::of(Manifest { reading: Some("delim => ';'".into()), ..manifest() }, appends.clone());
+    let attributes =
+        Attributes { tags: [("k".into(), "v".into())].into(), part_bytes: vec![1], ..Attributes::default() };
+    let described = NameValue::described(manifest(), attributes, appends.clone(), None);
     let appended = NameValue::Appended { manifest: manifest(), appends };
     let former = NameValue::Noncurrent { manifest: manifest(), replaced_ms: u64::MAX };
     seeds.extend(frames([
@@ -249,6 +252,7 @@ pub(crate) fn all_kept() -> Vec<Vec<u8>> {
         former,
         gone,
         told,
+        described,
     ]));
     seeds.extend(frames([BucketSettings { history_s: 86_400, replicas: Some(1), write_copies: None }]));
     let version = RegisterKey::Version("b/k".parse().unwrap(), 7);
