@@ -58,10 +58,13 @@ pub(super) async fn find_dotted(word: &str, target: &Target) -> Option<(Client, 
 pub(super) async fn describe(client: &Client, stream: StreamView) -> Result<Vec<(&'static str, String)>, Failure> {
     let members = client.status().await?.members;
     let keeper = members.into_iter().find(|member| Some(&member.id) == stream.keeper.as_ref());
+    let columns: Vec<_> = stream.columns.iter().map(|(name, kind)| format!("{name} {kind}")).collect();
     let mut lines = vec![
         ("name", stream.name),
         ("kind", stream.kind.to_string()),
         ("kept", stream.mode.map(mode_in_words).unwrap_or_default().to_owned()),
+        ("because", stream.why_recomputed.unwrap_or_default()),
+        ("columns", columns.join(", ")),
         ("connector", stream.connector.unwrap_or_default()),
         ("rows", format!("{} in {}", units::count(stream.rows), units::bytes(stream.bytes))),
     ];
@@ -94,7 +97,7 @@ pub(super) async fn describe(client: &Client, stream: StreamView) -> Result<Vec<
 
 const fn mode_in_words(mode: ViewMode) -> &'static str {
     match mode {
-        ViewMode::Recomputed => "not at all: each read runs the whole query, and EXPLAIN says why",
+        ViewMode::Recomputed => "not at all: each read runs the whole query",
         ViewMode::Merged => "as partial results, which each read merges",
         ViewMode::Appended => "as a log of its rows",
         ViewMode::Closing => "as a log of its closed windows",

@@ -12,7 +12,11 @@ pub struct StreamView {
     pub kind: LiveKind,
     /// How a view is kept.
     pub mode: Option<ViewMode>,
+    /// Why a view runs its whole query at each read, if it does.
+    pub why_recomputed: Option<String>,
     pub statement: String,
+    /// Each name with its SQL type.
+    pub columns: Vec<(String, String)>,
     pub connector: Option<String>,
     /// The log has the appends after `dropped_appends`, up to `appends`.
     pub dropped_appends: u64,
@@ -29,7 +33,7 @@ pub struct StreamView {
     pub lag_ms: u64,
     pub readers: Vec<String>,
     /// A connector's place in the other system.
-    pub position: BTreeMap<String, String>,
+    pub position: BTreeMap<String, u64>,
     /// The id of the peer that does its work.
     pub keeper: Option<String>,
     /// Why the keeper makes no progress.
@@ -43,7 +47,9 @@ impl From<LiveStatus> for StreamView {
             name: status.name.to_string(),
             kind: status.kind,
             mode: status.mode,
+            why_recomputed: status.why_recomputed,
             statement: status.statement,
+            columns: status.columns,
             connector: status.connector,
             dropped_appends: status.dropped_appends,
             appends: status.appends,
