@@ -311,12 +311,15 @@ impl Download {
     /// read on says why, which it could not in the middle of an answer.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         loop {
-            let broken = match self.client.attend(self.response.chunk()).await? {
-                Ok(piece) => {
+            let pinned = self.client.pinned_to(self.response.url());
+            let broken = match pinned.attend(self.response.chunk()).await {
+                Ok(Ok(piece)) => {
                     self.taken += piece.as_ref().map_or(0, Bytes::len) as u64;
                     return Ok(piece);
                 }
-                Err(error) => self.client.lost(&error),
+                Ok(Err(error)) => pinned.lost(&error),
+                Err(silent) if self.client.peers.has_several() => silent,
+                Err(silent) => return Err(silent),
             };
             if self.resumed_at == Some(self.taken) {
                 return Err(broken);

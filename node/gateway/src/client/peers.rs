@@ -3,6 +3,7 @@
 //! A request is sent again only if it changes nothing or has not arrived. Any other
 //! fails as [cut](ClientError::Cut), and its sender may repeat it under its request id.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use reqwest::{Method, Request, Response};
+use reqwest::{Method, Request, Response, Url};
 use shoal_types::Health;
 use tokio::sync::Mutex;
 
@@ -82,6 +83,16 @@ impl Client {
         Ok(Self { peers, ..self.clone() })
     }
 
+    /// The client to [wait](Client::attend) with for an answer from `url`. It asks that peer whether it is
+    /// there, even if other requests have moved on.
+    pub(super) fn pinned_to(&self, url: &Url) -> Cow<'_, Self> {
+        let mut all = self.peers.all.iter();
+        match all.find(|address| self.peers.has_several() && address.base.origin() == url.origin()) {
+            Some(address) => Cow::Owned(Self { peers: Arc::new(Peers::new(vec![address.clone()])), ..self.clone() }),
+            None => Cow::Borrowed(self),
+        }
+    }
+
     /// Calls back with the mesh's addresses whenever a status has come, first the one that has answered.
     pub fn on_addresses(self, observe: impl Fn(Vec<String>) + Send + Sync + 'static) -> Self {
         Self { observer: Some(Observer(Arc::new(observe))), ..self }
@@ -111,7 +122,8 @@ impl Client {
             let address = &peers.all[at];
             *request.url_mut() = address.rebase(request.url());
             let again = if peers.has_several() { request.try_clone() } else { None };
-            let error = match self.attend_while(self.http.execute(request), &sent).await {
+            let pinned = self.pinned_to(request.url());
+            let error = match pinned.attend_while(self.http.execute(request), &sent).await {
                 Ok(Ok(response)) => {
                     peers.has_answered.store(true, Ordering::Relaxed);
                     return Ok(response);
