@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each crate, and which of ours it may depend on (tests apart).
-const ALLOWED: [(&str, &[&str]); 35] = [
+const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -243,7 +243,7 @@ fn every_crate_uses_only_those_that_it_may() {
     let found = dependencies();
     let known: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).collect();
     assert_eq!(found.keys().map(String::as_str).collect::<BTreeSet<_>>(), known, "the list of crates has changed");
-    for (name, allowed) in ALLOWED {
+    for &(name, allowed) in ALLOWED {
         for dependency in found[name].iter().filter(|dependency| known.contains(dependency.as_str())) {
             assert!(allowed.contains(&dependency.as_str()), "{name} may not use {dependency}");
         }
