@@ -11,3 +11,11 @@ pub const AT_TIME_ZONE: &str = "at_time_zone";
 
 /// An interval times a number.
 pub const SCALED_INTERVAL: &str = "scaled_interval";
+
+/// The bounds of a window of `TUMBLE` or `HOP`. Both take the time, the slide and the size in µs.
+pub const WINDOW_START: &str = "__window_start";
+pub const WINDOW_END: &str = "__window_end";
+
+/// The bounds of a window of `SESSION`. Both take the time, the gap in µs, and the keys.
+pub const SESSION_START: &str = "__session_start";
+pub const SESSION_END: &str = "__session_end";

@@ -33,7 +33,8 @@ use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 use crate::desugar::{SERIES_COLUMN, series};
-use crate::{limits, tree};
+use crate::hidden_columns::HIDDEN_KEY;
+use crate::{limits, time_windows, tree};
 pub(crate) use columns_expression::has_columns;
 pub use grouping::IsAggregate;
 pub(crate) use scope::normalize_name;
@@ -149,6 +150,7 @@ impl Binder<'_> {
             select.from.iter_mut().for_each(|from| joins::name_tables(from, &mut self.unnamed));
         }
         select.from.iter_mut().try_for_each(|from| self.joined_tables(from))?;
+        let passed_on = if time_windows::adds_window(select) { self.replace_window_bounds() } else { Vec::new() };
         let has_fields = columns_expression::expand_select_list(&mut select.projection, &self.scopes)?;
         asof::hide(&mut select.projection, self.scope());
         for item in &mut select.projection {
@@ -166,10 +168,10 @@ impl Binder<'_> {
         }
         self.exprs(&mut select.selection, NamePriority::Inputs)?;
         self.scope().aliases.clear();
-        if has_fields || !self.scope().merged.is_empty() {
+        if has_fields || self.scope().hides_columns() {
             joins::number_repeated_names(&mut select.projection);
         }
-        let columns = self.outputs(&select.projection);
+        let columns = Relation { hidden: passed_on, ..self.outputs(&select.projection) };
         self.scope().outputs = columns.columns.clone();
         if let GroupByExpr::Expressions(terms, _) = &mut select.group_by {
             self.exprs(terms, NamePriority::Inputs)?;
@@ -194,6 +196,15 @@ impl Binder<'_> {
         Ok((columns, self.scopes.pop().unwrap_or_default()))
     }
 
+    /// Lets the `*` below a time window stand for hidden columns too, but not for the bounds of an earlier window.
+    /// Returns the hidden columns, which stay so above the window.
+    fn replace_window_bounds(&mut self) -> Vec<String> {
+        let Some(table) = self.scope().relations.first_mut() else { return Vec::new() };
+        let names = table.columns.iter().map(|column| &column.name);
+        let bounds = names.filter(|name| time_windows::BOUNDS.contains(&name.as_str())).cloned().collect();
+        std::mem::replace(&mut table.hidden, bounds)
+    }
+
     /// Binds a table in FROM.
     fn relation(&mut self, factor: &mut TableFactor) -> Result<Relation> {
         if let TableFactor::NestedJoin { table_with_joins, alias } = factor {
@@ -210,7 +221,9 @@ impl Binder<'_> {
                     (Some((_, columns)), _) => columns.clone(),
                     (None, Some(schema)) => {
                         limits::check_columns(&format!("the table {name}"), schema.fields().len())?;
-                        Relation::of(schema.fields().iter().map(Column::of).collect())
+                        let hidden = schema.fields().iter().filter(|field| field.metadata().get(HIDDEN_KEY).is_some());
+                        let hidden = hidden.map(|field| field.name().clone()).collect();
+                        Relation { hidden, ..Relation::of(schema.fields().iter().map(Column::of).collect()) }
                     }
                     (None, None) => Relation::unknown(),
                 };

@@ -22,6 +22,8 @@
 //! | `table_refs` | finds the tables that a statement reads |
 //! | `table_statement` | parses the statements that write or define tables, and builds their queries |
 //! | `table_name`, `time_travel`, `views` | map names to folders, versions and queries |
+//! | `time_windows`, `duration` | rewrite `TUMBLE`, `HOP` and `SESSION`; read lengths of time |
+//! | `hidden_columns` | finds the uses of `_at` and `_append` |
 //! | `desugar` | rewrites the functions and clauses of other dialects |
 //! | `binder` | binds each name to a column |
 //! | `tree` | builds syntax trees |
@@ -31,6 +33,8 @@ mod binder;
 mod chains;
 mod desugar;
 mod dialect;
+mod duration;
+mod hidden_columns;
 mod limits;
 mod parameters;
 mod script;
@@ -40,6 +44,7 @@ mod table_name;
 mod table_refs;
 mod table_statement;
 mod time_travel;
+mod time_windows;
 mod tree;
 mod unsupported;
 mod views;
@@ -48,6 +53,8 @@ mod walk;
 pub use binder::{ColumnsByTable, IsAggregate, bind_names};
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
+pub use duration::duration_us;
+pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
 pub use script::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
@@ -55,8 +62,8 @@ pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_w
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
-    Columns, CopyTo, CreateTable, CreateView, DropKind, IfExists, Insert, InsertColumns, QueryPart, RowAction,
-    RowChange, TARGET_TABLE, TableAction, TableStatement, may_write, parse_table_statement,
+    Columns, CopyTo, CreateLive, CreateTable, CreateView, DropKind, IfExists, Insert, InsertColumns, LiveBody,
+    QueryPart, RowAction, RowChange, TARGET_TABLE, TableAction, TableStatement, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

@@ -13,7 +13,7 @@ use crate::script::{blank, leading_words};
 use crate::table_refs::table_refs;
 use crate::table_statement::{TARGET_TABLE, parse_table_statement};
 use crate::time_travel::clauses_as_arguments;
-use crate::{limits, shorthand, unsupported};
+use crate::{limits, shorthand, time_windows, unsupported};
 
 /// The longest query, in bytes.
 const QUERY_BYTES_MAX: usize = 1 << 20;
@@ -94,6 +94,7 @@ pub(crate) fn check_length(sql: &str) -> Result<()> {
 pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
     let tokens = parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?);
     limits::check_tokens(&tokens)?;
+    time_windows::refuse_flink_form(&tokens)?;
     Ok(clauses_as_arguments(unwrap_counts(shorthand::complete_asof_joins(tokens))))
 }
 
@@ -189,6 +190,7 @@ fn only_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> {
 pub(crate) fn check_query(mut statement: Statement) -> Result<Statement> {
     match &mut statement {
         Statement::Statement(inner) if matches!(inner.as_ref(), SqlStatement::Query(_)) => {
+            time_windows::rewrite(inner)?;
             unsupported::rewrite_or_refuse(inner)?;
             Ok(statement)
         }

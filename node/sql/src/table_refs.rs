@@ -149,8 +149,8 @@ fn name_without_secret(name: &ObjectName) -> Option<String> {
     Some(shown_url(url)).filter(|shown| shown != url)
 }
 
-/// Recognises `name VERSION AS OF 3`, `delta_scan('folder')` and `iceberg_scan('folder', …)`. Returns the table and its
-/// default alias.
+/// Recognises `name VERSION AS OF 3`, `delta_scan('folder')`, `iceberg_scan('folder', …)` and `late('view')`. Returns
+/// the table and its default alias.
 fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> Result<Option<(TableRef, String)>> {
     let version = version_argument(call)?;
     let only = |folder: &Expr| patterns(folder).filter(|all| all.len() == 1).ok_or_else(|| one_name(function));
@@ -161,6 +161,9 @@ fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> 
             }
             ("delta_scan" | "read_delta", [FunctionArg::Unnamed(FunctionArgExpr::Expr(folder))]) => {
                 (only(folder)?, function.to_owned(), "delta_scan", Vec::new())
+            }
+            ("late", [FunctionArg::Unnamed(FunctionArgExpr::Expr(view))]) if version.is_none() => {
+                (view_name(view).ok_or_else(|| one_view(view))?, function.to_owned(), "late", Vec::new())
             }
             ("iceberg_scan" | "read_iceberg", [FunctionArg::Unnamed(FunctionArgExpr::Expr(table)), options @ ..]) => {
                 (only(table)?, function.to_owned(), "iceberg_scan", options.to_vec())
@@ -176,6 +179,20 @@ fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> 
     let (path, patterns) = (vec![format!("{name}({})", arguments.join(", "))], vec![pattern]);
     let (kind, function) = (TableKind::ByName, function.to_owned());
     Ok(Some((TableRef { path, patterns, spelling: None, kind, function, options, folder, version }, last)))
+}
+
+/// Returns the parts of `live.final`, `'live.final'` or `'live/final'`.
+fn view_name(view: &Expr) -> Option<Vec<String>> {
+    match (view, patterns(view).as_deref()) {
+        (Expr::CompoundIdentifier(parts), _) => Some(normalized_path(&ObjectName::from(parts.clone()))),
+        (_, Some([path])) if path.contains('/') => Some(vec![path.clone()]),
+        (_, Some([dotted])) => Some(dotted.split('.').map(str::to_owned).collect()),
+        _ => None,
+    }
+}
+
+fn one_view(given: &Expr) -> Error {
+    Error::invalid(format!("late wants the name of a view, and not {given}"), "for example: FROM late('live/final')")
 }
 
 /// Returns the file names in `'a.csv'` or `['a.csv', 'b.csv']`.

@@ -5,6 +5,7 @@
 
 mod columns;
 mod definitions;
+mod live;
 mod may_write;
 mod new_values;
 mod parser;
@@ -19,15 +20,16 @@ use std::collections::BTreeMap;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{self, Query};
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, LiveKind, Result};
 
 pub use self::columns::Columns;
+pub use self::live::{CreateLive, LiveBody};
 pub use self::may_write::may_write;
-pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
+pub(crate) use self::parser::{is_for_script, is_word};
 pub use self::row_change::RowChange;
 pub use self::row_queries::{RowAction, TARGET_TABLE};
-pub(crate) use self::tree::{alias, call, cast, derived_table, select, text};
+pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
 use crate::table_name::TableName;
 
@@ -73,6 +75,13 @@ pub enum TableAction {
     ShowCreate,
     /// COPY to plain files. The statement's name is their folder, or the one file.
     Copy(Box<CopyTo>),
+    /// CREATE SOURCE, MATERIALIZED VIEW and SINK.
+    CreateLive(Box<CreateLive>),
+    DropLive {
+        kind: LiveKind,
+        if_exists: bool,
+        cascades: bool,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -160,6 +169,11 @@ impl TableStatement {
             (TableAction::CreateTable(create), QueryPart::Columns) => create.columns.as_ref().map(Columns::query),
             (TableAction::AddColumns { columns, .. }, QueryPart::Columns) => Some(columns.query()),
             (TableAction::CreateView(view), QueryPart::Rows) => Some(view.query.clone()),
+            (TableAction::CreateLive(create), _) => match (&create.body, part) {
+                (LiveBody::Source { columns, .. }, QueryPart::Columns) => Some(columns.query()),
+                (LiveBody::View { query, .. }, QueryPart::Rows) => Some(query.clone()),
+                _ => None,
+            },
             (TableAction::Insert(insert), QueryPart::Rows) => Some(insert.query.clone()),
             (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),
             (TableAction::Optimize, QueryPart::Rows) => Some(row_queries::all_rows()),

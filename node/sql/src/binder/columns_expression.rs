@@ -69,14 +69,14 @@ pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scopes: &[Scope]) 
                 Some(fields) => all.extend(fields.into_iter().map(|field| named(field.meant, field.name))),
                 None => all.push(SelectItem::UnnamedExpr(expr)),
             },
-            SelectItem::Wildcard(options) if is_beyond_datafusion(&options) || !scope.merged.is_empty() => {
+            SelectItem::Wildcard(options) if is_beyond_datafusion(&options) || scope.hides_columns() => {
                 all.extend(star(scope.wildcard_columns(None), options)?)
             }
             SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options) => {
                 let columns = scope.wildcard_columns(Some(&of));
                 if let Some(fields) = struct_fields(&of, columns.as_deref(), scopes) {
                     all.extend(star(Some(fields), options)?);
-                } else if is_beyond_datafusion(&options) || (columns.is_some() && !scope.merged.is_empty()) {
+                } else if is_beyond_datafusion(&options) || (columns.is_some() && scope.hides_columns()) {
                     all.extend(star(columns, options)?);
                 } else {
                     all.push(SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options));

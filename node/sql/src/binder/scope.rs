@@ -45,6 +45,8 @@ pub(super) struct Relation {
     pub open: bool,
     /// Whether it has the helper column of an ASOF JOIN, which `columns` omits.
     pub has_until: bool,
+    /// Those of its columns that no wildcard stands for.
+    pub hidden: Vec<String>,
 }
 
 /// A column that a wildcard expands to.
@@ -80,11 +82,11 @@ pub(super) struct Scope {
 
 impl Relation {
     pub(super) fn of(columns: Vec<Column>) -> Self {
-        Self { path: Vec::new(), columns, open: false, has_until: false }
+        Self { path: Vec::new(), columns, open: false, has_until: false, hidden: Vec::new() }
     }
 
     pub(super) fn unknown() -> Self {
-        Self { path: Vec::new(), columns: Vec::new(), open: true, has_until: false }
+        Self { open: true, ..Self::of(Vec::new()) }
     }
 
     /// Renames the columns after an alias list, as in `t (a, b)`. Completes a list that names only the first ones.
@@ -159,6 +161,11 @@ impl Scope {
         self.relations.iter().any(|relation| relation.open)
     }
 
+    /// Whether a wildcard stands for other columns than DataFusion would take.
+    pub(super) fn hides_columns(&self) -> bool {
+        !self.merged.is_empty() || self.relations.iter().any(|relation| !relation.hidden.is_empty())
+    }
+
     /// Returns the columns of `*`.
     pub(super) fn all(&self) -> Relation {
         let hidden = |path: &Vec<String>, name: &String| {
@@ -189,7 +196,8 @@ impl Scope {
             if relation.open {
                 return None;
             }
-            for Column { name, .. } in &relation.columns {
+            for Column { name, .. } in relation.columns.iter().filter(|column| !relation.hidden.contains(&column.name))
+            {
                 let place = (relation.path.clone(), name.clone());
                 if parts.is_none() && self.merged.iter().any(|merged| merged.hidden.contains(&place)) {
                     continue;

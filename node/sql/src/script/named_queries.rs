@@ -48,9 +48,6 @@ impl NamedQueries {
         parsed.iter_mut().try_for_each(limits::check)?;
         let is_table = matches!(parsed, Ok(Statement::CreateTable(_)));
         let (name, query, replaces, may_be_there) = match parsed {
-            Ok(Statement::CreateView(CreateView { materialized: true, .. })) => {
-                return Err(Error::invalid("CREATE MATERIALIZED VIEW is not supported", USAGE));
-            }
             Ok(Statement::CreateView(CreateView { name, query, or_replace, if_not_exists, .. })) => {
                 (name, Some(query), or_replace, if_not_exists)
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use datafusion::sql::sqlparser::ast::{
-    FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, TableAlias, TableAliasColumnDef,
+    FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, Query, TableAlias, TableAliasColumnDef,
 };
 use datafusion::sql::sqlparser::parser::IsOptional;
 use datafusion::sql::sqlparser::tokenizer::Token;
@@ -17,21 +17,19 @@ use crate::table_name::TableName;
 impl StatementParser {
     pub(super) fn create(&mut self) -> Parsed<(TableName, TableAction)> {
         let replaces = self.take("OR REPLACE");
-        if self.take("MATERIALIZED VIEW") {
-            let hint =
-                "store the rows with CREATE OR REPLACE TABLE shop.t AS SELECT …, and run that again to refresh them";
-            return refuse("CREATE MATERIALIZED VIEW is not supported", hint);
+        if let Some(kind) = self.live_kind() {
+            let if_exists = self.if_exists(replaces)?;
+            let name = TableName::of(&self.inner.parse_object_name(false)?)?;
+            return Ok((name, TableAction::CreateLive(Box::new(self.live_definition(kind, if_exists)?))));
         }
         let Some(kind) = ["TABLE", "VIEW", "EXTERNAL TABLE", "SCHEMA"].into_iter().find(|kind| self.take(kind)) else {
             let what = format!("CREATE {} is not supported", self.inner.peek_token().to_string().to_uppercase());
-            return refuse(what, "there are CREATE TABLE, VIEW, EXTERNAL TABLE and SCHEMA");
+            return refuse(
+                what,
+                "there are CREATE TABLE, VIEW, EXTERNAL TABLE, SCHEMA, SOURCE, MATERIALIZED VIEW and SINK",
+            );
         };
-        let if_exists = match (replaces, self.take("IF NOT EXISTS")) {
-            (true, true) => return refuse("OR REPLACE and IF NOT EXISTS contradict each other", "leave one out"),
-            (true, false) => IfExists::Replace,
-            (false, true) => IfExists::Keep,
-            (false, false) => IfExists::Fail,
-        };
+        let if_exists = self.if_exists(replaces)?;
         let name = self.inner.parse_object_name(false)?;
         if kind == "SCHEMA" {
             let action = TableAction::CreateSchema { if_not_exists: if_exists != IfExists::Fail };
@@ -44,6 +42,15 @@ impl StatementParser {
             _ => TableAction::CreateView(Box::new(self.external_table_definition(if_exists)?)),
         };
         Ok((name, action))
+    }
+
+    fn if_exists(&mut self, replaces: bool) -> Parsed<IfExists> {
+        match (replaces, self.take("IF NOT EXISTS")) {
+            (true, true) => refuse("OR REPLACE and IF NOT EXISTS contradict each other", "leave one out"),
+            (true, false) => Ok(IfExists::Replace),
+            (false, true) => Ok(IfExists::Keep),
+            (false, false) => Ok(IfExists::Fail),
+        }
     }
 
     fn table_definition(&mut self, if_exists: IfExists) -> Parsed<CreateTable> {
@@ -91,15 +98,24 @@ impl StatementParser {
     }
 
     fn view_definition(&mut self, if_exists: IfExists) -> Parsed<CreateView> {
-        let names = self.inner.parse_parenthesized_column_list(IsOptional::Optional, false)?;
+        let names = self.view_columns()?;
         let comment = self.optional_comment()?;
+        Ok(CreateView { if_exists, is_external: false, comment, query: self.view_query(names)? })
+    }
+
+    pub(super) fn view_columns(&mut self) -> Parsed<Vec<Ident>> {
+        Ok(self.inner.parse_parenthesized_column_list(IsOptional::Optional, false)?)
+    }
+
+    /// `AS query`, with its first columns renamed.
+    pub(super) fn view_query(&mut self, names: Vec<Ident>) -> Parsed<Box<Query>> {
         self.expect("AS")?;
         let mut query = self.query()?;
         if !names.is_empty() {
             let columns = names.into_iter().map(|name| TableAliasColumnDef { name, data_type: None }).collect();
             query = all_of(derived_table(query, TableAlias { columns, ..alias(Ident::new("view")) }), None);
         }
-        Ok(CreateView { if_exists, is_external: false, comment, query })
+        Ok(query)
     }
 
     fn external_table_definition(&mut self, if_exists: IfExists) -> Parsed<CreateView> {

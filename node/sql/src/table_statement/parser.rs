@@ -12,6 +12,7 @@ use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{Error, Result};
 
+use super::live::take_emit_clause;
 use super::new_values::prepare_values;
 use super::tree::{all_of, table, under};
 use super::{CopyTo, DropKind, Insert, InsertColumns, TableAction, TableStatement};
@@ -111,7 +112,7 @@ fn is_about_table(tokens: &[TokenWithSpan]) -> bool {
     }
 }
 
-fn is_word(token: &Token, word: &str) -> bool {
+pub(crate) fn is_word(token: &Token, word: &str) -> bool {
     matches!(token, Token::Word(found) if found.quote_style.is_none() && found.value.eq_ignore_ascii_case(word))
 }
 
@@ -119,12 +120,15 @@ pub(super) struct StatementParser {
     pub(super) inner: Parser<'static>,
     /// The named queries before the statement.
     pub(super) with: Option<With>,
+    /// Whether the statement ended with `EMIT ON WINDOW CLOSE`.
+    pub(super) emits_on_close: bool,
 }
 
 impl StatementParser {
-    fn new(tokens: Vec<TokenWithSpan>) -> Self {
+    fn new(mut tokens: Vec<TokenWithSpan>) -> Self {
+        let emits_on_close = take_emit_clause(&mut tokens);
         let parser = Parser::new(&ShoalDialect).with_recursion_limit(limits::PARSER_DEPTH_MAX);
-        Self { inner: parser.with_tokens_with_locations(tokens), with: None }
+        Self { inner: parser.with_tokens_with_locations(tokens), with: None, emits_on_close }
     }
 
     fn statement(&mut self) -> Parsed<TableStatement> {
@@ -157,7 +161,9 @@ impl StatementParser {
             }
             "SHOW" => {
                 self.expect("CREATE")?;
-                self.take("VIEW");
+                if self.inner.peek_nth_token_ref(1).token != Token::Period && self.live_kind().is_none() {
+                    self.take("VIEW");
+                }
                 (self.table_name()?, TableAction::ShowCreate)
             }
             _ => {
@@ -216,11 +222,17 @@ impl StatementParser {
     }
 
     fn drop(&mut self) -> Parsed<(TableName, TableAction)> {
+        if let Some(kind) = self.live_kind() {
+            let if_exists = self.take("IF EXISTS");
+            let name = TableName::of(&self.inner.parse_object_name(false)?)?;
+            let cascades = !self.take("RESTRICT") && self.take("CASCADE");
+            return Ok((name, TableAction::DropLive { kind, if_exists, cascades }));
+        }
         let kinds = [("TABLE", DropKind::Table), ("VIEW", DropKind::View), ("SCHEMA", DropKind::Schema)];
         let Some((_, kind)) = kinds.into_iter().find(|(word, _)| self.take(word)) else {
             return refuse(
                 format!("DROP {} is not supported", self.inner.peek_token()),
-                "a TABLE, VIEW or SCHEMA can be",
+                "a TABLE, VIEW, SCHEMA, SOURCE, MATERIALIZED VIEW or SINK can be",
             );
         };
         let if_exists = self.take("IF EXISTS");

@@ -9,7 +9,7 @@ fn parse(sql: &str) -> Result<Option<TableStatement>> {
     parse_table_statement(sql, &Parameters::default())
 }
 
-const STATEMENTS: [&str; 16] = [
+const STATEMENTS: [&str; 21] = [
     "CREATE OR REPLACE TABLE s.t ( a INT NOT NULL COMMENT 'x' , b TEXT ) USING DELTA PARTITIONED BY ( b ) AS FROM u",
     "CREATE VIEW IF NOT EXISTS s.t ( a ) COMMENT 'x' AS SELECT 1",
     "CREATE EXTERNAL TABLE s.t ( a INT ) STORED AS CSV LOCATION 'x/*.csv' OPTIONS ( delim => ';' )",
@@ -25,6 +25,11 @@ const STATEMENTS: [&str; 16] = [
     "VACUUM s.t RETAIN 2 DAYS DRY RUN",
     "DESCRIBE HISTORY 's/t/' LIMIT 3",
     "SHOW CREATE TABLE s.t",
+    "CREATE SOURCE IF NOT EXISTS 's/t' ( a INT , at TIMESTAMP , WATERMARK FOR at AS at - INTERVAL '4' SECOND ) WITH ( idle = 0 )",
+    "CREATE MATERIALIZED VIEW s.t ( a ) WITH ( retention = '1 day' ) AS FROM HOP ( s.u , at , '1 s' , '2 s' ) EMIT ON WINDOW CLOSE ;",
+    "CREATE MATERIALIZED VIEW s.t AS SELECT a FROM SESSION ( 's/u' , at , INTERVAL '1 hour' , a ) GROUP BY a , window_end",
+    "CREATE SINK s.t FROM s.u WITH ( connector = 'http' , 'a.b' = true )",
+    "DROP MATERIALIZED VIEW IF EXISTS s.t CASCADE",
     "COPY ( FROM u WHERE a ) TO 'shoal://s/t/' ( FORMAT csv , HEADER , PARTITION_BY ( a , b ) )",
 ];
 
@@ -51,7 +56,12 @@ fn a_clause_without_effect_is_refused_by_name() {
         ("CREATE TABLE s.t (a INT, UNIQUE (a))", "UNIQUE"),
         ("CREATE TABLE s.t (a INT DEFAULT 3)", "DEFAULT"),
         ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER"),
-        ("CREATE MATERIALIZED VIEW s.t AS SELECT 1", "MATERIALIZED"),
+        ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS b)", "minus a constant delay"),
+        ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS a - INTERVAL '1 month')", "no fixed length"),
+        ("CREATE SOURCE s.t (a INT) WITH (idle = 0, IDLE = 0)", "given twice"),
+        ("CREATE SINK s.t AS SELECT 1", "FROM a source"),
+        ("CREATE VIEW s.t AS SELECT 1 EMIT ON WINDOW CLOSE", "ON"),
+        ("CREATE VIEW s.t AS FROM TABLE(TUMBLE(TABLE u, DESCRIPTOR(at), INTERVAL '1' HOUR))", "FROM TUMBLE(live.bids"),
         ("INSERT INTO s.t VALUES (1) ON CONFLICT DO NOTHING", "ON CONFLICT"),
         ("DELETE FROM s.t WHERE a LIMIT 1", "LIMIT"),
         ("UPDATE s.t SET a = 1 RETURNING a", "RETURNING"),
@@ -98,6 +108,15 @@ fn shuffled_words_never_panic_the_parser_or_its_queries() {
                     let is_bug = matches!(statement.query(&part), Err(Error::Bug { .. }));
                     prop_assert!(!is_bug);
                 }
+            }
+            Ok(Some(ref statement @ TableStatement { action: TableAction::CreateLive(ref create), .. })) => {
+                let part = match create.body {
+                    LiveBody::Source { .. } => QueryPart::Columns,
+                    LiveBody::View { .. } => QueryPart::Rows,
+                    LiveBody::Sink { .. } => return Ok(()),
+                };
+                let is_bug = matches!(statement.query(&part), Err(Error::Bug { .. }));
+                prop_assert!(!is_bug);
             }
             Ok(_) | Err(Error::Invalid { .. }) => {}
             Err(error) => prop_assert!(false, "{error}"),

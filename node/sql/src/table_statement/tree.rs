@@ -39,7 +39,7 @@ pub(super) fn alone(relation: TableFactor) -> TableWithJoins {
     TableWithJoins { relation, joins: Vec::new() }
 }
 
-pub(super) fn table(
+pub(crate) fn table(
     table_name: ObjectName,
     arguments: Option<Vec<FunctionArg>>,
     given: Option<TableAlias>,

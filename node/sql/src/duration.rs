@@ -1,0 +1,49 @@
+//! Reads the constant lengths of time in windows, watermarks and options.
+
+use arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
+use datafusion::sql::sqlparser::ast::{Expr, Interval, Value};
+use shoal_types::{Error, Result};
+
+use crate::tree::without_parentheses;
+
+const DAY_US: i64 = 86_400_000_000;
+
+/// The longest length: a hundred years. Any time plus or minus it still fits 64 bits.
+const LENGTH_US_MAX: i64 = 36_525 * DAY_US;
+
+/// Reads a text such as `4 seconds` or `1 day 12 hours` as µs. `what` names it in the error.
+pub fn duration_us(text: &str, what: &str) -> Result<i64> {
+    let length = parse_interval_month_day_nano(text).ok().filter(|length| length.months == 0);
+    length
+        .filter(|length| length.nanoseconds % 1_000 == 0)
+        .and_then(|length| i64::from(length.days).checked_mul(DAY_US)?.checked_add(length.nanoseconds / 1_000))
+        .filter(|us| (0..=LENGTH_US_MAX).contains(us))
+        .ok_or_else(|| no_duration(&format!("'{text}'"), what))
+}
+
+/// Reads `INTERVAL '4 seconds'`, `INTERVAL 4 SECOND` or `'4 seconds'` as µs.
+pub(crate) fn interval_us(expr: &Expr, what: &str) -> Result<i64> {
+    duration_us(&interval_text(expr).ok_or_else(|| no_duration(&expr.to_string(), what))?, what)
+}
+
+/// Returns a literal, or a constant interval with its unit, as text.
+pub(crate) fn interval_text(expr: &Expr) -> Option<String> {
+    match without_parentheses(expr) {
+        Expr::Value(value) => match &value.value {
+            Value::SingleQuotedString(text) | Value::Number(text, _) => Some(text.clone()),
+            _ => None,
+        },
+        Expr::Interval(Interval { value, leading_field, last_field: None, .. }) => {
+            let count = interval_text(value)?;
+            Some(leading_field.as_ref().map_or_else(|| count.clone(), |unit| format!("{count} {unit}")))
+        }
+        _ => None,
+    }
+}
+
+fn no_duration(found: &str, what: &str) -> Error {
+    Error::invalid(
+        format!("{what} is {found}, which is no fixed length of time"),
+        "write a constant in weeks or smaller units, such as '10 seconds' or '7 days'; months and years vary in length",
+    )
+}

@@ -1,0 +1,147 @@
+//! Parses CREATE SOURCE, CREATE MATERIALIZED VIEW and CREATE SINK.
+
+use std::collections::BTreeMap;
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Value};
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use shoal_types::{LiveKind, WatermarkRule};
+
+use super::parser::{Parsed, StatementParser, is_word, refuse};
+use super::{Columns, IfExists};
+use crate::duration::{interval_text, interval_us};
+use crate::limits::checked;
+use crate::table_name::TableName;
+use crate::tree::without_parentheses;
+
+const EMIT: [&str; 4] = ["EMIT", "ON", "WINDOW", "CLOSE"];
+
+/// The definition of a live name, as it is written.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CreateLive {
+    pub if_exists: IfExists,
+    /// The options after WITH: names in lowercase, and values as text.
+    pub options: BTreeMap<String, String>,
+    pub body: LiveBody,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum LiveBody {
+    Source { columns: Columns, watermark: Option<WatermarkRule> },
+    View { query: Box<Query>, emits_on_close: bool },
+    Sink { input: TableName },
+}
+
+impl StatementParser {
+    /// `SOURCE`, `MATERIALIZED VIEW` or `SINK`, if that comes next.
+    pub(super) fn live_kind(&mut self) -> Option<LiveKind> {
+        [LiveKind::Source, LiveKind::View, LiveKind::Sink].into_iter().find(|kind| self.take(kind.keywords()))
+    }
+
+    pub(super) fn live_definition(&mut self, kind: LiveKind, if_exists: IfExists) -> Parsed<CreateLive> {
+        let (body, options) = match kind {
+            LiveKind::Source => (self.source_columns()?, self.live_options()?),
+            LiveKind::Sink => {
+                if !self.take("FROM") {
+                    let hint = "for example: CREATE SINK live.alerts FROM live.final WITH (connector = 'http', url = '…'); \
+                                put a query into a materialized view first";
+                    return refuse("a sink is made FROM a source or a view", hint);
+                }
+                (LiveBody::Sink { input: self.table_name()? }, self.live_options()?)
+            }
+            LiveKind::View => {
+                let names = self.view_columns()?;
+                let options = self.live_options()?;
+                let query = self.view_query(names)?;
+                (LiveBody::View { query, emits_on_close: self.emits_on_close }, options)
+            }
+        };
+        Ok(CreateLive { if_exists, options, body })
+    }
+
+    /// `(name type, …, WATERMARK FOR …)`.
+    fn source_columns(&mut self) -> Parsed<LiveBody> {
+        const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP)";
+        let (mut columns, mut watermark) = (Columns::default(), None);
+        if !self.inner.consume_token(&Token::LParen) {
+            return refuse("a source needs a list of its columns", USAGE);
+        }
+        while self.inner.peek_token() != Token::RParen {
+            if !self.take("WATERMARK FOR") {
+                columns = self.column(columns)?;
+            } else if watermark.replace(self.watermark()?).is_some() {
+                return refuse("the source has two watermarks", "keep that of the column which its windows use");
+            }
+            if !self.inner.consume_token(&Token::Comma) {
+                break;
+            }
+        }
+        self.inner.expect_token(&Token::RParen)?;
+        if columns.is_nullable.is_empty() {
+            return refuse("a source needs at least one column", USAGE);
+        }
+        Ok(LiveBody::Source { columns, watermark })
+    }
+
+    /// `at AS at - INTERVAL '4 seconds'`, or `at AS at`.
+    fn watermark(&mut self) -> Parsed<WatermarkRule> {
+        let column = self.inner.parse_identifier()?;
+        self.expect("AS")?;
+        let rule = checked(self.inner.parse_expr()?)?;
+        let (time, delay) = match without_parentheses(&rule) {
+            Expr::BinaryOp { left, op: BinaryOperator::Minus, right } => (left.as_ref(), Some(right)),
+            time => (time, None),
+        };
+        if !matches!(time, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(&column.value)) {
+            let hint = format!("write: WATERMARK FOR {column} AS {column} - INTERVAL '4 seconds'");
+            return refuse(format!("a watermark is its column minus a constant delay, and not {rule}"), &hint);
+        }
+        let delay_us = delay.map_or(Ok(0), |delay| interval_us(delay, "the delay of the watermark"))?;
+        Ok(WatermarkRule { column: column.value, delay_us })
+    }
+
+    /// `WITH (name = 'text', other.name = 3)`, if that comes next.
+    fn live_options(&mut self) -> Parsed<BTreeMap<String, String>> {
+        let mut options = BTreeMap::new();
+        if !self.take("WITH") {
+            return Ok(options);
+        }
+        self.inner.expect_token(&Token::LParen)?;
+        while self.inner.peek_token() != Token::RParen {
+            let name = self.inner.parse_object_name(false)?;
+            let parts = name.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.to_lowercase());
+            let name = parts.collect::<Vec<_>>().join(".");
+            self.inner.expect_token(&Token::Eq)?;
+            let value = match checked(self.inner.parse_expr()?)? {
+                Expr::Identifier(word) => Some(word.value),
+                Expr::Value(flag) if matches!(flag.value, Value::Boolean(_)) => Some(flag.value.to_string()),
+                other => interval_text(&other),
+            };
+            let Some(value) = value else {
+                return refuse(format!("the option {name} has no constant value"), "write its value in single quotes");
+            };
+            if options.insert(name.clone(), value).is_some() {
+                return refuse(format!("the option {name} is given twice"), "leave one out");
+            }
+            if !self.inner.consume_token(&Token::Comma) {
+                break;
+            }
+        }
+        self.inner.expect_token(&Token::RParen)?;
+        Ok(options)
+    }
+}
+
+/// Removes `EMIT ON WINDOW CLOSE` from the end of a materialized view, and returns whether it was there. The parser
+/// of queries would take `EMIT` for an alias.
+pub(super) fn take_emit_clause(tokens: &mut Vec<TokenWithSpan>) -> bool {
+    let is_part = |at: &usize| !matches!(tokens[*at].token, Token::Whitespace(_) | Token::SemiColon | Token::EOF);
+    let is_view = (0..tokens.len()).filter(is_part).take(4).any(|at| is_word(&tokens[at].token, "MATERIALIZED"));
+    let last: Vec<usize> = (0..tokens.len()).rev().filter(is_part).take(EMIT.len()).collect();
+    let is_there = is_view
+        && last.len() == EMIT.len()
+        && last.iter().rev().zip(EMIT).all(|(at, word)| is_word(&tokens[*at].token, word));
+    if is_there {
+        tokens.drain(last[EMIT.len() - 1]..=last[0]);
+    }
+    is_there
+}
