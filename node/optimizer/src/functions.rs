@@ -27,17 +27,19 @@ mod time_bucket;
 mod time_format;
 mod timestamp_casts;
 mod type_of;
+mod window_bounds;
 
 pub use at_time_zone::UTC;
 pub(crate) use clock::TIMESTAMP;
 pub(crate) use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
-pub(crate) use min_max::min;
+pub(crate) use min_max::{max, min};
 pub(crate) use normalize::{normalize, normalize_nan};
 pub(crate) use only_value::only_value;
 pub use only_value::several_rows_error;
 pub(crate) use timestamp_casts::{
     TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit,
 };
+pub(crate) use window_bounds::{later_by, window_start, window_starts};
 
 use std::sync::Arc;
 
@@ -77,7 +79,8 @@ pub fn register(state: &mut SessionState) {
         regexp_extract::first_match(),
         regexp_extract::all_matches(),
     ];
-    for function in functions.into_iter().chain(date_part::epochs()).chain(time_format::functions()) {
+    let families = date_part::epochs().into_iter().chain(time_format::functions()).chain(window_bounds::functions());
+    for function in functions.into_iter().chain(families) {
         // Registration fails only for a read-only registry.
         let _ = state.register_udf(function);
     }

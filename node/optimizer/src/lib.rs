@@ -17,6 +17,7 @@
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
+//! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
 //! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
 
 mod analyzer;
@@ -25,6 +26,7 @@ mod functions;
 mod join_order;
 mod long_conditions;
 mod push_filters;
+mod time_windows;
 pub mod volatile;
 
 pub use analyzer::{CheckConstantOverflow, CompareFloats, analyze, check_arithmetic, fail_on_overflow};
@@ -33,3 +35,4 @@ pub use functions::{UTC, register, register_exact_division, several_rows_error};
 pub use join_order::JoinOrder;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
+pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns, without_alias};

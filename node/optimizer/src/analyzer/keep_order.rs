@@ -21,6 +21,8 @@ use datafusion::logical_expr::{
     WindowFrameUnits,
 };
 
+use crate::without_alias;
+
 /// The aggregate and window functions whose value depends on the order of rows.
 const SENSITIVE: [&str; 9] =
     ["array_agg", "string_agg", "first_value", "last_value", "nth_value", "row_number", "ntile", "lag", "lead"];
@@ -165,10 +167,6 @@ fn lift(plan: LogicalPlan) -> DfResult<Lifted> {
 
 fn project(columns: Vec<Column>, plan: LogicalPlan) -> DfResult<LogicalPlan> {
     Projection::try_new(columns.into_iter().map(Expr::Column).collect(), Arc::new(plan)).map(LogicalPlan::Projection)
-}
-
-fn without_alias(expr: &Expr) -> &Expr {
-    if let Expr::Alias(alias) = expr { without_alias(&alias.expr) } else { expr }
 }
 
 fn is_unordered_aggregate(expr: &Expr) -> bool {

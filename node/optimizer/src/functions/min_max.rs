@@ -27,7 +27,7 @@ pub(crate) fn min() -> Arc<AggregateUDF> {
     Arc::new(AggregateUDF::from(MinMax { plain: min_udaf() }))
 }
 
-pub(super) fn max() -> Arc<AggregateUDF> {
+pub(crate) fn max() -> Arc<AggregateUDF> {
     Arc::new(AggregateUDF::from(MinMax { plain: max_udaf() }))
 }
 
