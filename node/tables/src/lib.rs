@@ -18,6 +18,7 @@
 //! - [`parquet_scan`] reads Parquet through a cache of decoded columns.
 //! - [`delta_scan`] reads Delta tables with column mapping or deletion vectors.
 //! - [`csv`], [`json`] and [`workbook`] parse those formats and infer their types.
+//! - [`intake`] turns the records that are sent to a source into rows.
 //! - [`spelling`] recognises dates and numbers that a file spells in a local way.
 //!
 //! `docs/design/tables.md` describes the design.
@@ -25,6 +26,7 @@
 pub mod chunker;
 pub mod csv;
 pub mod delta_scan;
+pub mod intake;
 pub mod json;
 pub mod parquet_scan;
 pub mod scan;

@@ -10,7 +10,7 @@ use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamDecoder;
 use arrow::ipc::{Message, root_as_message};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use datafusion::common::nested_struct::cast_column;
 
 use super::Decode;
@@ -75,6 +75,38 @@ impl Decode for ArrowDecode {
     fn finish(&mut self, _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         if self.rest.is_empty() { self.decoder.finish() } else { Err(broken("it ends within a batch")) }
     }
+}
+
+/// Decodes a whole file or stream in memory, without a copy. The batches have the columns that it declares.
+pub(crate) fn arrow_batches(mut rest: Bytes) -> impl Iterator<Item = Result<RecordBatch, ArrowError>> {
+    let is_file = rest.starts_with(b"ARROW1");
+    if is_file {
+        rest = rest.slice(6 + rest[6..].iter().take_while(|byte| **byte == 0).count()..);
+    }
+    let (mut decoder, mut unpacked) = (StreamDecoder::new(), 0_u64);
+    let mut next = move || {
+        while !rest.is_empty() {
+            let frame = Frame::first_of(&rest)?.ok_or_else(|| broken("it ends within a batch"))?;
+            let (end, is_last) = (frame.bytes, frame.message.is_none());
+            unpacked = unpacked.saturating_add(frame.unpacked_bytes());
+            if unpacked > UNPACKED_BYTES_MAX {
+                return Err(broken(&format!("it unpacks to more than {} MiB", UNPACKED_BYTES_MAX >> 20)));
+            }
+            let message = rest.split_to(end);
+            match is_last {
+                // Only the footer of a file follows its stream.
+                true if is_file => rest.clear(),
+                true => decoder = StreamDecoder::new(),
+                false => {
+                    if let Some(batch) = decoder.decode(&mut Buffer::from(message))? {
+                        return Ok(Some(batch));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    };
+    std::iter::from_fn(move || next().transpose())
 }
 
 /// Reads the schema in the first message of a stream. Returns `None` if `head` holds only part of that message.

@@ -1,0 +1,241 @@
+//! Turns records that are sent to a source into rows of its columns.
+//!
+//! ```text
+//! JSON, CSV ──────▶ a text for each column ─▶ values ─┐
+//! Arrow, Parquet ─▶ columns by name ────────▶ casts ──┴─▶ batches, and the bad records with their reasons
+//! ```
+//!
+//! A value is taken only if its column holds it exactly. `docs/streams-sql.md` has the rules.
+
+mod columnar;
+mod csv;
+mod json;
+mod nested;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::io::Read;
+
+use arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch};
+use arrow::compute::filter;
+use arrow::datatypes::{FieldRef, SchemaRef};
+use arrow::error::ArrowError;
+use bytes::Bytes;
+use shoal_arrow::batches::BATCH_ROWS;
+use shoal_ports::{Records, Rejected};
+use shoal_types::{Error, Format, Result};
+
+pub use self::values::can_take;
+
+/// The rows of one call take at most this many bytes, and so do its records when they are unpacked.
+const BYTES_MAX: usize = 256 << 20;
+
+/// A file with more bad records is refused as a whole.
+const REJECTED_MAX: usize = 100_000;
+
+/// A bad record is kept up to this many bytes.
+const RECORD_BYTES_KEPT: usize = 16 << 10;
+
+/// A value on its way: the text of a string, or else its JSON.
+type Text<'a> = Option<Cow<'a, str>>;
+
+/// The first thing that is wrong with each bad row of a batch.
+type Faults = BTreeMap<usize, String>;
+
+/// The source that takes the records.
+#[derive(Debug, Clone)]
+pub struct Target {
+    pub name: String,
+    pub schema: SchemaRef,
+    /// Whether a field that no column has is left out. Otherwise its record is bad.
+    pub ignores_unknown: bool,
+}
+
+/// The good records as rows, and the bad ones in their order.
+#[derive(Debug, Default)]
+pub struct Taken {
+    pub batches: Vec<RecordBatch>,
+    pub rejected: Vec<Rejected>,
+}
+
+impl Target {
+    /// # Errors
+    /// [`Error::BadData`] if the bytes are not of their format, or for the first bad record of [`Records::Pushed`].
+    pub fn take_in(&self, records: &Records) -> Result<Taken> {
+        match records {
+            Records::Pushed { format, bytes } => {
+                let (taken, place) = self.take_file(*format, bytes, 0)?;
+                match taken.rejected.first() {
+                    None => Ok(taken),
+                    Some(bad) => Err(self.bad(format!("{place} {}: {}", bad.place, bad.reason), RESEND)),
+                }
+            }
+            Records::File { format, bytes } => match self.take_file(*format, bytes, REJECTED_MAX)? {
+                (Taken { rejected, .. }, place) if rejected.len() > REJECTED_MAX => {
+                    let Rejected { place: first, reason, .. } = &rejected[0];
+                    let what = format!("more than {REJECTED_MAX} records are bad; {place} {first}: {reason}");
+                    Err(self.bad(what, "compare the file with the source's columns"))
+                }
+                (taken, _) => Ok(taken),
+            },
+            Records::Messages { format, messages } => {
+                let mut rows = Collector::new(self, usize::MAX);
+                for (message, place) in messages.iter().zip(0..) {
+                    match format {
+                        Format::Csv => csv::read_message(&mut rows, message, place)?,
+                        _ => json::read(&mut rows, message, Some(place))?,
+                    }
+                }
+                rows.finish()
+            }
+        }
+    }
+
+    /// Stops after more than `rejected_max` bad records. Also returns what the place of a record counts.
+    fn take_file(&self, format: Format, bytes: &Bytes, rejected_max: usize) -> Result<(Taken, &'static str)> {
+        let bytes = self.unpacked(bytes)?;
+        let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
+        let mut rows = Collector::new(self, rejected_max);
+        let format = match format {
+            Format::Bytes | Format::Text | Format::Gzip => sniff(text),
+            told => told,
+        };
+        match format {
+            _ if text.is_empty() => {}
+            Format::Json => json::read(&mut rows, text, None)?,
+            Format::Csv => csv::read_file(&mut rows, text)?,
+            Format::Arrow => columnar::read_arrow(&mut rows, &bytes)?,
+            Format::Parquet => columnar::read_parquet(&mut rows, &bytes)?,
+            other => {
+                let what = format!("it is {}, which a source does not take", other.as_str());
+                return Err(self.bad(what, "send JSON lines, CSV, Arrow or Parquet, plain or with gzip"));
+            }
+        }
+        Ok((rows.finish()?, if matches!(format, Format::Json | Format::Csv) { "line" } else { "row" }))
+    }
+
+    fn unpacked(&self, bytes: &Bytes) -> Result<Bytes> {
+        if !bytes.starts_with(&[0x1f, 0x8b]) {
+            return Ok(bytes.clone());
+        }
+        let mut plain = Vec::new();
+        let read = flate2::read::MultiGzDecoder::new(&bytes[..]).take(BYTES_MAX as u64 + 1).read_to_end(&mut plain);
+        read.map_err(|error| self.bad(format!("it is no whole gzip file: {error}"), RESEND))?;
+        if plain.len() > BYTES_MAX { Err(self.too_large()) } else { Ok(plain.into()) }
+    }
+
+    fn too_large(&self) -> Error {
+        self.bad(format!("its rows take more than {} MiB", BYTES_MAX >> 20), "send them in several appends")
+    }
+
+    fn bad(&self, what: String, hint: &str) -> Error {
+        Error::BadData { object: format!("what was sent to '{}'", self.name), what, hint: hint.into() }
+    }
+}
+
+const RESEND: &str = "nothing of it was appended; correct it, and send it again";
+
+fn sniff(bytes: &[u8]) -> Format {
+    match bytes {
+        [b'P', b'A', b'R', b'1', ..] => Format::Parquet,
+        [b'A', b'R', b'R', b'O', b'W', b'1', ..] | [0xff, 0xff, 0xff, 0xff, ..] => Format::Arrow,
+        [b'O', b'b', b'j', 1, ..] => Format::Avro,
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Format::Zstd,
+        _ if matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[')) => Format::Json,
+        _ => Format::Csv,
+    }
+}
+
+/// Collects records, and converts them a batch at a time.
+struct Collector<'a> {
+    target: &'a Target,
+    /// For each column, the texts of the records that wait.
+    texts: Vec<Vec<Text<'a>>>,
+    /// The place and the bytes of each record that waits.
+    origins: Vec<(u64, &'a [u8])>,
+    taken: Taken,
+    bytes: usize,
+    rejected_max: usize,
+}
+
+impl<'a> Collector<'a> {
+    fn new(target: &'a Target, rejected_max: usize) -> Self {
+        let texts = vec![Vec::new(); target.schema.fields().len()];
+        Self { target, texts, origins: Vec::new(), taken: Taken::default(), bytes: 0, rejected_max }
+    }
+
+    fn wants_more(&self) -> bool {
+        self.taken.rejected.len() <= self.rejected_max
+    }
+
+    /// Adds a record: a text for each column, or what is wrong with it.
+    fn push(&mut self, place: u64, record: &'a [u8], row: Result<Vec<Text<'a>>, String>) -> Result<()> {
+        match row {
+            Ok(row) => {
+                self.texts.iter_mut().zip(row).for_each(|(column, text)| column.push(text));
+                self.origins.push((place, record));
+            }
+            Err(reason) => self.taken.rejected.push(Rejected { place, record: kept_text(record), reason }),
+        }
+        if self.origins.len() >= BATCH_ROWS { self.convert() } else { Ok(()) }
+    }
+
+    fn convert(&mut self) -> Result<()> {
+        let (target, origins, mut faults) = (self.target, std::mem::take(&mut self.origins), Faults::new());
+        let column = |(field, texts): (&FieldRef, &mut Vec<Text<'a>>)| {
+            values::parse_column(&std::mem::take(texts), field, target.ignores_unknown, &mut faults)
+        };
+        let columns = target.schema.fields().iter().zip(&mut self.texts).map(column).collect::<Result<_, _>>();
+        self.accept(columns.map_err(bug)?, faults, |row| (origins[row].0, kept_text(origins[row].1)))
+    }
+
+    /// Keeps the good rows of converted columns. `origin` gives the place and the text of a row.
+    fn accept(
+        &mut self,
+        mut columns: Vec<ArrayRef>,
+        mut faults: Faults,
+        origin: impl Fn(usize) -> (u64, String),
+    ) -> Result<()> {
+        let schema = SchemaRef::clone(&self.target.schema);
+        for (field, column) in schema.fields().iter().zip(&columns).filter(|(field, _)| !field.is_nullable()) {
+            for row in (0..column.len()).filter(|row| column.is_null(*row)) {
+                faults.entry(row).or_insert_with(|| format!("it has no value for the column {}", field.name()));
+            }
+        }
+        if !faults.is_empty() {
+            let rows = columns.first().map_or(0, |column| column.len());
+            let is_good = BooleanArray::from_iter((0..rows).map(|row| Some(!faults.contains_key(&row))));
+            columns = columns.iter().map(|column| filter(column, &is_good)).collect::<Result<_, _>>().map_err(bug)?;
+        }
+        for (row, reason) in faults {
+            let (place, record) = origin(row);
+            self.taken.rejected.push(Rejected { place, record, reason });
+        }
+        for column in &columns {
+            self.bytes += column.to_data().get_slice_memory_size().map_err(bug)?;
+        }
+        if self.bytes > BYTES_MAX {
+            return Err(self.target.too_large());
+        }
+        let batch = RecordBatch::try_new(schema, columns).map_err(bug)?;
+        self.taken.batches.extend(Some(batch).filter(|batch| batch.num_rows() > 0));
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Taken> {
+        self.convert()?;
+        self.taken.rejected.sort_by_key(|rejected| rejected.place);
+        Ok(self.taken)
+    }
+}
+
+fn kept_text(record: &[u8]) -> String {
+    String::from_utf8_lossy(record[..record.len().min(RECORD_BYTES_KEPT)].trim_ascii()).into_owned()
+}
+
+fn bug(error: ArrowError) -> Error {
+    Error::bug(format!("making rows of records: {error}"))
+}

@@ -1,0 +1,130 @@
+//! Reads Arrow and Parquet. A column of another type is cast where that is exact, and else goes through its text.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Int64Array, RecordBatch, StringArray, new_null_array};
+use arrow::compute::{CastOptions, cast, cast_with_options};
+use arrow::datatypes::{DataType, Field, FieldRef, Int64Type};
+use arrow::error::ArrowError;
+use arrow::json::writer::{EncoderOptions, LineDelimitedWriter, make_encoder};
+use arrow::util::display::array_value_to_string;
+use bytes::Bytes;
+use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use shoal_arrow::batches::BATCH_ROWS;
+use shoal_types::{Error, Result};
+
+use super::json::Names;
+use super::values::{self, TOO_LARGE, misfit, tick_ns, ticks};
+use super::{BYTES_MAX, Collector, Faults, RESEND, Text, kept_text};
+use crate::scan::arrow_batches;
+
+pub(super) fn read_arrow(rows: &mut Collector<'_>, bytes: &Bytes) -> Result<()> {
+    read_batches(rows, "Arrow", &mut arrow_batches(bytes.clone()))
+}
+
+pub(super) fn read_parquet(rows: &mut Collector<'_>, bytes: &Bytes) -> Result<()> {
+    let target = rows.target;
+    let unreadable = |error| target.bad(format!("it cannot be read as Parquet: {error}"), RESEND);
+    let file = ParquetRecordBatchReaderBuilder::try_new(bytes.clone()).map_err(unreadable)?;
+    let sizes = file.metadata().row_groups().iter().map(|group| group.total_byte_size().unsigned_abs());
+    if sizes.fold(0, u64::saturating_add) > BYTES_MAX as u64 {
+        return Err(target.too_large());
+    }
+    read_batches(rows, "Parquet", &mut file.with_batch_size(BATCH_ROWS).build().map_err(unreadable)?)
+}
+
+fn read_batches(
+    rows: &mut Collector<'_>,
+    format: &str,
+    batches: &mut dyn Iterator<Item = Result<RecordBatch, ArrowError>>,
+) -> Result<()> {
+    let target = rows.target;
+    let unreadable =
+        |error: ArrowError| -> Error { target.bad(format!("it cannot be read as {format}: {error}"), RESEND) };
+    let (names, mut before) = (Names::new(target.schema.fields(), target.ignores_unknown), 0);
+    for whole in batches {
+        let whole = whole.map_err(unreadable)?;
+        let places = names.places(whole.schema_ref().fields().iter().map(|field| field.name().as_str()));
+        let places = places.map_err(|why| target.bad(why, RESEND))?;
+        for start in (0..whole.num_rows()).step_by(BATCH_ROWS) {
+            let (batch, mut faults) = (whole.slice(start, BATCH_ROWS.min(whole.num_rows() - start)), Faults::new());
+            let column = |(field, place): (&FieldRef, &Option<usize>)| match place {
+                Some(at) => convert(batch.column(*at), field, target.ignores_unknown, &mut faults),
+                None => Ok(new_null_array(field.data_type(), batch.num_rows())),
+            };
+            let columns = target.schema.fields().iter().zip(&places).map(column).collect::<Result<_, _>>();
+            rows.accept(columns.map_err(unreadable)?, faults, |row| (before + row as u64 + 1, row_text(&batch, row)))?;
+            before += batch.num_rows() as u64;
+            if !rows.wants_more() {
+                return Ok(());
+            }
+        }
+    }
+    Ok(())
+}
+
+fn convert(
+    given: &ArrayRef,
+    field: &Field,
+    ignores_unknown: bool,
+    faults: &mut Faults,
+) -> Result<ArrayRef, ArrowError> {
+    let mut fault = |row: usize, why: &str| {
+        faults.entry(row).or_insert_with(|| misfit(&array_value_to_string(given, row).unwrap_or_default(), field, why));
+    };
+    match (given.data_type(), field.data_type()) {
+        (DataType::Timestamp(from, _), to @ DataType::Timestamp(unit, _)) => {
+            let counts = cast(given, &DataType::Int64)?;
+            let time = |(row, count): (usize, Option<i64>)| {
+                ticks(i128::from(count?) * tick_ns(*from), *unit).map_err(|why| fault(row, why)).ok()
+            };
+            cast(&counts.as_primitive::<Int64Type>().iter().enumerate().map(time).collect::<Int64Array>(), to)
+        }
+        (from, to) if from == to => Ok(Arc::clone(given)),
+        (DataType::Null, to) => Ok(new_null_array(to, given.len())),
+        (DataType::Dictionary(_, plain), _) => convert(&cast(given, plain)?, field, ignores_unknown, faults),
+        (from, to) if from.is_string() && to.is_string() || is_binary(from) && is_binary(to) => cast(given, to),
+        (from, to) if from.is_integer() && to.is_integer() || from.is_numeric() && *to == DataType::Float64 => {
+            let values = cast(given, to)?;
+            (0..values.len())
+                .filter(|row| values.is_null(*row) && given.is_valid(*row))
+                .for_each(|row| fault(row, TOO_LARGE));
+            Ok(values)
+        }
+        _ => {
+            let texts = texts_of(given)?;
+            let texts: Vec<Text<'_>> = texts.iter().map(|text| text.map(Into::into)).collect();
+            values::parse_column(&texts, field, ignores_unknown, faults)
+        }
+    }
+}
+
+fn is_binary(of: &DataType) -> bool {
+    matches!(of, DataType::Binary | DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_))
+}
+
+/// Returns plain values as SQL shows them, and nested ones as JSON.
+fn texts_of(values: &ArrayRef) -> Result<StringArray, ArrowError> {
+    if !values.data_type().is_nested() {
+        let options = CastOptions { safe: false, ..Default::default() };
+        return Ok(cast_with_options(values, &DataType::Utf8, &options)?.as_string::<i32>().clone());
+    }
+    let field = Arc::new(Field::new("", values.data_type().clone(), true));
+    let options = EncoderOptions::default().with_explicit_nulls(true);
+    let mut encoder = make_encoder(&field, values.as_ref(), &options)?;
+    let json = |row: usize| {
+        values.is_valid(row).then(|| {
+            let mut json = Vec::new();
+            encoder.encode(row, &mut json);
+            String::from_utf8_lossy(&json).into_owned()
+        })
+    };
+    Ok((0..values.len()).map(json).collect())
+}
+
+/// Returns a row as JSON, as far as it can be written.
+fn row_text(batch: &RecordBatch, row: usize) -> String {
+    let mut writer = LineDelimitedWriter::new(Vec::new());
+    let _ = writer.write(&batch.slice(row, 1));
+    kept_text(&writer.into_inner())
+}

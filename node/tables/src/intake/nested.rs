@@ -1,0 +1,84 @@
+//! Parses JSON texts as lists, structs and maps.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, ListArray, MapArray, StructArray};
+use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields};
+use arrow::error::ArrowError;
+use serde_json::value::RawValue;
+
+use super::json::{Members, Names, text_of};
+use super::values::{self, misfit};
+use super::{Faults, Text};
+
+/// Splits each value into rows of its parts, and converts those as columns of their own.
+pub(super) fn parse_column(
+    texts: &[Text<'_>],
+    field: &Field,
+    ignores_unknown: bool,
+    faults: &mut Faults,
+) -> Result<ArrayRef, ArrowError> {
+    let to = field.data_type();
+    let parts: Fields = match to {
+        DataType::List(item) => vec![Arc::clone(item)].into(),
+        DataType::Struct(fields) => fields.clone(),
+        DataType::Map(entries, _) if let DataType::Struct(fields) = entries.data_type() => fields.clone(),
+        other => return Err(ArrowError::SchemaError(format!("{other} has no parts"))),
+    };
+    let names = Names::new(&parts, ignores_unknown);
+    // `owners` has the row of the column for each row of the parts.
+    let (mut columns, mut owners) = (vec![Vec::new(); parts.len()], Vec::new());
+    let (mut lengths, mut is_valid) = (Vec::new(), Vec::new());
+    for (row, text) in texts.iter().enumerate() {
+        let split = text.as_deref().and_then(|text| {
+            let fault = |why: String| {
+                faults.entry(row).or_insert_with(|| misfit(text, field, &why));
+            };
+            split(text, to, &names).map_err(fault).ok()
+        });
+        is_valid.push(split.is_some());
+        let rows =
+            split.unwrap_or_else(|| vec![vec![None; parts.len()]; usize::from(matches!(to, DataType::Struct(_)))]);
+        lengths.push(rows.len());
+        for values in rows {
+            columns.iter_mut().zip(values).for_each(|(column, value)| column.push(value));
+            owners.push(row);
+        }
+    }
+    let mut inner = Faults::new();
+    let convert = |(part, texts): (&FieldRef, &Vec<Text<'_>>)| {
+        let name = if matches!(to, DataType::Struct(_)) {
+            format!("{}.{}", field.name(), part.name())
+        } else {
+            format!("{}[]", field.name())
+        };
+        values::parse_column(texts, &Field::new(name, part.data_type().clone(), true), ignores_unknown, &mut inner)
+    };
+    let mut columns = parts.iter().zip(&columns).map(convert).collect::<Result<Vec<_>, _>>()?;
+    for (at, why) in inner {
+        faults.entry(owners[at]).or_insert(why);
+    }
+    let (offsets, nulls) = (OffsetBuffer::from_lengths(lengths), Some(NullBuffer::from(is_valid)));
+    Ok(match to {
+        DataType::List(item) => Arc::new(ListArray::try_new(Arc::clone(item), offsets, columns.remove(0), nulls)?),
+        DataType::Map(entries, _) => {
+            let pairs = StructArray::try_new(parts.clone(), columns, None)?;
+            Arc::new(MapArray::try_new(Arc::clone(entries), offsets, pairs, nulls, false)?)
+        }
+        _ => Arc::new(StructArray::try_new(parts.clone(), columns, nulls)?),
+    })
+}
+
+/// Returns a row for each item of a list and each entry of a map, and one row for a struct.
+fn split<'a>(json: &'a str, of: &DataType, names: &Names<'_>) -> Result<Vec<Vec<Text<'a>>>, String> {
+    if let DataType::List(_) = of {
+        let items: Vec<&RawValue> = serde_json::from_str(json).map_err(|_| "it is no JSON array")?;
+        return items.into_iter().map(|item| Ok(vec![text_of(item)?])).collect();
+    }
+    let members: Members<'a> = serde_json::from_str(json).map_err(|_| "it is no JSON object")?;
+    match of {
+        DataType::Struct(_) => Ok(vec![names.spread(members)?]),
+        _ => members.0.into_iter().map(|(key, value)| Ok(vec![Some(key), text_of(value)?])).collect(),
+    }
+}

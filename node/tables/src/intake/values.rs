@@ -1,0 +1,182 @@
+//! Parses texts as the values of a column, exactly or not at all.
+
+use std::sync::Arc;
+
+use arrow::array::{
+    Array, ArrayRef, BooleanArray, Date32Array, Decimal128Array, Float64Array, Int64Array, StringArray,
+};
+use arrow::compute::cast;
+use arrow::compute::kernels::cast_utils::string_to_datetime;
+use arrow::datatypes::{DataType, Field, TimeUnit};
+use arrow::error::ArrowError;
+use chrono::Utc;
+use shoal_arrow::type_names::sql_type_name;
+
+use super::{Faults, Text, nested};
+use crate::csv::values::{boolean, date};
+use crate::csv::{ValueFormats, shorten_value};
+
+const SECOND_NS: i128 = 1_000_000_000;
+
+/// The years 1 to 9999, in seconds since 1970.
+const SECONDS: std::ops::Range<i128> = -62_135_596_800..253_402_300_800;
+
+/// Why a text is no value: the end of a sentence, or nothing if the type says it all.
+type Misfit = &'static str;
+
+/// Whether records can fill a column of this type.
+pub fn can_take(of: &DataType) -> bool {
+    match of {
+        DataType::List(item) => can_take(item.data_type()),
+        DataType::Struct(fields) => fields.iter().all(|field| can_take(field.data_type())),
+        DataType::Map(entries, _) => matches!(entries.data_type(), DataType::Struct(parts)
+            if parts.len() == 2 && parts[0].data_type().is_string() && can_take(parts[1].data_type())),
+        DataType::Boolean | DataType::Float32 | DataType::Float64 | DataType::Decimal128(_, 0..) => true,
+        DataType::Date32 | DataType::Time64(_) | DataType::Timestamp(..) => true,
+        DataType::Binary | DataType::BinaryView => true,
+        other => other.is_integer() || other.is_string(),
+    }
+}
+
+/// Converts the texts of one column. A value that does not fit becomes NULL, and a fault of its row.
+pub(super) fn parse_column(
+    texts: &[Text<'_>],
+    field: &Field,
+    ignores_unknown: bool,
+    faults: &mut Faults,
+) -> Result<ArrayRef, ArrowError> {
+    let to = field.data_type();
+    let mut column = Column { texts, field, faults };
+    let parsed: ArrayRef = match to {
+        DataType::List(_) | DataType::Struct(_) | DataType::Map(..) => {
+            return nested::parse_column(texts, field, ignores_unknown, column.faults);
+        }
+        DataType::Boolean => Arc::new(BooleanArray::from(column.each(|text| boolean(text).ok_or("")))),
+        DataType::Float32 | DataType::Float64 => {
+            let max = if *to == DataType::Float32 { f32::MAX.into() } else { f64::MAX };
+            Arc::new(Float64Array::from(column.each(|text| float(text, max))))
+        }
+        DataType::Int64 => Arc::new(Int64Array::from(column.each(|text| match text.parse() {
+            Ok(plain) => Ok(plain),
+            Err(_) => i64::try_from(decimal(text, 38, 0)?).map_err(|_| TOO_LARGE),
+        }))),
+        DataType::Decimal128(digits, scale) => {
+            let values = Decimal128Array::from(column.each(|text| decimal(text, *digits, *scale)));
+            Arc::new(values.with_data_type(to.clone()))
+        }
+        other if other.is_integer() => {
+            let values = Decimal128Array::from(column.each(|text| decimal(text, 38, 0)));
+            Arc::new(values.with_data_type(DataType::Decimal128(38, 0)))
+        }
+        DataType::Date32 => {
+            let days = column.each(|text| date(text, &ValueFormats::default()).ok_or("write it as 2026-01-31"));
+            Arc::new(Date32Array::from(days))
+        }
+        DataType::Timestamp(unit, _) => Arc::new(Int64Array::from(column.each(|text| timestamp(text, *unit)))),
+        DataType::Time64(_) => Arc::new(StringArray::from(column.each(|text| match text.contains(':') {
+            true => Ok(text),
+            false => Err("write it as 13:45:00"),
+        }))),
+        _ => Arc::new(texts.iter().map(Option::as_deref).collect::<StringArray>()),
+    };
+    let values = cast(&parsed, to)?;
+    if values.null_count() > parsed.null_count() {
+        for row in (0..values.len()).filter(|row| values.is_null(*row) && parsed.is_valid(*row)) {
+            column.fault(row, if to.is_integer() { TOO_LARGE } else { "" });
+        }
+    }
+    Ok(values)
+}
+
+pub(super) const TOO_LARGE: Misfit = "it is out of range";
+
+/// Words the fault of a value.
+pub(super) fn misfit(text: &str, field: &Field, why: &str) -> String {
+    let (value, name, of) = (shorten_value(text), field.name(), sql_type_name(field.data_type()));
+    format!("'{value}' does not fit the column {name}, which is {of}{}{why}", if why.is_empty() { "" } else { ": " })
+}
+
+struct Column<'a, 't> {
+    texts: &'a [Text<'t>],
+    field: &'a Field,
+    faults: &'a mut Faults,
+}
+
+impl<'a> Column<'a, '_> {
+    fn each<T>(&mut self, parse: impl Fn(&'a str) -> Result<T, Misfit>) -> Vec<Option<T>> {
+        let texts = self.texts;
+        let value =
+            |(row, text): (usize, Option<&'a str>)| parse(text?.trim_ascii()).map_err(|why| self.fault(row, why)).ok();
+        texts.iter().map(Option::as_deref).enumerate().map(value).collect()
+    }
+
+    fn fault(&mut self, row: usize, why: Misfit) {
+        let (text, field) = (self.texts[row].as_deref().unwrap_or_default(), self.field);
+        self.faults.entry(row).or_insert_with(|| misfit(text, field, why));
+    }
+}
+
+fn float(text: &str, max: f64) -> Result<f64, Misfit> {
+    let value: f64 = text.parse().map_err(|_| "")?;
+    // `Infinity` may be written, but no digits may become it.
+    if value.abs() > max && text.contains(|c: char| c.is_ascii_digit()) { Err(TOO_LARGE) } else { Ok(value) }
+}
+
+fn decimal(text: &str, digits: u8, scale: i8) -> Result<i128, Misfit> {
+    match scaled(text, scale.into())? {
+        (_, false) if scale == 0 => Err("it has a fraction"),
+        (_, false) => Err("it has more digits after the point"),
+        (value, true) if value.unsigned_abs() < 10_u128.pow(digits.into()) => Ok(value),
+        _ => Err(TOO_LARGE),
+    }
+}
+
+/// Parses a number, times ten to the `scale`. Returns its whole part, and whether that is all of it.
+fn scaled(text: &str, scale: i64) -> Result<(i128, bool), Misfit> {
+    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let unsigned = number.strip_prefix(['-', '+']).unwrap_or(number);
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+    let digits = || whole.bytes().chain(fraction.bytes());
+    let exponent: i16 = exponent.parse().map_err(|_| "")?;
+    if digits().next().is_none() || !digits().all(|digit| digit.is_ascii_digit()) {
+        return Err("");
+    }
+    let kept = usize::try_from(whole.len() as i64 + i64::from(exponent) + scale).unwrap_or(0);
+    let mut padded = digits().chain(std::iter::repeat(b'0')).take(kept);
+    let value = padded.try_fold(0_i128, |value, digit| value.checked_mul(10)?.checked_add((digit - b'0').into()));
+    let value = value.ok_or(TOO_LARGE)?;
+    Ok((if number.starts_with('-') { -value } else { value }, digits().skip(kept).all(|digit| digit == b'0')))
+}
+
+/// Parses ISO 8601, or a number since 1970 whose size tells its unit.
+fn timestamp(text: &str, unit: TimeUnit) -> Result<i64, Misfit> {
+    let Ok((whole, is_whole)) = scaled(text, 0) else {
+        let time = string_to_datetime(&Utc, text).map_err(|_| "write it as 2026-01-31T13:45:00Z, or as a number")?;
+        return ticks(i128::from(time.timestamp()) * SECOND_NS + i128::from(time.timestamp_subsec_nanos()), unit);
+    };
+    let digits = [11, 14, 17].into_iter().filter(|digits| whole.unsigned_abs() >= 10_u128.pow(*digits)).count();
+    let (ns, _) = scaled(text, 9 - 3 * digits as i64)?;
+    // The last digits of a fraction are the noise of a double.
+    let tick = tick_ns(unit);
+    ticks(if is_whole { ns } else { ns.saturating_add(tick / 2).div_euclid(tick) * tick }, unit)
+}
+
+/// Converts ns since 1970 to a column's unit.
+pub(super) fn ticks(ns: i128, unit: TimeUnit) -> Result<i64, Misfit> {
+    if !SECONDS.contains(&ns.div_euclid(SECOND_NS)) {
+        return Err("it is not in the years 1 to 9999");
+    }
+    if ns % tick_ns(unit) != 0 {
+        return Err("it has more digits after the point; TIMESTAMP(9) holds nanoseconds");
+    }
+    i64::try_from(ns / tick_ns(unit)).map_err(|_| TOO_LARGE)
+}
+
+pub(super) fn tick_ns(unit: TimeUnit) -> i128 {
+    match unit {
+        TimeUnit::Second => SECOND_NS,
+        TimeUnit::Millisecond => 1_000_000,
+        TimeUnit::Microsecond => 1_000,
+        TimeUnit::Nanosecond => 1,
+    }
+}
