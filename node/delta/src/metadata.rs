@@ -32,6 +32,11 @@ pub struct TableMetadata {
 }
 
 impl TableMetadata {
+    /// The UUID that tells the table from an earlier or later one in the same folder.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
     /// Describes a new table. Its UUID is derived from `id`, which is unique to the statement.
     ///
     /// The metadata key `comment` of a field is the column's comment.

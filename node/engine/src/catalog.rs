@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `_delta_log/` | a table |
 //! | `_shoal_view.json` | a view or an external table |
-//! | neither | plain files, if any |
+//! | nothing, and the name itself is live | a source, a materialized view or a sink |
+//! | none of these | plain files, if any |
 
 mod information_schema;
 mod view;
@@ -14,9 +15,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_delta::{DeltaLog, Snapshot};
-use shoal_ports::{Planning, StoredFile, TableFile, TableStore};
+use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, TableName, ViewBody};
-use shoal_types::{Error, Result, is_remote_url};
+use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
 pub(crate) use self::view::ViewDefinition;
 use crate::planner::Planner;
@@ -33,12 +34,14 @@ pub(crate) struct Catalog<'a> {
     pub planning: &'a Arc<dyn Planning>,
     store: Option<Arc<dyn TableStore>>,
     seen: Mutex<HashMap<String, Option<Entry>>>,
+    seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
 }
 
 #[derive(Clone)]
 pub(crate) enum Entry {
     Table(Table),
     View(Arc<ViewDefinition>, Box<StoredFile>),
+    Live(Arc<Live>),
 }
 
 /// A Delta table at its latest version.
@@ -55,13 +58,24 @@ impl Entry {
             Self::Table(_) => "table",
             Self::View(view, _) if view.is_external => "external table",
             Self::View(..) => "view",
+            Self::Live(live) if live.definition.kind == LiveKind::View => "materialized view",
+            Self::Live(live) => live.definition.kind.as_str(),
+        }
+    }
+
+    /// The words for it after DROP.
+    pub(crate) fn keywords(&self) -> &'static str {
+        match self {
+            Self::View(view, _) if !view.is_external => "VIEW",
+            Self::Table(_) | Self::View(..) => "TABLE",
+            Self::Live(live) => live.definition.kind.keywords(),
         }
     }
 }
 
 impl<'a> Catalog<'a> {
     pub(crate) fn new(planner: &'a Planner, planning: &'a Arc<dyn Planning>) -> Self {
-        Self { planner, planning, store: planning.table_store(), seen: Mutex::default() }
+        Self { planner, planning, store: planning.table_store(), seen: Mutex::default(), seen_live: Mutex::default() }
     }
 
     pub(crate) fn store(&self) -> Result<&Arc<dyn TableStore>> {
@@ -72,8 +86,30 @@ impl<'a> Catalog<'a> {
         Ok(DeltaLog::new(Arc::clone(self.store()?), folder))
     }
 
-    /// Returns the table or view in a folder.
+    pub(crate) fn live_store(&self) -> Result<Arc<dyn LiveStore>> {
+        self.planning.live_store().ok_or_else(|| {
+            let hint = "start a peer with shoal up, and send the statement there; for local files there is CREATE VIEW";
+            Error::invalid("sources, materialized views and sinks need a mesh", hint)
+        })
+    }
+
+    /// Returns the source, materialized view or sink of this name.
+    pub(crate) async fn live(&self, name: &str) -> Result<Option<Arc<Live>>> {
+        let store = self.planning.live_store().filter(|_| name.contains('/') && !is_remote_url(name));
+        let Some(store) = store else { return Ok(None) };
+        let seen = || self.seen_live.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(live) = seen().get(name) {
+            return Ok(live.clone());
+        }
+        let live = store.find(name).await?;
+        Ok(seen().entry(name.to_owned()).or_insert(live).clone())
+    }
+
+    /// Returns the table or view in a folder, or what lives under its name.
     pub(crate) async fn entry(&self, folder: &str) -> Result<Option<Entry>> {
+        if let Some(live) = self.live(folder).await? {
+            return Ok(Some(Entry::Live(live)));
+        }
         let Some(store) = &self.store else { return Ok(None) };
         let seen = || self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(entry) = seen().get(folder) {
@@ -109,6 +145,10 @@ impl<'a> Catalog<'a> {
     pub(crate) async fn table(&self, name: &TableName) -> Result<Table> {
         match self.require(name).await? {
             Entry::Table(table) => Ok(table),
+            live @ Entry::Live(_) => Err(Error::invalid(
+                format!("the {} {name} is no table, and has no such statement", live.kind()),
+                "a source only grows, by INSERT INTO or shoal append, and its views follow by themselves",
+            )),
             view @ Entry::View(..) => Err(Error::invalid(
                 format!("the {} {name} has no rows or versions of its own", view.kind()),
                 format!("see what it reads with: SHOW CREATE TABLE {name}"),
@@ -138,7 +178,7 @@ impl<'a> Catalog<'a> {
         }
         Ok(match self.entry(folder).await? {
             Some(Entry::View(view, _)) => Some(ViewBody::Definition(view.statement.clone())),
-            Some(Entry::Table(_)) | None => None,
+            Some(Entry::Table(_) | Entry::Live(_)) | None => None,
         })
     }
 
@@ -146,6 +186,17 @@ impl<'a> Catalog<'a> {
     pub(crate) async fn folders(&self, folder: &str) -> Result<Vec<String>> {
         let Some(store) = &self.store else { return Ok(Vec::new()) };
         Ok(store.folders(folder).await?.into_iter().filter(|name| !TableFile::is_hidden(name)).collect())
+    }
+
+    /// Returns the last parts of the live names directly in a folder.
+    async fn live_names(&self, folder: &str) -> Result<Vec<String>> {
+        if folder.is_empty() || is_remote_url(folder) || self.planning.live_store().is_none() {
+            return Ok(Vec::new());
+        }
+        let files = self.store()?.list(folder, None).await?.into_iter().map(|stored| stored.file);
+        let live = files.filter(|file| file.manifest().is_some_and(|manifest| manifest.live_kind().is_some()));
+        let last_part = |file: TableFile| Some(file.name.strip_prefix(folder)?.strip_prefix('/')?.to_owned());
+        Ok(live.filter_map(last_part).filter(|name| !name.contains('/')).collect())
     }
 
     /// Returns the tables and views directly in a folder, by the last part of their names. One that cannot be read
@@ -162,11 +213,14 @@ impl<'a> Catalog<'a> {
                 Err(error) => Err(error),
             }
         };
-        let names = match self.folders(folder).await {
+        let mut names = match self.folders(folder).await {
             // A local folder that may not be read.
             Err(Error::Invalid { .. }) => Vec::new(),
             names => names?,
         };
+        names.extend(self.live_names(folder).await?);
+        names.sort();
+        names.dedup();
         let lookups: Vec<_> = names.into_iter().map(look_up).collect();
         let found: Vec<_> = stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_collect().await?;
         Ok(found.into_iter().flatten().collect())

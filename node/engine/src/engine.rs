@@ -12,14 +12,17 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
 use shoal_exec::operators::Cancellation;
-use shoal_ports::{Compute, Cutter, FrameStream, Planning, RemoteStores, TableDelivery, TaskIo};
+use shoal_ports::{
+    Compute, Cutter, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows, Step, StepIo,
+    Stepped, TableDelivery, TaskIo,
+};
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
 use shoal_types::{
-    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, ProgramJob, ProgramLog, ProgramOptions, Query,
-    QuerySource, Result, TaskReport, TaskSpec, wire,
+    Error, Format, FragmentId, JobId, JobPlan, LiveDefinition, ObjectName, OutputId, PeerId, ProgramJob, ProgramLog,
+    ProgramOptions, Query, QuerySource, Result, Run, Segment, TaskReport, TaskSpec, wire,
 };
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
@@ -27,6 +30,7 @@ use tokio::task::JoinHandle;
 
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
+use crate::live;
 use crate::planner::{Fragment, PlanCache, Planner, Sessions, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::{plan_delivery, plan_statement};
@@ -272,6 +276,10 @@ impl Compute for Engine {
         self.worker.planner.remote.clone()
     }
 
+    fn live(&self) -> Option<&dyn LiveCompute> {
+        Some(self)
+    }
+
     fn is_write(&self, source: &QuerySource) -> bool {
         SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) && may_write(source)
     }
@@ -349,5 +357,36 @@ impl Compute for Engine {
 
     fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
         ends_record(name, format, bytes)
+    }
+}
+
+impl LiveCompute for Engine {
+    fn intake(
+        &self,
+        name: &ObjectName,
+        source: &LiveDefinition,
+        records: Records,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        let (name, source) = (name.clone(), source.clone());
+        self.spawn(async move { live::intake(name.as_str(), &source, &records) })
+    }
+
+    fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>> {
+        let segment = segment.clone();
+        self.spawn(async move { live::stamp(&segment, &content, after) })
+    }
+
+    fn concat(&self, streams: Vec<Rows>) -> BoxFuture<'static, Result<Rows>> {
+        self.spawn(async move { live::concat(&streams) })
+    }
+
+    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<Stepped>>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { Box::pin(live::step(&worker, &step, io.as_ref())).await })
+    }
+
+    fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { Box::pin(live::merge(&worker, &merge, io.as_ref())).await })
     }
 }

@@ -19,7 +19,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::table_kind::TableKind;
-use shoal_sql::{TableVersion, table_folder};
+use shoal_sql::{HiddenColumns, TableVersion, table_folder};
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
@@ -69,6 +69,9 @@ pub struct TableRequest {
     pub(crate) is_delta: bool,
     /// Present if nothing but an Iceberg table will do.
     pub(crate) iceberg: Option<IcebergOptions>,
+    /// Whether it asks for the late rows of a view.
+    pub(crate) is_late: bool,
+    pub(crate) hidden: HiddenColumns,
 }
 
 impl TableRequest {
@@ -77,12 +80,19 @@ impl TableRequest {
         let (path, options) = (vec![name.into()], ReadOptions::default());
         let folder = if patterns.len() == 1 { table_folder(&patterns) } else { None };
         let reference = Reference { path, patterns, kind: TableKind::ByName, options };
-        Self { reference, fallback: None, folder, version: None, is_delta: false, iceberg: None }
+        let (fallback, version, is_delta, iceberg, is_late, hidden) = Default::default();
+        Self { reference, fallback, folder, version, is_delta, iceberg, is_late, hidden }
+    }
+
+    /// Whether it asks for all present rows of the table or log in this folder.
+    pub(crate) fn is_latest_of(&self, folder: &str) -> bool {
+        self.folder.as_deref() == Some(folder) && self.version.is_none() && self.iceberg.is_none() && !self.is_late
     }
 
     /// Whether the name has a schema or is a path, as those of views do.
     pub(crate) fn may_be_view(&self) -> bool {
         !self.is_delta
+            && !self.is_late
             && self.iceberg.is_none()
             && (self.reference.path.len() > 1 || self.reference.path.concat().contains('/'))
     }

@@ -54,6 +54,7 @@ pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
+pub(crate) use logical_plan::{TableOpener, settle_types};
 pub(crate) use plan_cache::PlanCache;
 pub(crate) use prepared_query::{PreparedQuery, Target};
 pub(crate) use program::Works;

@@ -3,6 +3,7 @@
 mod alter;
 mod change_rows;
 mod copy;
+mod create_live;
 mod create_table;
 mod create_view;
 mod delivery;

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::TaskContext;
@@ -22,7 +23,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::repartition::RepartitionExec;
-use futures::StreamExt;
+use futures::stream::{BoxStream, StreamExt};
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
@@ -32,12 +33,14 @@ use shoal_exec::operators::{
 };
 use shoal_exec::programs::{ProgramExec, Runner};
 use shoal_optimizer::volatile;
-use shoal_ports::TaskIo;
+use shoal_ports::{Planning, TaskIo};
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
-use shoal_types::{Error, Result, TaskReport, TaskSpec};
+use shoal_types::{Error, Query, Result, TaskReport, TaskSpec};
 
-use crate::planner::{FragmentBody, JoinKeys, Planner, ShoalCodec, SingleTaskFragment, StageFragment, decode_plan};
+use crate::planner::{
+    FragmentBody, JoinKeys, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment, StageFragment, decode_plan,
+};
 use crate::session::{SessionResources, runtime_env};
 use budget::Account;
 use build_sides::{Built, is_shared, with_build_sides};
@@ -62,6 +65,22 @@ impl WorkerContext {
         let context =
             Arc::into_inner(self.functions.task_ctx()).ok_or_else(|| Error::bug("a task's context is shared"))?;
         Ok(context.with_runtime(env))
+    }
+
+    /// Runs a small query here, without a job. It has the memory of one task.
+    pub(crate) async fn run_in_place(
+        &self,
+        query: &PreparedQuery,
+        planning: &Arc<dyn Planning>,
+    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let failed = |error| execution_error(error, "the input of a materialized view");
+        let (store, plan) =
+            Box::pin(self.planner.plan_in_place(query, ByteSource::Planning(Arc::clone(planning)))).await?;
+        let memory = Some(Arc::new(TaskMemory::new(Query::TASK_MEMORY_BYTES, Account::new(&self.budget))));
+        let (footers, config) = (Arc::clone(&self.planner.footers), &self.planner.config);
+        let env = runtime_env(&SessionResources { store, footers, config, memory }).map_err(failed)?;
+        let rows = plan.execute(0, Arc::new(self.context(env)?)).map_err(failed)?;
+        Ok(rows.map(move |batch| batch.map_err(failed)).boxed())
     }
 }
 

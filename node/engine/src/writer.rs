@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use shoal_delta::Transaction;
 use shoal_exec::programs::Runner;
 
-pub(crate) use self::assign::assign_function;
+pub(crate) use self::assign::{assign, assign_function};
 pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};

@@ -30,6 +30,9 @@ pub(super) async fn rows(catalog: &Catalog<'_>, table: &str) -> Result<ViewBody>
                 ("tables", _) => vec![table_row(&entry)],
                 ("columns", _) => column_rows(catalog, &entry).await?,
                 (_, Entry::View(view, _)) if !view.is_external => vec![vec![Some(view.statement.clone())]],
+                (_, Entry::Live(live)) if live.definition.mode.is_some() => {
+                    vec![vec![Some(live.definition.statement.clone())]]
+                }
                 _ => Vec::new(),
             };
             let head = [CATALOG, &schema, &name].map(|part| Some(part.to_owned()));
@@ -57,6 +60,7 @@ fn table_row(entry: &Entry) -> Row {
     let (kind, comment) = match entry {
         Entry::Table(table) => ("BASE TABLE", &table.snapshot.metadata.comment),
         Entry::View(view, _) => (if view.is_external { "EXTERNAL" } else { "VIEW" }, &view.comment),
+        Entry::Live(live) => (live.definition.kind.keywords(), &None),
     };
     vec![Some(kind.to_owned()), comment.clone()]
 }
@@ -72,6 +76,7 @@ async fn column_rows(catalog: &Catalog<'_>, entry: &Entry) -> Result<Vec<Row>> {
         let comment = match entry {
             Entry::Table(_) => field.metadata().get("comment"),
             Entry::View(view, _) => view.column_comments.get(field.name()),
+            Entry::Live(_) => None,
         };
         let is_nullable = if field.is_nullable() { "YES" } else { "NO" };
         let known = [field.name().clone(), (at + 1).to_string(), sql_type_name(field.data_type()), is_nullable.into()];
@@ -83,6 +88,7 @@ async fn column_rows(catalog: &Catalog<'_>, entry: &Entry) -> Result<Vec<Row>> {
 async fn columns_of(catalog: &Catalog<'_>, entry: &Entry) -> Result<SchemaRef> {
     match entry {
         Entry::Table(table) => table.snapshot.metadata.schema(),
+        Entry::Live(live) => crate::live::columns_of(&live.definition),
         // Planning a view of information_schema would come back here.
         Entry::View(view, _) if view.statement.to_lowercase().contains(shoal_sql::INFORMATION_SCHEMA) => {
             Err(Error::invalid("a view of information_schema", ""))

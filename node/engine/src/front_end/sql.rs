@@ -13,13 +13,14 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, volatile};
 use shoal_sql::{
-    ColumnsByTable, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names, desugar,
-    inline_views, parse_table_statement, parse_with, table_refs,
+    ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names,
+    desugar, inline_views, parse_table_statement, parse_with, table_refs,
 };
 use shoal_tables::table::{ReadOptions, Reference};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
+use crate::live::LiveRows;
 use crate::statements::summarize;
 
 /// SQL under one of [`SqlQuery::FRONT_ENDS`].
@@ -83,7 +84,9 @@ impl SqlQuery {
         };
         inline_views(&mut statement, &derivation.views)?;
         desugar(&mut statement)?;
-        let tables = table_refs(&mut statement)?.into_iter().map(table_request).collect::<Result<_>>()?;
+        let hidden = HiddenColumns::of(&statement);
+        let tables = table_refs(&mut statement)?.into_iter().map(|table| table_request(table, hidden));
+        let tables = tables.collect::<Result<_>>()?;
         Ok((Box::new(Self { text, statement, tables, is_summarized: kind == StatementKind::Summarize }), kind))
     }
 
@@ -92,7 +95,8 @@ impl SqlQuery {
         for TableRequest { reference, .. } in &self.tables {
             let name = reference.table_reference();
             if let Some(table) = session.schema_for_ref(name.clone())?.table(name.table()).await? {
-                columns.insert(reference.path.clone(), table.schema());
+                let schema = table.downcast_ref::<LiveRows>().map_or_else(|| table.schema(), LiveRows::marked_schema);
+                columns.insert(reference.path.clone(), schema);
             }
         }
         Ok(columns)
@@ -119,7 +123,7 @@ impl ParsedQuery for SqlQuery {
     }
 }
 
-fn table_request(table: TableRef) -> Result<TableRequest> {
+fn table_request(table: TableRef, hidden: HiddenColumns) -> Result<TableRequest> {
     let TableRef { path, patterns, spelling, kind, function, options, folder, version } = table;
     let is_delta = function == "delta_scan";
     let iceberg =
@@ -135,5 +139,7 @@ fn table_request(table: TableRef) -> Result<TableRequest> {
         version,
         is_delta,
         iceberg,
+        is_late: function == "late",
+        hidden,
     })
 }

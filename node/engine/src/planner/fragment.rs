@@ -17,6 +17,7 @@ use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
 use super::{Fallback, PlanningContext, Sink, distributable};
 use crate::front_end::Derivation;
+use crate::live::LiveSnapshot;
 
 /// A stage in the form that is sent to its tasks.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -62,6 +63,7 @@ pub(crate) struct SingleTaskFragment {
     pub source: QuerySource,
     pub derivation: Derivation,
     pub tables: Vec<TableSnapshot>,
+    pub live: Vec<LiveSnapshot>,
     /// The value of `now()`: the time of planning, in µs since the epoch.
     pub now_us: i64,
     pub sink: Sink,

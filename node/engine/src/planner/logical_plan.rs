@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, SchemaRef};
 use chrono::{DateTime, TimeZone, Utc};
 use datafusion::catalog::{
-    CatalogProvider, MemoryCatalogProvider, MemorySchemaProvider, SchemaProvider, TableProvider,
+    CatalogProvider, MemoryCatalogProvider, MemoryCatalogProviderList, MemorySchemaProvider, SchemaProvider,
+    TableProvider,
 };
 use datafusion::common::{Result as DfResult, TableReference};
 use datafusion::execution::context::SQLOptions;
@@ -14,14 +15,16 @@ use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
 use shoal_optimizer::volatile;
 use shoal_sql::ONLY_QUERIES;
-use shoal_tables::snapshot::{ByteSource, SnapshotStore};
-use shoal_tables::table::{MeshTable, TableSnapshot, open_table};
+use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
+use shoal_tables::table::{MeshTable, OpenTable, StreamFile, TableSnapshot, open_streams, open_table};
 use shoal_types::{Error, Result};
 
 use super::prepared_query::several_at_once;
 use super::session_pool::Session;
 use super::text_columns::{Findings, TextColumns};
 use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
+use crate::front_end::ParsedQuery;
+use crate::live::{LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
 use crate::task::TaskMemory;
 
@@ -35,12 +38,23 @@ impl Planner {
         source: ByteSource,
         task: Option<(&Arc<TaskMemory>, u64)>,
     ) -> Result<(Session, Arc<SnapshotStore>, LogicalPlan)> {
+        let (state, store, plan) = Box::pin(self.marked_plan(query, source, task)).await?;
+        Ok((state, store, expand(plan).map_err(planning_error)?))
+    }
+
+    /// Like [`Planner::logical_plan`], but live names are still scans, and time windows are only marked.
+    pub(crate) async fn marked_plan(
+        &self,
+        query: &PreparedQuery,
+        source: ByteSource,
+        task: Option<(&Arc<TaskMemory>, u64)>,
+    ) -> Result<(Session, Arc<SnapshotStore>, LogicalPlan)> {
         let (mut failure, mut missing) = (None, Vec::new());
         // Columns without any value are tried as text first, then as integers.
         for unseen in [DataType::Utf8View, DataType::Int64] {
             let memory = task.map(|(memory, _)| Arc::clone(memory));
             let (mut state, store, mut texts, has_unseen) =
-                self.open_session(&query.tables, source.clone(), memory, query.now_us, &unseen).await?;
+                self.open_session(&query.tables, &query.live, source.clone(), memory, query.now_us, &unseen).await?;
             if let Some((_, seed)) = task {
                 volatile::register(&mut state, seed);
             }
@@ -71,19 +85,18 @@ impl Planner {
     pub(super) async fn open_session(
         &self,
         tables: &[TableSnapshot],
+        live: &[LiveSnapshot],
         source: ByteSource,
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
     ) -> Result<(Session, Arc<SnapshotStore>, TextColumns, bool)> {
         let whole = memory.is_some();
-        let snapshots = tables.iter().flat_map(|table| table.snapshots.iter().cloned());
-        let store = Arc::new(SnapshotStore::new(snapshots, source));
-        let open = |table| open_table(table, &store, &self.footers, self.config.scan_bytes_target);
-        let opened = several_at_once(tables.iter().map(open).collect()).await?;
-        let opened: Vec<_> = tables.iter().zip(opened).collect();
-        let bytes = opened.iter().flat_map(|(_, table)| &table.splits).map(|split| split.bytes()).sum();
-        let partitions = if whole { 1 } else { shuffle_partitions(bytes, self.config.shuffle_bytes_target) };
+        let mut files: Vec<FileSnapshot> = live.iter().flat_map(LiveSnapshot::files).cloned().collect();
+        let live_bytes: u64 = files.iter().map(|file| file.bytes).sum();
+        files.extend(tables.iter().flat_map(|table| &table.snapshots).cloned());
+        let file_bytes = files.iter().map(|file| file.bytes).sum();
+        let store = Arc::new(SnapshotStore::new(files, source));
         let resources = SessionResources {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&self.footers),
@@ -91,21 +104,86 @@ impl Planner {
             memory,
         };
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
-        let mut state = self.sessions.open(&resources, partitions, now).map_err(planning_error)?;
-        let file_bytes = tables.iter().flat_map(|table| &table.snapshots).map(|snapshot| snapshot.bytes).sum();
+        let mut state = self.sessions.open(&resources, 1, now).map_err(planning_error)?;
         state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
-        let (mut texts, mut has_unseen) = (TextColumns::default(), false);
-        for (snapshot, mut open) in opened {
-            let reference = snapshot.reference.table_reference();
-            let findings = Findings::take_from(&mut open.guesses);
-            has_unseen |= !open.guesses.unseen.is_empty();
-            open.take_unseen_as(unseen);
-            let table =
-                MeshTable::new(open, Arc::clone(&store), self.config.scan_bytes_target, whole).opened_from(snapshot);
-            texts.register(&state, reference, Arc::new(table), findings).map_err(planning_error)?;
+        let opener = TableOpener { planner: self, store: &store, whole, unseen };
+        let (texts, has_unseen, bytes) = opener.register(&mut state, tables, live).await?;
+        if !whole {
+            let partitions = shuffle_partitions(bytes + live_bytes, self.config.shuffle_bytes_target);
+            state.config_mut().options_mut().execution.target_partitions = partitions;
         }
         Ok((state, store, texts, has_unseen))
     }
+}
+
+/// Opens the tables of one query, and of the materialized views in it.
+pub(crate) struct TableOpener<'a> {
+    planner: &'a Planner,
+    store: &'a Arc<SnapshotStore>,
+    /// Whether each table has one partition.
+    whole: bool,
+    /// The type of columns without any value.
+    unseen: &'a DataType,
+}
+
+impl TableOpener<'_> {
+    /// Plans the query of a materialized view, whose names mean other rows than those of the query around it. The
+    /// session has no tables before and after.
+    pub(crate) async fn plan_apart(
+        &self,
+        state: &mut SessionState,
+        query: &dyn ParsedQuery,
+        tables: &[TableSnapshot],
+        live: &[LiveSnapshot],
+    ) -> Result<LogicalPlan> {
+        let (mut texts, ..) = Box::pin(self.register(state, tables, live)).await?;
+        let plan = Box::pin(texts.plan(query, state)).await.map_err(planning_error)?;
+        state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
+        settle_types(state, plan)
+    }
+
+    /// Opens segments or runs as one table.
+    pub(crate) fn streams(&self, schema: SchemaRef, files: &[StreamFile]) -> Arc<dyn TableProvider> {
+        Arc::new(self.provider(open_streams(schema, files)))
+    }
+
+    /// Also returns whether some column has no values, and the bytes of `tables` that can be scanned.
+    async fn register(
+        &self,
+        state: &mut SessionState,
+        tables: &[TableSnapshot],
+        live: &[LiveSnapshot],
+    ) -> Result<(TextColumns, bool, u64)> {
+        let mut live_rows = Vec::with_capacity(live.len());
+        for snapshot in live {
+            live_rows.push(plan_rows(self, state, snapshot).await?);
+        }
+        for (snapshot, rows) in live.iter().zip(live_rows) {
+            register(state, snapshot.reference.table_reference(), Arc::new(rows)).map_err(planning_error)?;
+        }
+        let open = |table| open_table(table, self.store, &self.planner.footers, self.planner.config.scan_bytes_target);
+        let opened = several_at_once(tables.iter().map(open).collect()).await?;
+        let bytes = opened.iter().flat_map(|table| &table.splits).map(|split| split.bytes()).sum();
+        let (mut texts, mut has_unseen) = (TextColumns::default(), false);
+        for (snapshot, mut open) in tables.iter().zip(opened) {
+            let reference = snapshot.reference.table_reference();
+            let findings = Findings::take_from(&mut open.guesses);
+            has_unseen |= !open.guesses.unseen.is_empty();
+            open.take_unseen_as(self.unseen);
+            let table = self.provider(open).opened_from(snapshot);
+            texts.register(state, reference, Arc::new(table), findings).map_err(planning_error)?;
+        }
+        Ok((texts, has_unseen, bytes))
+    }
+
+    fn provider(&self, table: OpenTable) -> MeshTable {
+        MeshTable::new(table, Arc::clone(self.store), self.planner.config.scan_bytes_target, self.whole)
+    }
+}
+
+/// Runs DataFusion's analyzer. Only it settles the type of a UNION's or a CASE's columns.
+pub(crate) fn settle_types(state: &SessionState, plan: LogicalPlan) -> Result<LogicalPlan> {
+    state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {}).map_err(planning_error)
 }
 
 /// Refuses a plan that would change something, or that has no columns.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::SchemaRef;
 use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_arrow::error::{planning_error, refuse_unknown_schemes};
+use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
 use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
@@ -14,9 +14,11 @@ use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expa
 use shoal_types::{Error, Format, QuerySource, Result};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
+use super::logical_plan::settle_types;
 use super::stored_options::apply_stored_options;
 use crate::catalog::{Catalog, Entry, Table};
 use crate::front_end::{Derivation, ParsedQuery, SqlQuery, TableRequest};
+use crate::live::{LiveSnapshot, Lookup};
 
 /// The tables of a query that are looked up or opened at the same time.
 const TABLES_AT_ONCE: usize = 8;
@@ -28,6 +30,8 @@ pub(crate) struct PreparedQuery {
     pub derivation: Derivation,
     pub parsed: Box<dyn ParsedQuery>,
     pub tables: Vec<TableSnapshot>,
+    /// The sources and materialized views among its tables.
+    pub live: Vec<LiveSnapshot>,
     /// The value of `now()`, in µs since the epoch.
     pub now_us: i64,
 }
@@ -35,7 +39,7 @@ pub(crate) struct PreparedQuery {
 impl PreparedQuery {
     /// Returns the file snapshots of all tables.
     pub(crate) fn snapshots(&self) -> impl Iterator<Item = &FileSnapshot> {
-        self.tables.iter().flat_map(|table| &table.snapshots)
+        self.tables.iter().flat_map(|table| &table.snapshots).chain(self.live.iter().flat_map(LiveSnapshot::files))
     }
 }
 
@@ -75,20 +79,26 @@ impl Catalog<'_> {
         mut target: Option<Target<'_>>,
     ) -> Result<PreparedQuery> {
         refuse_unknown_schemes(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
-        let corrections = self.planner.corrections.of(source);
+        let lookup = Lookup::new(self.planner.corrections.of(source));
+        let lookups = parsed.tables().iter().map(|request| Box::pin(self.live_table(request, &lookup))).collect();
+        let live = several_at_once(lookups).await?;
         let mut lookups = Vec::with_capacity(parsed.tables().len());
-        for request in parsed.tables() {
+        for (request, live) in parsed.tables().iter().zip(&live) {
+            if live.is_some() {
+                continue;
+            }
             let target = target.take_if(|_| request.reference.path == [TARGET_TABLE]);
-            lookups.push(self.table_snapshot(request, target, &corrections));
+            lookups.push(self.table_snapshot(request, target, &lookup.corrections));
         }
         let tables = several_at_once(lookups).await?;
         let (source, derivation) = (source.clone(), Derivation::default());
-        let mut query = PreparedQuery { source, derivation, parsed, tables, now_us: Utc::now().timestamp_micros() };
+        let (live, now_us) = (live.into_iter().flatten().collect(), Utc::now().timestamp_micros());
+        let mut query = PreparedQuery { source, derivation, parsed, tables, live, now_us };
         Box::pin(self.planner.skip_remote_partitions(&mut query, self.planning)).await;
         Ok(query)
     }
 
-    async fn table_snapshot(
+    pub(crate) async fn table_snapshot(
         &self,
         request: &TableRequest,
         target: Option<Target<'_>>,
@@ -113,10 +123,7 @@ impl Catalog<'_> {
     pub(crate) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
         let source = ByteSource::Planning(Arc::clone(self.planning));
         let (state, _, plan) = self.planner.logical_plan(query, source, None).await?;
-        // Only the analyzer settles the type of a UNION's or a CASE's columns.
-        let plan =
-            state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {}).map_err(planning_error)?;
-        Ok(Arc::clone(plan.schema().inner()))
+        Ok(Arc::clone(settle_types(&state, plan)?.schema().inner()))
     }
 
     /// Returns the folder in which a request may find a table or a view.
@@ -147,7 +154,7 @@ impl Catalog<'_> {
                 }
                 None => match self.entry(&folder).await? {
                     Some(Entry::Table(table)) => Some(table),
-                    Some(Entry::View(..)) | None => None,
+                    Some(Entry::View(..) | Entry::Live(_)) | None => None,
                 },
             };
         }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
 use shoal_optimizer::check_arithmetic;
@@ -22,8 +24,8 @@ impl Planner {
         chunks.sort_unstable();
         chunks.dedup();
         let (source, derivation, tables) = (query.source.clone(), query.derivation.clone(), query.tables.clone());
-        let part =
-            FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, now_us: query.now_us, sink });
+        let (live, now_us) = (query.live.clone(), query.now_us);
+        let part = FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, live, now_us, sink });
         let fragment = Fragment { engine: self.version.clone(), part };
         let stage = StagePlan {
             title: "the whole query".into(),
@@ -45,15 +47,31 @@ impl Planner {
         memory: &Arc<TaskMemory>,
         seed: u64,
     ) -> Result<(Session, Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
-        let SingleTaskFragment { source, derivation, tables, now_us, .. } = whole.clone();
+        let SingleTaskFragment { source, derivation, tables, live, now_us, .. } = whole.clone();
         let parsed = match derivation == Derivation::default() {
             true => self.front_ends.parse(&source)?,
             false => SqlQuery::derive(&source, &derivation)?.0,
         };
-        let query = PreparedQuery { source, derivation, parsed, tables, now_us };
+        let query = PreparedQuery { source, derivation, parsed, tables, live, now_us };
         let (state, store, logical) = self.logical_plan(&query, bytes, Some((memory, seed))).await?;
-        let logical = state.optimize(&logical).and_then(check_arithmetic).map_err(planning_error)?;
-        let plan = state.query_planner().create_physical_plan(&logical, &*state).await.map_err(planning_error)?;
-        Ok((state, store, physical_rules::for_one_task(plan).map_err(planning_error)?))
+        let plan = plan_with_one_partition(&state, &logical).await?;
+        Ok((state, store, plan))
     }
+
+    /// Makes the physical plan of a query that runs where it is planned. It must call no volatile function.
+    pub(crate) async fn plan_in_place(
+        &self,
+        query: &PreparedQuery,
+        bytes: ByteSource,
+    ) -> Result<(Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
+        let (mut state, store, logical) = self.logical_plan(query, bytes, None).await?;
+        state.config_mut().options_mut().execution.target_partitions = 1;
+        Ok((store, plan_with_one_partition(&state, &logical).await?))
+    }
+}
+
+async fn plan_with_one_partition(state: &SessionState, logical: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
+    let logical = state.optimize(logical).and_then(check_arithmetic).map_err(planning_error)?;
+    let plan = state.query_planner().create_physical_plan(&logical, state).await.map_err(planning_error)?;
+    physical_rules::for_one_task(plan).map_err(planning_error)
 }

@@ -55,6 +55,10 @@ pub(super) async fn comment(request: &Request<'_>, column: Option<&str>, text: O
             fields[at].set_metadata(comment);
             commit(request, &table, "CHANGE COLUMN", table.snapshot.metadata.with_schema(&Schema::new(fields))?).await
         }
+        (entry @ Entry::Live(_), _) => {
+            let what = format!("the {} {} has no comments", entry.kind(), request.name);
+            Err(Error::invalid(what, "write them into its statement with --, and SHOW CREATE shows them"))
+        }
         (Entry::View(view, file), column) => {
             let mut view = ViewDefinition::clone(&view);
             if let Some(column) = column {

@@ -101,11 +101,14 @@ fn storable_field(field: &Field) -> Result<Field> {
 
 pub(super) fn name_is_taken(request: &Request<'_>, by: &Entry) -> Error {
     let (name, kind) = (request.name, by.kind());
-    let word = kind.to_uppercase();
-    let hint = format!(
-        "replace it with CREATE OR REPLACE {word}, or remove it with DROP {}",
-        word.trim_start_matches("EXTERNAL ")
-    );
+    let hint = match by {
+        Entry::Live(live) if live.definition.mode.is_none() => format!("remove it with DROP {}", by.keywords()),
+        _ => format!(
+            "replace it with CREATE OR REPLACE {}, or remove it with DROP {}",
+            kind.to_uppercase(),
+            by.keywords()
+        ),
+    };
     Error::invalid(format!("the {kind} {name} exists already"), hint)
 }
 

@@ -10,6 +10,7 @@ use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
 use super::table_statement::Request;
 use crate::catalog::{Entry, SCHEMA_FILE, ViewDefinition};
+use crate::planner::PreparedQuery;
 
 pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.store()?);
@@ -36,10 +37,7 @@ pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<J
             "define it over tables or other views",
         ));
     }
-    let mut tables = query.tables.iter().flat_map(|table| &table.reference.patterns);
-    if let Some(table) = tables.find(|table| request.catalog.planning.alias_target(table).is_some()) {
-        return Err(Error::invalid(format!("{table} lasts for this statement only"), "store it with CREATE TABLE"));
-    }
+    refuse_aliases(request, &query)?;
     // A view that cannot be planned is refused now, and not when somebody reads it.
     request.schema_of(&query).await?;
     let (statement, comment) = (request.text.trim().to_owned(), create.comment.clone());
@@ -58,6 +56,17 @@ pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<J
         });
     }
     request.summary(None)
+}
+
+/// Refuses a query that is to be stored, and reads a table that only this statement has.
+pub(super) fn refuse_aliases(request: &Request<'_>, query: &PreparedQuery) -> Result<()> {
+    let mut tables = query.parsed.tables().iter().flat_map(|table| &table.reference.patterns);
+    match tables.find(|table| request.catalog.planning.alias_target(table).is_some()) {
+        Some(table) => {
+            Err(Error::invalid(format!("{table} lasts for this statement only"), "store it with CREATE TABLE"))
+        }
+        None => Ok(()),
+    }
 }
 
 pub(super) async fn schema(request: &Request<'_>, if_not_exists: bool) -> Result<JobPlan> {

@@ -1,9 +1,9 @@
-//! `DROP TABLE`, `DROP VIEW` and `DROP SCHEMA`. Only files that Shoal has written for the name are removed.
+//! `DROP` of every kind. Only files that Shoal has written for the name are removed.
 
 use arrow::array::{RecordBatch, new_null_array};
 use arrow::datatypes::DataType;
 use shoal_sql::DropKind;
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, JobPlan, LiveKind, Result};
 
 use super::table_statement::{Request, rows_in};
 use crate::catalog::{Entry, SCHEMA_FILE};
@@ -39,11 +39,31 @@ pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool)
             catalog.store()?.remove(file).await?;
             request.summary(None)
         }
-        _ => {
-            let (said, right) = if kind == DropKind::Table { ("table", "VIEW") } else { ("view", "TABLE") };
-            Err(Error::invalid(format!("the {} {name} is no {said}", entry.kind()), format!("say DROP {right} {name}")))
-        }
+        _ => Err(other_kind(request, &entry, if kind == DropKind::Table { "table" } else { "view" })),
     }
+}
+
+/// Drops a source, a materialized view or a sink.
+pub(super) async fn live(request: &Request<'_>, kind: LiveKind, if_exists: bool, cascades: bool) -> Result<JobPlan> {
+    let (name, store) = (request.name, request.catalog.live_store()?);
+    let was_there = match request.catalog.entry(&name.folder).await? {
+        Some(Entry::Live(live)) if live.definition.kind == kind => store.remove(&name.folder, kind, cascades).await?,
+        Some(entry) => return Err(other_kind(request, &entry, &kind.to_string())),
+        None => false,
+    };
+    if !was_there && !if_exists && !request.is_repeated() {
+        return Err(Error::not_found(format!("there is no {kind} {name}"), "see what there is with: SHOW TABLES"));
+    }
+    request.summary(None)
+}
+
+fn other_kind(request: &Request<'_>, entry: &Entry, said: &str) -> Error {
+    let (name, kind) = (request.name, entry.kind());
+    let what = match entry {
+        Entry::Live(_) if said == "view" => format!("the {kind} {name} is no plain view"),
+        _ => format!("the {kind} {name} is no {said}"),
+    };
+    Error::invalid(what, format!("say DROP {} {}", entry.keywords(), name.as_sql()))
 }
 
 /// Answers that the table is gone, and with NULL for the rows that it had.

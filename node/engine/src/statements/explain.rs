@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_ports::Planning;
 use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan};
 
+use crate::live::LiveSnapshot;
 use crate::planner::{Planned, Planner, PreparedQuery, Sink};
 
 pub(super) async fn plan(
@@ -16,15 +17,16 @@ pub(super) async fn plan(
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
     let planned = planner.plan_job(query, task_memory_bytes, planning, Sink::Answer).await?;
-    planner.constant_job(query.parsed.text(), &plan_rows(&planned)?, planning)
+    let notes = query.live.iter().filter_map(LiveSnapshot::explanation).collect();
+    planner.constant_job(query.parsed.text(), &plan_rows(notes, &planned)?, planning)
 }
 
-/// Formats a job's plan as one row for each line, with its stage number.
+/// Formats a job's plan as one row for each line, with its stage number. `notes` come first.
 ///
 /// Scalar subqueries have already run, so the plan shows their values.
-fn plan_rows(planned: &Planned) -> Result<RecordBatch> {
-    let mut numbers = Vec::new();
-    let mut lines = Vec::new();
+fn plan_rows(notes: Vec<String>, planned: &Planned) -> Result<RecordBatch> {
+    let mut numbers = vec![0; notes.len()];
+    let mut lines = notes;
     for (at, (stage, display)) in planned.job.stages.iter().zip(&planned.displays).enumerate() {
         let mut line = |text: String| {
             numbers.push(at as i64);

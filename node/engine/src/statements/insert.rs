@@ -1,14 +1,26 @@
 //! `INSERT INTO` and `INSERT OVERWRITE`.
 
-use arrow::datatypes::Schema;
+use arrow::array::{RecordBatch, new_null_array};
+use arrow::datatypes::{FieldRef, Schema};
+use shoal_arrow::answer_reader::read_frames;
 use shoal_delta::Isolation;
+use shoal_ports::Records;
 use shoal_sql::{Insert, InsertColumns, QueryPart};
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
 use super::table_statement::{ColumnMapping, Request, names, rows_in};
+use crate::catalog::Entry;
+use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::Sink;
+use crate::writer::{RowCounts, assign, change_summary};
 
 pub(super) async fn plan(request: &Request<'_>, insert: &Insert) -> Result<JobPlan> {
+    if let Some(Entry::Live(live)) = request.catalog.entry(&request.name.folder).await?
+        && live.definition.kind == LiveKind::Source
+        && !insert.overwrites
+    {
+        return Box::pin(append(request, insert, &live.definition)).await;
+    }
     let snapshot = request.catalog.table(request.name).await?.snapshot;
     snapshot.check_writable(insert.overwrites)?;
     let query = request.prepare(QueryPart::Rows, None).await?;
@@ -25,6 +37,34 @@ pub(super) async fn plan(request: &Request<'_>, insert: &Insert) -> Result<JobPl
     let deleted = rows_in(&transaction.removed);
     let write = request.table_write(&snapshot.metadata, columns, transaction, deleted)?;
     request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Appends the rows to a source. They pass through the planner, so they must be few.
+async fn append(request: &Request<'_>, insert: &Insert, source: &LiveDefinition) -> Result<JobPlan> {
+    let (query, schema) = (request.prepare(QueryPart::Rows, None).await?, columns_of(source)?);
+    let mapping = map_columns(request, &insert.columns, request.schema_of(&query).await?.as_ref(), &schema)?;
+    let answer = request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await;
+    let frames = answer.map_err(|error| match error {
+        Error::Invalid { what, .. } if what.contains("should give one value") => Error::invalid(
+            "these are too many rows for one INSERT into a source",
+            format!("insert fewer, or write them to a file and send that: shoal append FILE {}", request.name.folder),
+        ),
+        other => other,
+    })?;
+    let mut rows = RowsWriter::new(&schema)?;
+    for given in read_frames(frames)?.1 {
+        let column = |(field, from): (&FieldRef, &Option<usize>)| {
+            let values = from.map(|at| assign(given.column(at), field.data_type(), field.name())).transpose()?;
+            Ok((field.name().clone(), values.unwrap_or_else(|| new_null_array(field.data_type(), given.num_rows()))))
+        };
+        let columns: Vec<_> = schema.fields().iter().zip(&mapping.sources).map(column).collect::<Result<_>>()?;
+        rows.push(RecordBatch::try_from_iter(columns).map_err(|error| Error::bug(error.to_string()))?)?;
+    }
+    let records = Records::Pushed { format: Format::Arrow, bytes: rows.finish()?.bytes };
+    let taken = intake(&request.name.folder, source, &records)?;
+    let counts = RowCounts { inserted: taken.rows.count.cast_signed(), ..RowCounts::default() };
+    let append = request.catalog.live_store()?.append(&request.name.folder, taken).await?;
+    request.answer(&change_summary(&request.name.shown, Some(append), counts)?)
 }
 
 fn map_columns(

@@ -17,6 +17,7 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<JobPlan> {
     let statement = match request.catalog.require(request.name).await? {
         Entry::Table(table) => create_table(&request.name.as_sql(), &table.snapshot.metadata)?,
         Entry::View(view, _) => view.statement.clone(),
+        Entry::Live(live) => live.definition.statement.clone(),
     };
     request.answer(&batch([("statement", Arc::new(StringArray::from(vec![statement])))])?)
 }

@@ -52,6 +52,11 @@ async fn stored_tables(below: Option<&str>, catalog: &Catalog<'_>) -> Result<BTr
             let (format, files) = match &entry {
                 Entry::Table(table) => ("delta", &table.snapshot.files[..]),
                 Entry::View(view, _) => (if view.is_external { "external" } else { "view" }, &[][..]),
+                Entry::Live(live) => {
+                    let (files, bytes) = (live.contents().count() as i64, live.stand_in().bytes.cast_signed());
+                    listed.insert(format!("{folder}/{name}"), TableEntry { formats: vec![entry.kind()], files, bytes });
+                    continue;
+                }
             };
             let bytes = files.iter().map(|file| file.bytes).sum::<u64>().cast_signed();
             let name = if folder.is_empty() { name } else { format!("{folder}/{name}") };

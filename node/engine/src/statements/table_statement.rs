@@ -9,7 +9,8 @@ use shoal_sql::{QueryPart, TableAction, TableName, TableStatement};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use super::{
-    alter, change_rows, copy, create_table, create_view, drop, history, insert, optimize, repeated, show_create, vacuum,
+    alter, change_rows, copy, create_live, create_table, create_view, drop, history, insert, optimize, repeated,
+    show_create, vacuum,
 };
 use crate::catalog::Catalog;
 use crate::front_end::Derivation;
@@ -66,6 +67,10 @@ pub(super) async fn plan(
         TableAction::Vacuum { retain_hours, is_dry_run } => vacuum::plan(request, *retain_hours, *is_dry_run).await,
         TableAction::History { limit } => history::plan(request, *limit).await,
         TableAction::ShowCreate => show_create::plan(request).await,
+        TableAction::CreateLive(create) => Box::pin(create_live::plan(request, create)).await,
+        TableAction::DropLive { kind, if_exists, cascades } => {
+            Box::pin(drop::live(request, *kind, *if_exists, *cascades)).await
+        }
         TableAction::Copy(copy) => Box::pin(copy::plan(request, copy)).await,
     }
 }

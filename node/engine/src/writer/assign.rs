@@ -18,7 +18,7 @@ use shoal_types::{Error, Result};
 const SHOWN_CHARS_MAX: usize = 80;
 
 /// Returns `values` in the type of the column `name`.
-pub(super) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> {
+pub(crate) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> {
     convert(values, to).map_err(|error| {
         // Conversion is by row, so halving finds the first value that fails.
         let mut rows = Arc::clone(values);

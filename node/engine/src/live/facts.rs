@@ -1,0 +1,107 @@
+//! What the engine fixes when a live name is created.
+
+use arrow::datatypes::{Fields, Schema, SchemaRef};
+use serde::{Deserialize, Serialize};
+use shoal_arrow::error::planning_error;
+use shoal_arrow::schema_codec::{decode_schema, encode_schema};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_sql::ViewBody;
+use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result};
+
+use super::HIDDEN_COLUMNS;
+use crate::front_end::{Derivation, SqlQuery};
+
+/// The content of [`LiveDefinition::engine`], as JSON. Later releases may add keys.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Facts {
+    /// Whether a source leaves out the fields that none of its columns has.
+    pub ignores_unknown: bool,
+    /// The columns that the watermark of its log is about.
+    pub time_columns: Vec<String>,
+    /// The plain views in a view's query, as they were.
+    pub views: Vec<(Vec<String>, ViewBody)>,
+    /// The name and the type of each column of its runs.
+    pub state: Vec<(String, String)>,
+    /// The least of these is the view's own time.
+    pub clocks: Vec<Clock>,
+    /// Its windows end at `offset + n * step`, for some `(step, offset)` of these.
+    pub window_ends: Vec<(i64, i64)>,
+    /// The Delta tables that it follows. New files of the first are taken in; any other change starts it anew.
+    pub tables: Vec<String>,
+}
+
+/// The entry of [`Facts::window_ends`] for sessions, which may end at any time.
+pub(super) const SESSION_ENDS: (i64, i64) = (1, 0);
+
+/// The time of one input of a view.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Clock {
+    /// Its place in [`LiveDefinition::inputs`].
+    pub input: usize,
+    /// Whether it is the time of the last append. Otherwise it is the watermark.
+    pub is_arrival: bool,
+}
+
+impl Facts {
+    pub(crate) fn of(definition: &LiveDefinition) -> Result<Self> {
+        if definition.engine.is_empty() {
+            return Ok(Self::default());
+        }
+        serde_json::from_slice(&definition.engine).map_err(|error| Error::bug(format!("reading a definition: {error}")))
+    }
+
+    pub(crate) fn write_into(&self, definition: &mut LiveDefinition) -> Result<()> {
+        let json = serde_json::to_vec(self).map_err(|error| Error::bug(format!("writing a definition: {error}")))?;
+        definition.engine = json.into();
+        Ok(())
+    }
+
+    /// Parses the query of a view.
+    pub(super) fn query(&self, definition: &LiveDefinition) -> Result<Box<SqlQuery>> {
+        let derivation = Derivation { views: self.views.iter().cloned().collect(), ..Derivation::rows() };
+        Ok(SqlQuery::derive(&QuerySource::sql(&definition.statement), &derivation)?.0)
+    }
+
+    /// The view's time when its inputs are at these marks; `None` until all of them have a time.
+    pub(super) fn time_at(&self, marks: &[Mark]) -> Option<i64> {
+        let time = |clock: &Clock| {
+            let mark = marks.get(clock.input)?;
+            if clock.is_arrival { Some(mark.at_us) } else { mark.watermark_us }
+        };
+        self.clocks.iter().map(time).min().flatten()
+    }
+
+    pub(super) fn has_sessions(&self) -> bool {
+        self.window_ends.contains(&SESSION_ENDS)
+    }
+
+    /// Whether a window may end after the one time, and not after the other.
+    pub(super) fn has_window_end(&self, after: Option<i64>, until: Option<i64>) -> bool {
+        self.window_ends.iter().any(|(step, offset)| {
+            let count = |time: i64| time.saturating_sub(*offset).div_euclid(*step);
+            after.map(count) < until.map(count)
+        })
+    }
+}
+
+/// The columns of a live name, without the hidden ones.
+pub(crate) fn columns_of(definition: &LiveDefinition) -> Result<SchemaRef> {
+    decode_schema(&definition.schema).map_err(planning_error)
+}
+
+pub(crate) fn set_columns(definition: &mut LiveDefinition, schema: &Schema) -> Result<()> {
+    let is_hidden = |name: &&String| HIDDEN_COLUMNS.contains(&name.to_lowercase().as_str());
+    let mut names = schema.fields().iter().map(|field| field.name());
+    if let Some(name) = names.find(is_hidden).filter(|_| definition.is_append_only()) {
+        let what = format!("this {} is a log, which has a hidden column {name} of its own", definition.kind);
+        return Err(Error::invalid(what, "give the column another name"));
+    }
+    definition.schema = encode_schema(schema).map_err(planning_error)?.into();
+    definition.columns = names_and_types(schema.fields());
+    Ok(())
+}
+
+pub(super) fn names_and_types(fields: &Fields) -> Vec<(String, String)> {
+    fields.iter().map(|field| (field.name().clone(), sql_type_name(field.data_type()))).collect()
+}

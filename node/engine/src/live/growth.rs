@@ -1,0 +1,66 @@
+//! Finds what is new in the Delta tables that a view follows.
+
+use std::collections::{BTreeMap, HashMap};
+
+use bytes::Bytes;
+use shoal_delta::{AsOf, DataFile};
+use shoal_types::{Error, ErrorClass, Result};
+
+use super::facts::Facts;
+use crate::catalog::{Catalog, Entry, Table};
+
+/// The id and the version of each table, by its folder. As JSON it is a view's memo.
+type Versions = BTreeMap<String, (String, u64)>;
+
+/// How the followed tables have changed since a view's last step.
+#[derive(Default)]
+pub(super) struct Growth {
+    /// The memo for the tables as they are now.
+    pub memo: Bytes,
+    /// Whether more has happened than appends, so that the view's runs no longer count.
+    pub starts_anew: bool,
+    /// Otherwise the table that grows, with the files that were added.
+    pub added: Option<(Table, Vec<DataFile>)>,
+}
+
+impl Catalog<'_> {
+    pub(super) async fn growth(&self, facts: &Facts, memo: &Bytes) -> Result<Growth> {
+        let Some(grown) = facts.tables.first() else { return Ok(Growth::default()) };
+        let (mut now, mut growing) = (Versions::new(), None);
+        for folder in &facts.tables {
+            let Some(Entry::Table(table)) = self.entry(folder).await? else {
+                let what = format!("the table '{folder}', which a materialized view reads, is gone");
+                return Err(Error::not_found(what, "create the table again, or drop the view"));
+            };
+            now.insert(folder.clone(), (table.snapshot.metadata.id().to_owned(), table.snapshot.version));
+            growing = growing.or(Some(table));
+        }
+        let before: Versions = serde_json::from_slice(memo).unwrap_or_default();
+        let are_others_the_same = facts.tables[1..].iter().all(|folder| before.get(folder) == now.get(folder));
+        let added = match (growing, before.get(grown)) {
+            (Some(table), Some((id, version))) if are_others_the_same && id == table.snapshot.metadata.id() => {
+                self.added_files(&table, *version).await?.map(|files| (table, files))
+            }
+            _ => None,
+        };
+        let memo = serde_json::to_vec(&now).map_err(|error| Error::bug(format!("writing a memo: {error}")))?.into();
+        Ok(Growth { memo, starts_anew: added.is_none(), added })
+    }
+
+    /// `None` if the table has lost or changed anything since that version, or no longer tells.
+    async fn added_files(&self, table: &Table, since: u64) -> Result<Option<Vec<DataFile>>> {
+        let now = &table.snapshot;
+        if since == now.version {
+            return Ok(Some(Vec::new()));
+        }
+        let before = match table.log.as_of(&self.planner.delta_snapshots, AsOf::Version(since)).await {
+            Err(error) if error.class() == ErrorClass::User => None,
+            before => before?,
+        };
+        let Some(before) = before.filter(|before| before.metadata == now.metadata) else { return Ok(None) };
+        let known: HashMap<&str, &DataFile> = before.files.iter().map(|file| (file.path.as_str(), file)).collect();
+        let added: Vec<DataFile> =
+            now.files.iter().filter(|file| known.get(file.path.as_str()) != Some(file)).cloned().collect();
+        Ok((now.files.len() - added.len() == before.files.len()).then_some(added))
+    }
+}

@@ -1,0 +1,110 @@
+//! Tells which parts of a plan depend on the inputs that grow.
+
+use datafusion::common::TableReference;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::logical_expr::{Join, JoinType, LogicalPlan, TableScan};
+use shoal_optimizer::{TimeWindow, WindowShape};
+use shoal_sql::AT_COLUMN;
+use shoal_types::{LiveDefinition, LiveKind, Result};
+
+use crate::front_end::TableRequest;
+use crate::live::facts::{Clock, Facts};
+use crate::live::snapshot::LiveSnapshot;
+
+/// The tables of a view's query whose new rows it takes in. All others count as they are at that moment.
+#[derive(Debug, Clone)]
+pub(crate) struct Followed(Vec<Input>);
+
+#[derive(Debug, Clone)]
+struct Input {
+    table: TableReference,
+    /// Its columns whose values are known not to go far back.
+    times: Vec<(String, Clock)>,
+}
+
+impl Followed {
+    pub(crate) fn new(
+        view: &LiveDefinition,
+        facts: &Facts,
+        requests: &[TableRequest],
+        live: &[LiveSnapshot],
+    ) -> Result<Self> {
+        let grown = requests.iter().filter(|request| facts.tables.first().is_some_and(|it| request.is_latest_of(it)));
+        let mut inputs: Vec<_> =
+            grown.map(|request| Input { table: request.reference.table_reference(), times: Vec::new() }).collect();
+        for log in live {
+            let Some(input) = view.inputs.iter().position(|input| input.name.as_str() == log.name) else { continue };
+            let events = Facts::of(&log.definition)?.time_columns.into_iter().map(|name| (name, false));
+            let arrival = (log.definition.kind == LiveKind::Source).then(|| (AT_COLUMN.to_owned(), true));
+            let times = events.chain(arrival).map(|(name, is_arrival)| (name, Clock { input, is_arrival })).collect();
+            inputs.push(Input { table: log.reference.table_reference(), times });
+        }
+        Ok(Self(inputs))
+    }
+
+    /// The clock that a column of a scan keeps to.
+    pub(super) fn clock(&self, scan: &TableScan, column: &str) -> Option<Clock> {
+        self.input(scan)?.times.iter().find(|(name, _)| name == column).map(|(_, clock)| *clock)
+    }
+
+    /// Whether a plan reads a followed input, be it in a subquery.
+    pub(super) fn grows(&self, plan: &LogicalPlan) -> bool {
+        let stop_at_input = |node: &LogicalPlan| match node {
+            LogicalPlan::TableScan(scan) if self.input(scan).is_some() => Ok(TreeNodeRecursion::Stop),
+            _ => Ok(TreeNodeRecursion::Continue),
+        };
+        !matches!(plan.apply_with_subqueries(stop_at_input), Ok(TreeNodeRecursion::Continue))
+    }
+
+    pub(super) fn has_growing_subquery(&self, node: &LogicalPlan) -> bool {
+        let mut found = false;
+        let searched = node.apply_subqueries(|subquery| {
+            found |= self.grows(subquery);
+            Ok(TreeNodeRecursion::Continue)
+        });
+        found || searched.is_err()
+    }
+
+    /// Whether a node's own expressions depend on nothing but the row at hand and tables that do not grow.
+    pub(super) fn stands_alone(&self, node: &LogicalPlan) -> bool {
+        !node.contains_outer_reference() && !self.has_growing_subquery(node)
+    }
+
+    /// Whether a plan grows, and gives for all rows together what it gives for each batch of them.
+    pub(crate) fn is_row_wise(&self, plan: &LogicalPlan) -> bool {
+        let is_right_kind = match plan {
+            LogicalPlan::TableScan(scan) => self.input(scan).is_some(),
+            LogicalPlan::Projection(_) if marks_sessions(plan) => false,
+            LogicalPlan::Projection(_)
+            | LogicalPlan::Filter(_)
+            | LogicalPlan::SubqueryAlias(_)
+            | LogicalPlan::Unnest(_)
+            | LogicalPlan::Union(_) => plan.inputs().into_iter().all(|input| self.is_row_wise(input)),
+            LogicalPlan::Join(join) => self.only_growing_side(join).is_some_and(|side| self.is_row_wise(side)),
+            _ => false,
+        };
+        is_right_kind && self.stands_alone(plan)
+    }
+
+    /// The side of a join that grows, if the other does not and each of its rows is joined by itself.
+    pub(super) fn only_growing_side<'j>(&self, join: &'j Join) -> Option<&'j LogicalPlan> {
+        use JoinType as J;
+        let (side, other) = match (self.grows(&join.left), self.grows(&join.right), join.join_type) {
+            (true, false, J::Inner | J::Left | J::LeftSemi | J::LeftAnti | J::LeftMark) => (&join.left, &join.right),
+            (false, true, J::Inner | J::Right | J::RightSemi | J::RightAnti | J::RightMark) => {
+                (&join.right, &join.left)
+            }
+            _ => return None,
+        };
+        other.all_out_ref_exprs().is_empty().then_some(side.as_ref())
+    }
+
+    fn input(&self, scan: &TableScan) -> Option<&Input> {
+        self.0.iter().find(|input| input.table == scan.table_name)
+    }
+}
+
+pub(super) fn marks_sessions(node: &LogicalPlan) -> bool {
+    matches!(node, LogicalPlan::Projection(projection)
+        if TimeWindow::of(projection).is_some_and(|window| matches!(window.shape, WindowShape::Session { .. })))
+}

@@ -1,0 +1,207 @@
+//! Plans the rows of a live name.
+//!
+//! A query sees the name as a plain table, so that it is bound and analyzed as any other. [`expand`] then puts the
+//! plan of the rows in the place of each scan.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference, internal_err};
+use datafusion::datasource::{TableType, provider_as_source, source_as_provider};
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, cast, lit};
+use datafusion::physical_plan::ExecutionPlan;
+use futures::future::{BoxFuture, FutureExt};
+use shoal_arrow::error::{external, planning_error};
+use shoal_optimizer::{expand_time_windows, with_columns};
+use shoal_sql::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, TableName};
+use shoal_tables::table::StreamFile;
+use shoal_types::{Error, Result, ViewMode};
+
+use super::blocks::TIME;
+use super::columns::{all_columns, column_named, conform, filter, project, union_all};
+use super::facts::{Facts, columns_of, names_and_types};
+use super::keep::{Followed, KeptQuery};
+use super::snapshot::{LiveSnapshot, RECREATE, Work};
+use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
+use crate::front_end::ParsedQuery;
+use crate::planner::TableOpener;
+
+/// The last column in the plan of a log: the watermark before a row's append, in µs since the epoch.
+pub(super) const WATERMARK: &str = "__watermark";
+
+/// The table that stands for a live name until [`expand`].
+#[derive(Debug)]
+pub(crate) struct LiveRows {
+    /// It has the columns of `schema`, and that of a log also [`WATERMARK`].
+    plan: LogicalPlan,
+    schema: SchemaRef,
+    hidden: Vec<String>,
+}
+
+impl LiveRows {
+    /// The columns for the binder, which leaves the hidden ones out of `*`.
+    pub(crate) fn marked_schema(&self) -> SchemaRef {
+        let mark = |field: &FieldRef| match self.hidden.contains(field.name()) {
+            true => Field::clone(field).with_metadata([(HIDDEN_KEY, "")]),
+            false => Field::clone(field),
+        };
+        Arc::new(Schema::new(self.schema.fields().iter().map(mark).collect::<Fields>()))
+    }
+
+    /// The rows of a scan of a log, with [`WATERMARK`].
+    pub(super) fn with_watermark(scan: &TableScan) -> DfResult<LogicalPlan> {
+        match source_as_provider(&scan.source)?.downcast_ref::<Self>() {
+            Some(rows) => LogicalPlanBuilder::from(rows.plan.clone()).alias(scan.table_name.clone())?.build(),
+            None => internal_err!("{} has no watermark", scan.table_name),
+        }
+    }
+}
+
+#[async_trait]
+impl TableProvider for LiveRows {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::View
+    }
+
+    async fn scan(
+        &self,
+        _: &dyn Session,
+        _: Option<&[usize]>,
+        _: &[Expr],
+        _: Option<usize>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        internal_err!("a live name was not expanded")
+    }
+}
+
+/// Replaces the scans of live names by their plans, and the marks of time windows by operators.
+pub(crate) fn expand(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let replace = |node: LogicalPlan| {
+        let LogicalPlan::TableScan(scan) = &node else { return Ok(Transformed::no(node)) };
+        let Ok(table) = source_as_provider(&scan.source) else { return Ok(Transformed::no(node)) };
+        let Some(rows) = table.downcast_ref::<LiveRows>() else { return Ok(Transformed::no(node)) };
+        let shown = conform(rows.plan.clone(), scan.projected_schema.fields())?;
+        LogicalPlanBuilder::from(shown).alias(scan.table_name.clone())?.build().map(Transformed::yes)
+    };
+    expand_time_windows(plan.transform_up_with_subqueries(replace).data()?)
+}
+
+/// Plans the rows that a snapshot stands for. The session has no tables before and after.
+pub(crate) fn plan_rows<'a>(
+    opener: &'a TableOpener<'a>,
+    session: &'a mut SessionState,
+    snapshot: &'a LiveSnapshot,
+) -> BoxFuture<'a, Result<LiveRows>> {
+    async move {
+        let facts = Facts::of(&snapshot.definition)?;
+        let mut query = None;
+        if let Some(read) = &snapshot.query {
+            let parsed = facts.query(&snapshot.definition)?;
+            let plan = opener.plan_apart(session, parsed.as_ref(), &read.tables, &read.live).await?;
+            query = Some((plan, Followed::new(&snapshot.definition, &facts, parsed.tables(), &read.live)?));
+        }
+        let rows = RowsPlanner { opener, session, snapshot, facts, columns: columns_of(&snapshot.definition)? };
+        let plan = rows.plan(query).and_then(expand).map_err(planning_error)?;
+        let shown = plan.schema().fields().iter().filter(|field| field.name() != WATERMARK);
+        let schema = Arc::new(Schema::new(shown.cloned().collect::<Fields>()));
+        Ok(LiveRows { plan, schema, hidden: snapshot.hidden.clone() })
+    }
+    .boxed()
+}
+
+struct RowsPlanner<'a> {
+    opener: &'a TableOpener<'a>,
+    session: &'a SessionState,
+    snapshot: &'a LiveSnapshot,
+    facts: Facts,
+    columns: SchemaRef,
+}
+
+impl RowsPlanner<'_> {
+    fn plan(&self, query: Option<(LogicalPlan, Followed)>) -> DfResult<LogicalPlan> {
+        let LiveSnapshot { definition, work, ends, runs, other_runs, .. } = self.snapshot;
+        let Some((plan, followed)) = query else { return self.log(None) };
+        let is_closing = match (definition.mode, work) {
+            (Some(ViewMode::Appended), Work::Read) => return self.log(Some(plan)),
+            (Some(ViewMode::Merged), _) => false,
+            (Some(ViewMode::Closing), _) => true,
+            _ => return self.output(plan),
+        };
+        let kept = KeptQuery::new(plan, followed, is_closing, self.session)?.map_err(|_| self.outdated())?;
+        let state = kept.state()?;
+        if names_and_types(&state) != self.facts.state {
+            return Err(self.outdated());
+        }
+        let runs = self.scan("runs", state.clone(), runs)?;
+        let has_new_rows = self.snapshot.query.as_ref().is_some_and(|query| query.has_new_rows);
+        match work {
+            Work::Read if is_closing => self.log(Some(self.by_time(kept.answer(&runs, has_new_rows, *ends)?)?)),
+            Work::Read => self.output(kept.answer(&runs, has_new_rows, *ends)?),
+            Work::Keep => kept.new_run(),
+            Work::Close => self.by_time(kept.answer(&runs, false, *ends)?),
+            Work::Merge => kept.merged(&runs, &self.scan("other runs", state, other_runs)?, *ends),
+            Work::Late => kept.late_rows(),
+            Work::CountLate => project(kept.late_rows()?, vec![lit(true).alias("is_late")]),
+        }
+    }
+
+    /// The rows of the segments, and behind them those that a view has yet to commit.
+    fn log(&self, tail: Option<LogicalPlan>) -> DfResult<LogicalPlan> {
+        let LiveSnapshot { segments, after, hidden, .. } = self.snapshot;
+        let constants = HIDDEN_COLUMNS.map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
+        let mut rows = self.scan("log", self.columns.fields().iter().cloned().chain(constants).collect(), segments)?;
+        if let Some(after) = after {
+            let is_new = column_named(&rows, APPEND_COLUMN)?.gt(lit(after.cast_signed()));
+            rows = filter(rows, is_new)?;
+        }
+        let own = all_columns(&rows).into_iter().zip(self.columns.fields());
+        let mut exprs: Vec<Expr> = own.map(|(column, field)| column.alias(field.name())).collect();
+        for name in hidden {
+            let column = column_named(&rows, name)?;
+            exprs.push(if name == AT_COLUMN { cast(column, TIME) } else { column }.alias(name));
+        }
+        exprs.push(column_named(&rows, WATERMARK_COLUMN)?.alias(WATERMARK));
+        let mut all = vec![project(rows, exprs)?];
+        if let Some(tail) = tail {
+            all.push(with_columns(self.output(tail)?, vec![lit(ScalarValue::Int64(None)).alias(WATERMARK)])?);
+        }
+        union_all(all)
+    }
+
+    /// DataFusion takes scans of one name and schema for equal, so the name tells the files too.
+    fn scan(&self, what: &str, fields: Fields, files: &[StreamFile]) -> DfResult<LogicalPlan> {
+        let first = files.first().map_or("", |file| &file.snapshot.key[..8]);
+        let name = TableReference::bare(format!("{} {what} {first}+{}", self.snapshot.name, files.len()));
+        let table = self.opener.streams(Arc::new(Schema::new(fields)), files);
+        LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()
+    }
+
+    /// Gives the rows of a view's query the columns that the view was created with.
+    fn output(&self, plan: LogicalPlan) -> DfResult<LogicalPlan> {
+        conform(plan, self.columns.fields()).map_err(|_| self.outdated())
+    }
+
+    /// Like [`RowsPlanner::output`], with earlier windows first.
+    fn by_time(&self, plan: LogicalPlan) -> DfResult<LogicalPlan> {
+        let rows = self.output(plan)?;
+        let Some(time) = self.facts.time_columns.first() else { return Ok(rows) };
+        let key = column_named(&rows, time)?.sort(true, false);
+        LogicalPlanBuilder::from(rows).sort([key])?.build()
+    }
+
+    fn outdated(&self) -> DataFusionError {
+        let view = TableName::of_folder(&self.snapshot.name);
+        external(Error::invalid(
+            format!("a table that the materialized view {view} reads has other columns now"),
+            RECREATE,
+        ))
+    }
+}

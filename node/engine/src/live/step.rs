@@ -1,0 +1,167 @@
+//! Computes what a view stores: the steps that take in new rows, and the merges of its runs.
+
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use shoal_arrow::answer_reader::AnswerReader;
+use shoal_ports::{Merge, Planning, Step, StepInput, StepIo, Stepped};
+use shoal_types::{Block, Error, Live, Mark, Query, QuerySource, Result, Run, ViewMode};
+
+use super::blocks::RowsWriter;
+use super::facts::Facts;
+use super::growth::Growth;
+use super::keep::WindowEnds;
+use super::snapshot::{LiveSnapshot, Lookup, NewRows, Work, expired, run_files};
+use crate::catalog::Catalog;
+use crate::front_end::{Derivation, SqlQuery, TableRequest};
+use crate::planner::{PreparedQuery, Sink};
+use crate::task::WorkerContext;
+
+/// Work on fewer bytes is done in place, because a job would take longer to start.
+const IN_PLACE_BYTES_MAX: u64 = 16 << 20;
+
+/// A block ends when it has this many bytes.
+const BLOCK_BYTES: usize = 12 << 20;
+
+/// A step is a query of one table, which stands for the rows of its work.
+const TABLE: &str = "step";
+const QUERY: &str = "SELECT * FROM step";
+
+pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -> Result<Option<Stepped>> {
+    let Step { name, view, inputs } = step;
+    let Some(mode) = view.definition.mode.filter(|mode| *mode != ViewMode::Recomputed) else { return Ok(None) };
+    let stepper = Stepper::new(worker, io, name.as_str(), view)?;
+    let (facts, catalog) = (&stepper.facts, Catalog::new(&worker.planner, &stepper.planning));
+    let growth = catalog.growth(facts, &view.memo).await?;
+    if growth.memo == view.memo && inputs.iter().all(|input| input.from == input.to) {
+        return Ok(None);
+    }
+    let time = |mark: fn(&StepInput) -> Mark| facts.time_at(&inputs.iter().map(mark).collect::<Vec<_>>());
+    let ends = WindowEnds { after: time(|input| input.from), until: time(|input| input.to) };
+    let mut snapshot = stepper.snapshot(&catalog, inputs, &growth).await?;
+    let has_new_rows = snapshot.query.as_ref().is_some_and(|query| query.has_new_rows);
+    let blocks = if has_new_rows { stepper.store(&snapshot, Work::Keep).await? } else { Vec::new() };
+    let mut stepped = Stepped {
+        replaces_runs: growth.starts_anew,
+        watermark_us: ends.until.filter(|_| view.definition.watermark.is_some()),
+        memo: growth.memo,
+        ..Stepped::default()
+    };
+    match mode {
+        ViewMode::Appended => stepped.output = blocks,
+        _ => stepped.run.blocks = blocks,
+    }
+    if mode != ViewMode::Closing {
+        return Ok(Some(stepped));
+    }
+    if has_new_rows && facts.clocks.iter().any(|clock| !clock.is_arrival) {
+        stepped.late_rows = stepper.count(&snapshot, Work::CountLate).await?;
+    }
+    if facts.has_window_end(ends.after, ends.until) {
+        snapshot.runs = run_files(name.as_str(), view.runs.iter().flat_map(|run| &run.blocks));
+        snapshot.runs.extend(run_files(name.as_str(), &stepped.run.blocks));
+        snapshot.ends = ends;
+        stepped.output = stepper.store(&snapshot, Work::Close).await?;
+    }
+    Ok(Some(stepped))
+}
+
+pub(crate) async fn merge(worker: &WorkerContext, merge: &Merge, io: &dyn StepIo) -> Result<Run> {
+    let Merge { name, view, inputs, runs } = merge;
+    let stepper = Stepper::new(worker, io, name.as_str(), view)?;
+    let (facts, catalog) = (&stepper.facts, Catalog::new(&worker.planner, &stepper.planning));
+    let at_end = |live: &Arc<Live>| StepInput { live: Arc::clone(live), from: live.log.end, to: live.log.end };
+    let inputs: Vec<StepInput> = inputs.iter().map(at_end).collect();
+    let growth = catalog.growth(facts, &view.memo).await?;
+    let mut snapshot = stepper.snapshot(&catalog, &inputs, &growth).await?;
+    let now = facts.time_at(&view.read);
+    let is_closing = view.definition.mode == Some(ViewMode::Closing);
+    snapshot.ends.after = if is_closing { now } else { expired(&view.definition, now) };
+    snapshot.runs = run_files(name.as_str(), runs.iter().flat_map(|run| &run.blocks));
+    if snapshot.ends.after.is_some() && facts.has_sessions() {
+        let others = view.runs.iter().filter(|run| !runs.contains(run));
+        snapshot.other_runs = run_files(name.as_str(), others.flat_map(|run| &run.blocks));
+    }
+    Ok(Run { blocks: stepper.store(&snapshot, Work::Merge).await? })
+}
+
+/// Runs the queries of one step or merge.
+struct Stepper<'a> {
+    worker: &'a WorkerContext,
+    io: &'a dyn StepIo,
+    planning: Arc<dyn Planning>,
+    name: &'a str,
+    view: &'a Live,
+    facts: Facts,
+    /// What is learned about the types of the view's tables is learned of this text.
+    statement: QuerySource,
+}
+
+impl<'a> Stepper<'a> {
+    fn new(worker: &'a WorkerContext, io: &'a dyn StepIo, name: &'a str, view: &'a Live) -> Result<Self> {
+        let (facts, statement) = (Facts::of(&view.definition)?, QuerySource::sql(&view.definition.statement));
+        Ok(Self { worker, io, planning: io.planning(), name, view, facts, statement })
+    }
+
+    async fn snapshot(&self, catalog: &Catalog<'_>, inputs: &[StepInput], growth: &Growth) -> Result<LiveSnapshot> {
+        let lookup = Lookup::new(self.worker.planner.corrections.of(&self.statement));
+        let new = NewRows { inputs, growth, with_tails: false };
+        let query = Box::pin(catalog.view_query(&self.view.definition, &self.facts, &new, &lookup)).await?;
+        let reference = TableRequest::new(TABLE, Vec::new()).reference;
+        Ok(LiveSnapshot { query: Some(query), ..LiveSnapshot::new(reference, self.name, self.view, Work::Keep) })
+    }
+
+    /// Stores the rows of some work, in as many blocks as they need.
+    async fn store(&self, snapshot: &LiveSnapshot, work: Work) -> Result<Vec<Block>> {
+        let (mut batches, mut blocks, mut open) = (Box::pin(self.run(snapshot, work)).await?, Vec::new(), None);
+        while let Some(batch) = batches.try_next().await.map_err(|error| self.learn(error))? {
+            if batch.num_rows() == 0 {
+                continue;
+            }
+            let mut writer = open.take().map_or_else(|| RowsWriter::new(batch.schema_ref()), Ok)?;
+            writer.push(batch)?;
+            match writer.bytes() < BLOCK_BYTES {
+                true => open = Some(writer),
+                false => blocks.push(self.io.store(writer.finish()?).await?),
+            }
+        }
+        if let Some(writer) = open {
+            blocks.push(self.io.store(writer.finish()?).await?);
+        }
+        Ok(blocks)
+    }
+
+    async fn count(&self, snapshot: &LiveSnapshot, work: Work) -> Result<u64> {
+        let (mut batches, mut rows) = (Box::pin(self.run(snapshot, work)).await?, 0);
+        while let Some(batch) = batches.try_next().await.map_err(|error| self.learn(error))? {
+            rows += batch.num_rows() as u64;
+        }
+        Ok(rows)
+    }
+
+    async fn run(&self, snapshot: &LiveSnapshot, work: Work) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let (source, derivation) = (QuerySource::sql(QUERY), Derivation::default());
+        let (parsed, _) = SqlQuery::derive(&source, &derivation)?;
+        let live = vec![LiveSnapshot { work, ..snapshot.clone() }];
+        let query = PreparedQuery { source, derivation, parsed, tables: Vec::new(), live, now_us: 0 };
+        let bytes: u64 = query.snapshots().map(|file| file.bytes).sum();
+        let planner = &self.worker.planner;
+        if bytes <= IN_PLACE_BYTES_MAX.min(planner.config.shuffle_bytes_target) {
+            return self.worker.run_in_place(&query, &self.planning).await;
+        }
+        let job = planner.plan_job(&query, Query::TASK_MEMORY_BYTES, &self.planning, Sink::Answer).await?.job;
+        let mut reader = AnswerReader::new();
+        Ok(self.io.run(job).try_filter_map(move |frame| std::future::ready(reader.push(frame))).boxed())
+    }
+
+    /// Lets the next try plan with the types that a scan has found.
+    fn learn(&self, error: Error) -> Error {
+        if let Error::WrongGuess { notes, .. } = &error
+            && let Err(error) = self.worker.planner.corrections.learn(&self.statement, notes)
+        {
+            tracing::warn!(%error, "what a step found out is not understood");
+        }
+        error.for_users()
+    }
+}

@@ -1,0 +1,203 @@
+//! `CREATE SOURCE`, `CREATE MATERIALIZED VIEW` and `CREATE SINK`. Each makes a definition, which the peer stores.
+
+use std::collections::BTreeMap;
+
+use arrow::datatypes::{DataType, Field, Schema};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_sql::{Columns, CreateLive, IfExists, LiveBody, QueryPart, TableName, ViewBody, duration_us, quoted_text};
+use shoal_tables::intake::can_take;
+use shoal_types::{
+    Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, QuerySource, Result,
+    WatermarkRule, is_remote_url,
+};
+
+use super::create_table::{claim_folder, name_is_taken};
+use super::create_view::refuse_aliases;
+use super::table_statement::Request;
+use crate::catalog::Entry;
+use crate::live::{Facts, define_view, set_columns};
+
+type Options = BTreeMap<String, String>;
+
+pub(super) async fn plan(request: &Request<'_>, create: &CreateLive) -> Result<JobPlan> {
+    let (name, store) = (request.name, request.catalog.live_store()?);
+    let kind = match create.body {
+        LiveBody::Source { .. } => LiveKind::Source,
+        LiveBody::View { .. } => LiveKind::View,
+        LiveBody::Sink { .. } => LiveKind::Sink,
+    };
+    check_statement(request, kind, create.if_exists)?;
+    let mut definition = LiveDefinition::new(kind, request.text.trim());
+    let replaces = match (request.catalog.entry(&name.folder).await?, create.if_exists) {
+        (Some(Entry::Live(live)), IfExists::Keep) if live.definition.kind == kind => return request.summary(None),
+        // It may be this statement's own: the store tells.
+        (Some(Entry::Live(live)), IfExists::Fail) if live.definition.kind == kind && request.is_repeated() => false,
+        (Some(Entry::Live(live)), IfExists::Replace) if live.definition.kind == kind => {
+            if request.is_repeated() && live.definition.statement == definition.statement {
+                return request.summary(None);
+            }
+            true
+        }
+        (Some(entry), _) => return Err(name_is_taken(request, &entry)),
+        (None, _) => claim_folder(request).await.map(|()| false)?,
+    };
+    let options = create.options.clone();
+    match &create.body {
+        LiveBody::Source { columns, watermark } => {
+            source(request, columns, watermark.as_ref(), options, &mut definition).await?;
+        }
+        LiveBody::View { emits_on_close, .. } => view(request, *emits_on_close, options, &mut definition).await?,
+        LiveBody::Sink { input } => sink(request, input, options, &mut definition).await?,
+    }
+    if replaces {
+        store.remove(&name.folder, kind, false).await?;
+    }
+    // The connector starts at once, and may meet a bad record.
+    let errors = format!("{}.errors", name.folder);
+    let has_errors = kind == LiveKind::Source && definition.connector().is_some();
+    let has_new_errors = has_errors && store.create(&errors, errors_source(&errors, &definition)?).await?;
+    match store.create(&name.folder, definition).await {
+        Ok(is_new) if is_new || create.if_exists == IfExists::Keep => request.summary(None),
+        Ok(_) => {
+            Err(Error::Conflict { name: name.shown.clone(), found: "another statement has just created it".into() })
+        }
+        Err(error) => {
+            if has_new_errors && error.class() == ErrorClass::User {
+                store.remove(&errors, LiveKind::Source, false).await?;
+            }
+            Err(error)
+        }
+    }
+}
+
+fn check_statement(request: &Request<'_>, kind: LiveKind, if_exists: IfExists) -> Result<()> {
+    let folder = &request.name.folder;
+    if is_remote_url(folder) || !folder.contains('/') || Format::of_name(folder) != Format::Bytes {
+        let hint = "call it SCHEMA.NAME, as in live.bids, or 'live/bids', without the ending of a file";
+        return Err(Error::invalid(format!("'{folder}' cannot be the name of a {kind}"), hint));
+    }
+    if request.source.front_end != QuerySource::SQL {
+        return Err(Error::invalid(format!("a {kind} cannot have parameters"), "write the values into the statement"));
+    }
+    if if_exists == IfExists::Replace && kind != LiveKind::View {
+        let what = format!("a {kind} cannot be replaced: it would lose its rows or its position");
+        return Err(Error::invalid(what, format!("say so with DROP {} first", kind.keywords())));
+    }
+    Ok(())
+}
+
+async fn source(
+    request: &Request<'_>,
+    columns: &Columns,
+    watermark: Option<&WatermarkRule>,
+    mut options: Options,
+    source: &mut LiveDefinition,
+) -> Result<()> {
+    source.retention_ms = retention(&mut options)?;
+    source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_MS);
+    let ignores_unknown = match options.remove("unknown_fields").map(|value| value.to_lowercase()).as_deref() {
+        None | Some("refuse") => false,
+        Some("ignore") => true,
+        Some(other) => {
+            return Err(Error::invalid(format!("unknown_fields cannot be '{other}'"), "say 'refuse' or 'ignore'"));
+        }
+    };
+    if !options.contains_key("connector") {
+        refuse_others(&options, "a source without a connector", "retention, idle and unknown_fields")?;
+    }
+    source.options = options;
+
+    let declared = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
+    if let Some(field) = declared.fields().iter().find(|field| !can_take(field.data_type())) {
+        let what =
+            format!("the column {} is {}, which a source cannot hold", field.name(), sql_type_name(field.data_type()));
+        return Err(Error::invalid(what, "declare it as VARCHAR, and convert it in a view"));
+    }
+    let declared_as = declared.fields().iter().zip(&columns.is_nullable);
+    let mut fields: Vec<Field> = declared_as
+        .map(|(field, is_nullable)| Field::new(field.name(), field.data_type().clone(), *is_nullable))
+        .collect();
+    if let Some(rule) = watermark {
+        let time = &mut fields[request.column(&declared, &rule.column)?];
+        if !matches!(time.data_type(), DataType::Timestamp(..)) {
+            let what = format!("the watermark is for {}, which is {}", time.name(), sql_type_name(time.data_type()));
+            return Err(Error::invalid(what, "declare the column as TIMESTAMP: it takes numbers since 1970 too"));
+        }
+        // A row without a time would be in no window, and not late either.
+        time.set_nullable(false);
+        source.watermark = Some(WatermarkRule { column: time.name().clone(), delay_us: rule.delay_us });
+    }
+    set_columns(source, &Schema::new(fields))?;
+    let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
+    Facts { ignores_unknown, time_columns, ..Facts::default() }.write_into(source)
+}
+
+/// Defines the source that takes the bad records of a connector.
+fn errors_source(name: &str, of: &LiveDefinition) -> Result<LiveDefinition> {
+    let statement = format!("CREATE SOURCE {} (origin VARCHAR, record VARCHAR, reason VARCHAR)", quoted_text(name));
+    let mut errors = LiveDefinition::new(LiveKind::Source, statement);
+    errors.retention_ms = of.retention_ms;
+    let fields = ["origin", "record", "reason"].map(|name| Field::new(name, DataType::Utf8View, true));
+    set_columns(&mut errors, &Schema::new(fields.to_vec()))?;
+    Ok(errors)
+}
+
+async fn view(
+    request: &Request<'_>,
+    emits_on_close: bool,
+    mut options: Options,
+    view: &mut LiveDefinition,
+) -> Result<()> {
+    view.retention_ms = retention(&mut options)?;
+    refuse_others(&options, "a materialized view", "retention")?;
+    let query = request.prepare(QueryPart::Rows, None).await?;
+    refuse_aliases(request, &query)?;
+    if query.live.iter().any(|live| live.reads(&request.name.folder)) {
+        return Err(Error::invalid(format!("the view {} would read itself", request.name), "give it another name"));
+    }
+    if query.derivation.views.values().any(|body| matches!(body, ViewBody::Rows { .. })) {
+        return Err(Error::invalid("a materialized view cannot read information_schema", "use CREATE VIEW"));
+    }
+    Box::pin(define_view(request.catalog, &query, emits_on_close, view)).await
+}
+
+async fn sink(request: &Request<'_>, input: &TableName, options: Options, sink: &mut LiveDefinition) -> Result<()> {
+    let entry = request.catalog.require(input).await?;
+    let live = match &entry {
+        Entry::Live(live) if live.definition.is_append_only() => live,
+        _ => {
+            let what = format!("a sink cannot read the {} {input}: its rows are not only appended", entry.kind());
+            return Err(Error::invalid(
+                what,
+                "name a source, a view of single rows, or a view with EMIT ON WINDOW CLOSE",
+            ));
+        }
+    };
+    if !options.contains_key("connector") {
+        return Err(Error::invalid(
+            "a sink needs a connector",
+            "for example: WITH (connector = 'http', url = 'https://…')",
+        ));
+    }
+    sink.inputs = vec![LiveRef { name: ObjectName::new(input.folder.as_str())?, id: live.id }];
+    (sink.schema, sink.columns) = (live.definition.schema.clone(), live.definition.columns.clone());
+    sink.options = options;
+    Ok(())
+}
+
+fn retention(options: &mut Options) -> Result<Option<u64>> {
+    match milliseconds(options, "retention")? {
+        Some(0) => Err(Error::invalid("a retention of 0 would keep nothing", "leave it out to keep rows for ever")),
+        ms => Ok(ms),
+    }
+}
+
+fn milliseconds(options: &mut Options, name: &str) -> Result<Option<u64>> {
+    let us = options.remove(name).map(|text| duration_us(&text, &format!("the option {name}"))).transpose()?;
+    Ok(us.map(|us| us.unsigned_abs().div_ceil(1_000)))
+}
+
+fn refuse_others(options: &Options, what: &str, known: &str) -> Result<()> {
+    let Some(name) = options.keys().next() else { return Ok(()) };
+    Err(Error::invalid(format!("{what} has no option {name}"), format!("it has: {known}")))
+}
