@@ -1,0 +1,2 @@
+SELECT auction, bidder, price, date_time, extra
+FROM nexmark.bid

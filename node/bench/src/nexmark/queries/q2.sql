@@ -1,0 +1,3 @@
+SELECT auction, price
+FROM nexmark.bid
+WHERE auction % 123 = 0
