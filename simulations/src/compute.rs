@@ -20,14 +20,16 @@
 //!   stage commits them to a table's log.
 //! - Work takes virtual time: so much per byte, times how slow the peer is.
 //!
-//! [`expected`] computes the answer without any of it.
+//! [`expected`] computes the answer without any of it. For streams it has two views, of rows of the same kind.
 
 mod attempt;
 mod commit;
 mod cost;
 mod cutter;
 mod engine;
+mod events;
 mod frames;
+mod keep;
 mod oracle;
 mod outputs;
 mod plan;
@@ -41,8 +43,10 @@ mod tests;
 pub(crate) use commit::{LogEntry, log_folder, log_name, write_answer};
 pub use cost::Slowness;
 pub use engine::{ComputeConfig, SimCompute};
+pub(crate) use events::{Event, Fact, LiveRow, Sums};
 pub use frames::decode_answer;
 pub(crate) use frames::decode_file;
+pub(crate) use keep::stamped;
 pub use oracle::expected;
 pub use rows::{Row, fingerprint};
 pub use spec::{ClientKind, JobSpec, MapSpec, ReduceSpec};

@@ -12,6 +12,7 @@ mod membership;
 mod orphans;
 mod same_owners;
 mod settles;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod witnessed;
@@ -55,7 +56,7 @@ pub(crate) trait Invariant: Send {
 
 /// All of them.
 pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
-    vec![
+    let mut all: Vec<Box<dyn Invariant>> = vec![
         Box::new(durable::Durable),
         Box::new(copies_wanted::CopiesWanted),
         Box::new(witnessed::ReadsAreWhole::default()),
@@ -73,7 +74,9 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(orphans::NoOrphans::default()),
         Box::new(settles::Settles::default()),
         Box::new(leaks::NoLeaks::default()),
-    ]
+    ];
+    all.extend(streams::all());
+    all
 }
 
 /// What keeps the mesh from being whole.

@@ -2,11 +2,13 @@
 //! copies really are, and how every job ended.
 
 mod appends;
+mod broker;
 mod copies;
 mod history;
 mod jobs;
 mod layouts;
 mod registers;
+pub(crate) mod streams;
 
 use shoal_types::ChunkId;
 
@@ -28,6 +30,7 @@ pub(crate) struct Ledger {
     pub(crate) jobs: Jobs,
     pub(crate) layouts: Layouts,
     pub(crate) registers: Registers,
+    pub(crate) streams: streams::Streams,
     pub(crate) looks: Looks,
 }
 

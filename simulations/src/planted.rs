@@ -16,6 +16,9 @@ const SEEDS_MAX: u64 = 60;
 /// The shipped scenario finds the bugs of a takeover as it is.
 const TAKEOVER: &str = include_str!("../scenarios/takeover.toml");
 
+/// And this one those of streams.
+const STREAMS: &str = include_str!("../scenarios/streams.toml");
+
 /// A bug that can be planted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bug {
@@ -93,6 +96,10 @@ impl Bug {
             InjectedBug::ReplansOnTakeover => case(TAKEOVER, &["jobs-end-right"], 1, 12),
             InjectedBug::IgnoresRequestId => case(TAKEOVER, &["writes-once"], 1, 12),
             InjectedBug::AdoptsNothing => case(TAKEOVER, &["work-is-kept"], 2, 12),
+            InjectedBug::StepsInTwoWrites => case(STREAMS, &["views-are-right", "windows-once"], 1, 24),
+            InjectedBug::StepsFromMemory => case(STREAMS, &["views-are-right", "windows-once"], 1, 24),
+            InjectedBug::WatermarkFromClock => case(STREAMS, &["watermarks-follow-rows"], 1, 12),
+            InjectedBug::ReadsByBorders => case(STREAMS, &["views-are-right", "windows-once"], 1, 24),
         }
     }
 

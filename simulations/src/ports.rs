@@ -2,12 +2,14 @@
 
 mod clock;
 mod compute;
+mod connector;
 mod spawner;
 mod store;
 mod transport;
 
 pub(crate) use clock::ClockPort;
 pub(crate) use compute::WitnessedCompute;
+pub(crate) use connector::ConnectorPort;
 pub(crate) use spawner::SpawnerPort;
 pub(crate) use store::WitnessedStore;
 pub(crate) use transport::TransportPort;

@@ -123,6 +123,7 @@ pub struct Workload {
     /// Of so many puts the bytes come slowly, over some seconds.
     pub slow: Share,
     /// Clients that append to objects that they share, as often, and read them.
+    /// As many push events into a source, beside a broker, two views and two sinks.
     pub appenders: u32,
     /// Data that is put before anything goes wrong, for the jobs to read.
     pub data: Bytes,

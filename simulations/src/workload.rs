@@ -9,6 +9,7 @@ mod job_client;
 mod jobs;
 mod names;
 mod scratch;
+mod streams;
 mod tables;
 
 use std::collections::BTreeMap;
@@ -67,6 +68,13 @@ impl World {
         while !self.is_formed() {
             self.sleep(std::time::Duration::from_millis(100)).await;
         }
+    }
+
+    /// Whether so many disks are lost that nobody need remember a name, or a disk lies.
+    fn may_have_forgotten(&self) -> bool {
+        let state = self.state();
+        let copies = &state.ledger.copies;
+        !copies.are_reliable() || copies.lost_disks().len() >= self.config().replicas as usize
     }
 
     /// Runs a client's request at a host: it ends when the peer does.

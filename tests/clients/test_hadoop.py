@@ -11,6 +11,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 
 import pyarrow
@@ -154,7 +155,7 @@ def test_mapreduce(mesh: Mesh, hadoop: Hadoop, bucket: str) -> None:
     listed = hadoop.fs("-ls", "-C", f"/{bucket}/out").split()
     assert [Path(it).name for it in listed] == ["_SUCCESS", "part-r-00000", "part-r-00001"]
     counted = [line.split() for line in hadoop.fs("-cat", f"/{bucket}/out/part-*").splitlines()]
-    assert sorted((word, int(count)) for word, count in counted) == sorted(Counter(sum(lines, [])).items())
+    assert sorted((word, int(count)) for word, count in counted) == sorted(Counter(chain(*lines)).items())
 
 
 def test_s3a_shares_files_and_folders_with_webhdfs(mesh: Mesh, hadoop: Hadoop, bucket: str, tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
-use shoal_ports::{Clock, Compute, Cutter, FrameStream, Planning, TaskIo};
+use shoal_ports::{Clock, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
 use shoal_types::{
     Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec,
 };
@@ -123,6 +123,10 @@ impl Compute for SimCompute {
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         let stamp = Random::of(self.workshop.config.seed, &[self.plans.fetch_add(1, Relaxed)]).next_u64();
         plan::plan(version(), stamp, self.workshop.clock.clone(), query, planning).boxed()
+    }
+
+    fn live(&self) -> Option<&dyn LiveCompute> {
+        Some(self)
     }
 
     fn is_write(&self, source: &QuerySource) -> bool {

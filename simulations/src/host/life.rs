@@ -14,7 +14,7 @@ use super::{Host, HostId, Incarnation, Running};
 use crate::compute::{ComputeConfig, SimCompute};
 use crate::disk::Outage;
 use crate::network::{Kind, Packet};
-use crate::ports::{ClockPort, SpawnerPort, TransportPort, WitnessedCompute, WitnessedStore};
+use crate::ports::{ClockPort, ConnectorPort, SpawnerPort, TransportPort, WitnessedCompute, WitnessedStore};
 use crate::random::RngPort;
 use crate::world::World;
 
@@ -189,6 +189,7 @@ impl World {
     }
 
     fn started(&self, id: HostId, number: u64, peer: Peer) {
+        peer.use_connector(Arc::new(ConnectorPort { world: self.clone(), host: id, incarnation: number }));
         let mut state = self.state();
         if let Some(running) = &mut state.hosts[id.index()].running
             && running.incarnation.number == number

@@ -4,8 +4,8 @@ use super::{Invariant, Moment, short};
 use crate::host::HostId;
 use crate::world::World;
 
-/// Tasks that live as long as their peer; the last is the world's own.
-const PERMANENT: [&str; 16] = [
+/// Tasks that live as long as their peer or a live name; the last is the world's own.
+const PERMANENT: &[&str] = &[
     "router",
     "replicate",
     "scrub",
@@ -18,6 +18,11 @@ const PERMANENT: [&str; 16] = [
     "secrets",
     "standby",
     "sweep",
+    "keys",
+    "uploads",
+    "keepers",
+    "keeper",
+    "pipe",
     "layout tick",
     "members tick",
     "swim timer",
@@ -49,7 +54,7 @@ impl Invariant for NoLeaks {
         let state = world.state();
         let works = works || state.ledger.jobs.records.iter().any(|job| job.end.is_none());
         let works = works || state.ledger.history.names().any(|(_, name)| name.is_busy());
-        let works = works || state.ledger.appended.is_busy();
+        let works = works || state.ledger.appended.is_busy() || state.ledger.streams.backlog.is_some();
         if moment == Moment::Tick || works {
             self.before = None;
             return false;

@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Compute, Cutter, FrameStream, Planning, TaskIo};
+use shoal_ports::{Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
 use shoal_types::{Format, JobId, JobPlan, OutputId, Query, QuerySource, Result, TaskReport, TaskSpec};
 
 use crate::compute::SimCompute;
@@ -23,6 +23,10 @@ impl Compute for WitnessedCompute {
 
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         self.compute.plan(query, planning)
+    }
+
+    fn live(&self) -> Option<&dyn LiveCompute> {
+        self.compute.live()
     }
 
     fn is_write(&self, source: &QuerySource) -> bool {

@@ -23,6 +23,7 @@ shipped!(
     "join-storm",
     "takeover",
     "straggler",
+    "streams",
 );
 
 impl Scenario {

@@ -1,4 +1,5 @@
 mod jobs;
+mod streams;
 
 use std::time::Duration;
 

@@ -122,13 +122,8 @@ impl World {
     }
 
     fn judge_read(&self, host: HostId, log: &str, read: Read) {
-        let mut state = self.state();
-        // So many disks that nobody need remember the name, or a disk that lies.
-        let copies = &state.ledger.copies;
-        let is_excused = !copies.are_reliable() || copies.lost_disks().len() >= self.config().replicas as usize;
-        let judged = state.ledger.appended.judge(log, &read);
-        drop(state);
-        if let (false, Err((mut hosts, what))) = (is_excused, judged) {
+        let judged = self.state().ledger.appended.judge(log, &read);
+        if let (false, Err((mut hosts, what))) = (self.may_have_forgotten(), judged) {
             hosts.push(host);
             self.violate("appends-once", &hosts, format!("'{log}' has {} appends: {what}", read.saw.len()));
         }

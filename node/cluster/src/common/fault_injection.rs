@@ -116,6 +116,16 @@ planted! {
     IgnoresRequestId = "ignores-request-id",
     /// A coordinator that takes a job over runs all of its tasks again.
     AdoptsNothing = "adopts-nothing",
+    /// A step writes its rows first, and how far it has read afterwards.
+    StepsInTwoWrites = "steps-in-two-writes",
+    /// A keeper that takes a view over starts from the value that it first saw, and does not
+    /// compare that with the register.
+    StepsFromMemory = "steps-from-memory",
+    /// The watermark of a source follows the clock of the peer that appends.
+    WatermarkFromClock = "watermark-from-clock",
+    /// A step takes whole segments, although the first may have been joined with rows that the
+    /// view has read.
+    ReadsByBorders = "reads-by-borders",
 }
 
 impl fmt::Display for InjectedBug {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use futures::channel::oneshot;
+use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::live::{Changed, Occupant};
 use shoal_ports::{Intake, Rows};
@@ -104,6 +105,9 @@ impl Streams {
 
     /// Adds an append to a value that is about to be written.
     pub(super) fn add_append(&self, name: &ObjectName, source: &mut Live, append: &Append) -> Result<()> {
+        if self.has_injected(InjectedBug::WatermarkFromClock) {
+            source.latest_us = source.latest_us.max(Some(self.wall_us()));
+        }
         shoal_stream::commit_append(name.as_str(), source, append, self.wall_us())
     }
 

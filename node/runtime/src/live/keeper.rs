@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::select;
+use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::terms::PutCondition;
 use shoal_stream::{Append, PATIENCE, Turn};
@@ -52,6 +53,8 @@ struct Duties {
     /// It runs beside the steps, and drops the sender when it is done.
     compaction: Option<(Task, oneshot::Receiver<()>)>,
     _connector: Option<Task>,
+    /// For [`InjectedBug::StepsFromMemory`] alone.
+    remembered: Option<Arc<Live>>,
 }
 
 /// When a keeper looks again.
@@ -189,12 +192,16 @@ impl Duties {
         let has_work = inputs.iter().zip(&view.read).any(|(input, read)| input.log.end.append > read.append);
         let now = streams.ports.clock.now();
         if !self.turn.is_mine(rank, progress(view), has_work, now) {
+            if streams.has_injected(InjectedBug::StepsFromMemory) {
+                self.remembered.get_or_insert_with(|| view.clone());
+            }
             return Ok(Next::AtHint(PACE));
         }
         self.compact(streams, name, view);
         let is_due = shoal_stream::is_step_due(view, inputs.iter().map(|input| &input.log), self.turn.waited(now));
         if (is_due || view.definition.follows_tables)
-            && let Some(stepped) = streams.step(name, view, inputs).await?
+            && let Some(stepped) =
+                streams.step(name, &self.remembered.take().unwrap_or_else(|| view.clone()), inputs).await?
         {
             self.turn.moved(progress(&stepped));
             return Ok(Next::Now);

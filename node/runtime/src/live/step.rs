@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use futures::future::try_join_all;
+use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::live::Unlisted;
@@ -43,7 +44,9 @@ impl Streams {
         let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read))
             .map(|(live, from)| {
                 let to = shoal_stream::read_until(&live.log, from.append, STEP_BYTES_MAX);
-                StepInput { live, from: *from, to }
+                let first = live.log.after(from.append).first();
+                let border = first.filter(|_| self.has_injected(InjectedBug::ReadsByBorders)).map(|it| it.before);
+                StepInput { live, from: border.filter(|it| it.append < from.append).unwrap_or(*from), to }
             })
             .collect();
         let read = inputs.iter().map(|input| input.to).collect();
@@ -65,8 +68,23 @@ impl Streams {
         result: &StepResult,
         stored: &[Unlisted],
     ) -> Result<Option<Arc<Live>>> {
-        let commit = |view: &mut Live| shoal_stream::commit_step(name.as_str(), view, before, result, self.wall_us());
-        self.update(name, before.id, stored, commit).await
+        let is_split = self.has_injected(InjectedBug::StepsInTwoWrites);
+        let commit = |view: &mut Live| -> Result<bool> {
+            if self.has_injected(InjectedBug::StepsFromMemory) {
+                view.read.clone_from(&before.read);
+            }
+            let is_made = shoal_stream::commit_step(name.as_str(), view, before, result, self.wall_us())?;
+            if is_split {
+                view.read.clone_from(&before.read);
+            }
+            Ok(is_made)
+        };
+        let committed = self.update(name, before.id, stored, commit).await?;
+        if is_split && committed.is_some() {
+            let advance = |view: &mut Live| Ok(std::mem::replace(&mut view.read, result.read.clone()) == before.read);
+            return self.update(name, before.id, &[], advance).await;
+        }
+        Ok(committed)
     }
 }
 
