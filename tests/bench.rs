@@ -135,3 +135,16 @@ fn the_first_run_of_a_query_is_timed_in_a_new_process() {
     check_above_zero(&report, &["mesh_seconds", "versus_seconds"]);
     assert_eq!(report["queries"][0]["equal"], true, "{report}");
 }
+
+/// The command fails if a view is not kept incrementally, or differs from its query.
+#[test]
+fn twelve_queries_of_nexmark_run_incrementally_and_equal_the_direct_query() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = ["bench", "nexmark", "--events", "2000", "--pushes", "2", "--json"];
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    let queries = report["queries"].as_array().unwrap();
+    assert!(queries.len() >= 12, "{report}");
+    queries.iter().for_each(|query| check_above_zero(query, &["events_per_core_second"]));
+    check_above_zero(&report["latencies"]["to_sink"], &["p50_ms", "p99_ms"]);
+    check_above_zero(&report["latencies"], &["takeover_seconds"]);
+}

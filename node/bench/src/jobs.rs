@@ -233,7 +233,7 @@ async fn result(mesh: &LocalMesh, job: &str) -> Result<JobView, Failure> {
 }
 
 /// Reads an answer to its end.
-async fn summary(mut rows: Rows) -> Result<JobView, Failure> {
+pub(super) async fn summary(mut rows: Rows) -> Result<JobView, Failure> {
     while let Some(update) = rows.next().await? {
         if let SqlUpdate::Summary(job) = update {
             return Ok(*job);

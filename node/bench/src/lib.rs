@@ -9,6 +9,7 @@
 pub mod generate;
 mod jobs;
 mod latency;
+mod nexmark;
 mod placement;
 mod processes;
 mod programs;
@@ -45,6 +46,7 @@ use shoal_host::{memory_bytes, slots};
   shoal bench remote --python duck/bin/python
   shoal bench latency --versus old/shoal
   shoal bench jobs
+  shoal bench nexmark --python venv/bin/python
   shoal bench programs --mb 256
   shoal bench placement
   shoal bench store --peers 1,3
@@ -66,6 +68,7 @@ enum Benchmark {
     Remote(remote::RemoteArgs),
     Latency(latency::LatencyArgs),
     Jobs(jobs::JobsArgs),
+    Nexmark(nexmark::NexmarkArgs),
     Programs(programs::ProgramsArgs),
     Placement(placement::PlacementArgs),
     Store(store::StoreArgs),
@@ -88,6 +91,7 @@ impl BenchArgs {
                 Benchmark::Remote(args) => args.run().await,
                 Benchmark::Latency(args) => args.run().await,
                 Benchmark::Jobs(args) => args.run().await,
+                Benchmark::Nexmark(args) => args.run().await,
                 Benchmark::Programs(args) => args.run().await,
                 Benchmark::Placement(args) => args.run().await,
                 Benchmark::Store(args) => args.run().await,

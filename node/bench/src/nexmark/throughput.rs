@@ -1,0 +1,105 @@
+//! Pushes the events through each query's view, until the view has taken all of them in.
+
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use shoal_cli::failure::Failure;
+use shoal_cli::local_mesh::LocalMesh;
+use shoal_gateway::{Client, parse_request_id};
+use shoal_host::cores;
+use shoal_types::{Format, ObjectName, Query, ViewMode};
+
+use super::NexmarkArgs;
+use super::events::{self, Push};
+use crate::jobs::summary;
+use crate::latency::time_query;
+use crate::versus::PythonEngine;
+
+macro_rules! queries {
+    ($($number:literal)*) => { [$(($number, include_str!(concat!("queries/q", $number, ".sql")))),*] };
+}
+
+/// The queries that run incrementally, by their numbers in Nexmark.
+pub(super) const QUERIES: [(u32, &str); 12] = queries![0 1 2 5 8 10 12 13 14 17 21 22];
+
+const SOURCES: &str = include_str!("sources.sql");
+const SPARK_PROGRAM: &str = include_str!("spark_streaming.py");
+
+/// The pause between two looks at whether a view has caught up.
+const POLL_EVERY: Duration = Duration::from_millis(10);
+
+#[derive(Debug, Serialize)]
+pub(super) struct Throughput {
+    pub(super) query: u32,
+    pub(super) events_per_core_second: f64,
+    pub(super) spark_events_per_core_second: Option<f64>,
+    /// Shoal's rate over Spark's.
+    pub(super) ratio: Option<f64>,
+}
+
+pub(super) async fn measure(args: &NexmarkArgs, mesh: &mut LocalMesh) -> Result<Vec<Throughput>, Failure> {
+    let (client, folder) = (mesh.client(0)?, mesh.dir().join("events"));
+    let pushes = events::generate(args.events as usize, args.python.as_ref().map(|_| folder.as_path()))
+        .map_err(|error| Failure::request(format!("cannot make the events: {error:#}"), ""))?;
+    let rate = |seconds: f64| f64::from(args.events) / seconds / cores() as f64;
+    let mut rates = Vec::new();
+    for (query, sql) in QUERIES.into_iter().filter(|(query, _)| args.queries.is_empty() || args.queries.contains(query))
+    {
+        let seconds = run_view(&client, query, sql, &pushes).await?.as_secs_f64();
+        eprintln!("q{query}: {seconds:.2} s");
+        let (spark_events_per_core_second, ratio) = (None, None);
+        rates.push(Throughput { query, events_per_core_second: rate(seconds), spark_events_per_core_second, ratio });
+    }
+    // Afterwards and not in turn: a JVM goes on compiling and collecting while it is idle.
+    let Some(python) = &args.python else { return Ok(rates) };
+    let mut spark = PythonEngine::with_program(SPARK_PROGRAM, "pyspark", python, &[folder])?;
+    for ours in &mut rates {
+        let answer = spark.ask(&format!("q{}", ours.query)).await;
+        let seconds = answer.map_err(|failure| failure.hinting("it needs Java 17, and: pip install pyspark"))?.seconds;
+        eprintln!("q{} in Spark: {seconds:.2} s", ours.query);
+        ours.spark_events_per_core_second = Some(rate(seconds));
+        ours.ratio = Some(ours.events_per_core_second / rate(seconds));
+    }
+    Ok(rates)
+}
+
+/// Times one view over new sources, and checks it against the direct query.
+async fn run_view(client: &Client, query: u32, sql: &str, pushes: &[Push]) -> Result<Duration, Failure> {
+    // Each query has a bucket of its own.
+    let bucket = format!("q{query}");
+    let in_bucket = |text: &str| text.replace("nexmark.", &format!("{bucket}."));
+    for statement in shoal_engine::statements(&in_bucket(SOURCES)) {
+        time_query(client, statement.sql).await?;
+    }
+    let (view, sql) = (ObjectName::new(format!("{bucket}/answer"))?, in_bucket(sql));
+    time_query(client, format!("CREATE MATERIALIZED VIEW '{view}' AS {sql}")).await?;
+    if client.stream(&view).await?.mode == Some(ViewMode::Recomputed) {
+        return Err(Failure::request(format!("q{query} does not run incrementally"), "report this, please"));
+    }
+    let began = Instant::now();
+    for (number, push) in pushes.iter().enumerate() {
+        let source = ObjectName::new(format!("{bucket}/{}", push.source))?;
+        client.append_rows(&source, Format::Arrow, parse_request_id(&number.to_string())?, push.arrow.clone()).await?;
+    }
+    loop {
+        let state = client.stream(&view).await?;
+        if let Some(error) = state.error {
+            return Err(Failure::request(format!("q{query}: {error}"), ""));
+        }
+        if state.behind_rows == 0 {
+            break;
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+    let time = began.elapsed();
+    let fingerprint =
+        async |sql: String| Ok::<_, Failure>(summary(client.sql(&Query::new(sql)).await?).await?.fingerprint);
+    if fingerprint(format!("FROM '{view}'")).await? != fingerprint(sql).await? {
+        return Err(Failure::request(format!("the view of q{query} differs from its query"), "report this, please"));
+    }
+    client.remove(&view, shoal_runtime::PutCondition::Always).await?;
+    for source in ["person", "auction", "bid"] {
+        time_query(client, format!("DROP SOURCE {bucket}.{source}")).await?;
+    }
+    Ok(time)
+}
