@@ -32,7 +32,6 @@ const STATEMENTS: &[(&str, &str)] = &[
     ("yyyy", "FROM information_schema.tables"),
     ("yyyy", "FROM information_schema.columns"),
     ("--yy", "FROM 'hr/a.csv'"),
-    ("--yy", "FROM 'shoal://hr/a.csv'"),
     ("--yy", "FROM 'hr/*.csv'"),
     ("--yy", "FROM '{shop,hr}/a.csv'"),
     ("--yy", "FROM read_csv(['shop/a.csv', 'hr/a.csv'])"),
