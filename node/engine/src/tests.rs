@@ -8,6 +8,7 @@ mod delta_scans;
 mod formats;
 mod front_end;
 mod json;
+mod live;
 mod long_queries;
 mod memory;
 mod mesh;

@@ -1,5 +1,6 @@
 //! A mesh in one process: engines as peers, without anything between them.
 
+mod live_store;
 mod table_store;
 
 use std::collections::{BTreeMap, HashMap};
@@ -12,10 +13,10 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::{StreamExt, TryStreamExt};
 use globset::Glob;
-use shoal_ports::{ByteStream, Compute, FrameStream, Planning, TableFile, TableSource, TableStore, TaskIo};
+use shoal_ports::{ByteStream, Compute, FrameStream, LiveStore, Planning, TableFile, TableSource, TableStore, TaskIo};
 use shoal_types::{
-    ChunkId, ChunkRef, Error, Etag, Fingerprint, Format, FragmentId, InputPin, JobId, JobPlan, Manifest, ObjectName,
-    OutputId, PeerId, Query, Result, StageId, TaskId, TaskReport, TaskSpec,
+    ChunkId, ChunkRef, Error, Etag, Fingerprint, Format, FragmentId, InputPin, JobId, JobPlan, Live, Manifest,
+    ObjectName, OutputId, PeerId, Query, Result, StageId, TaskId, TaskReport, TaskSpec,
 };
 use tempfile::TempDir;
 
@@ -30,6 +31,7 @@ const PLANS_MAX: usize = 9;
 pub(super) struct Mesh {
     pub engines: Vec<Arc<Engine>>,
     objects: Mutex<BTreeMap<String, Manifest>>,
+    live: Mutex<BTreeMap<String, Arc<Live>>>,
     chunks: Mutex<HashMap<ChunkId, Bytes>>,
     jobs: AtomicU64,
     /// Where random choices of the mesh (who runs what, in which order) come from.
@@ -100,6 +102,7 @@ impl Mesh {
         Arc::new(Self {
             engines,
             objects: Mutex::default(),
+            live: Mutex::default(),
             chunks: Mutex::default(),
             jobs: AtomicU64::new(0),
             odds: AtomicU64::new(peers as u64),
@@ -275,6 +278,10 @@ pub(super) struct Asker(pub Arc<Mesh>);
 impl Planning for Asker {
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
         Some(Arc::new(table_store::Objects(Arc::clone(&self.0))))
+    }
+
+    fn live_store(&self) -> Option<Arc<dyn LiveStore>> {
+        Some(Arc::new(live_store::LiveNames(Arc::clone(&self.0))))
     }
 
     fn resolve(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
