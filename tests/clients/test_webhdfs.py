@@ -85,8 +85,9 @@ def test_fsspec(mesh: Mesh, web: Web, bucket: str) -> None:
     assert mesh.sql(f"SELECT sum(n) FROM '{bucket}/t/*.parquet'") == str(sum(range(20_000)))
     assert pyarrow.parquet.read_table(f"{top}/t", filesystem=fs)["n"].to_pylist() == list(range(20_000))
 
-    fs.pipe(f"{top}/rows.csv", b"n\n1\n2")
-    with fs.open(f"{top}/rows.csv", "ab") as file:
+    with fs.open(f"{top}/rows.csv", "wb", block_size=4) as file:
+        # The first append ends within a record.
+        file.write(b"n\n1\n2")
         file.write(b"0\n")
     assert (fs.cat_file(f"{top}/rows.csv", 2, 6), mesh.sql(f"SELECT sum(n) FROM '{bucket}/rows.csv'")) == (
         b"1\n20",
