@@ -511,6 +511,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
     let fragment = crate::planner::Fragment {
         engine: "shoal 0.0.0".into(),
         part: crate::planner::FragmentBody::SingleTask(crate::planner::SingleTaskFragment {
+            live: Vec::new(),
             derivation: Default::default(),
             sink: crate::planner::Sink::Answer,
             source: shoal_types::QuerySource::sql("SELECT 1"),
