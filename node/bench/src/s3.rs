@@ -64,7 +64,7 @@ pub(super) struct S3Args {
     names: u32,
 
     /// How long putting those names may take. Then the listing has fewer, and as many on each server.
-    #[arg(long, default_value_t = 120)]
+    #[arg(long, default_value_t = 150)]
     fill_seconds: u32,
 
     /// Runs of each measurement, of which the median counts.
@@ -100,15 +100,21 @@ impl S3Args {
 
     async fn compare(&self, mesh: &LocalMesh, dir: &Path) -> Result<Report, Failure> {
         let (mut buckets, mut servers) = (vec![bucket_of(mesh).await?], Vec::new());
-        for baseline in [Baseline::Minio, Baseline::Garage].into_iter().filter(|it| self.versus.contains(it)) {
-            let (server, bucket) = match baseline {
-                Baseline::Minio => minio::start(&self.minio, dir).await?,
-                Baseline::Garage => garage::start(&self.garage, dir).await?,
-            };
+        if self.versus.contains(&Baseline::Minio) {
+            let (server, bucket) = minio::start(&self.minio, dir).await?;
             servers.push(server);
             buckets.push(bucket);
         }
-        let rows = self.measure(&buckets).await;
+        let mut listed = buckets.clone();
+        if self.versus.contains(&Baseline::Garage) {
+            // A Garage that syncs takes too long to get the names, and a listing writes nothing.
+            for (folder, is_synced, list) in [("garage", true, &mut buckets), ("garage-names", false, &mut listed)] {
+                let (server, bucket) = garage::start(&self.garage, &dir.join(folder), is_synced).await?;
+                servers.push(server);
+                list.push(bucket);
+            }
+        }
+        let rows = self.measure(&buckets, &listed).await;
         for server in servers {
             server.stop().await;
         }
@@ -116,12 +122,13 @@ impl S3Args {
         Ok(Report::new(self, names, rows))
     }
 
-    /// The figures, and the number of names that were listed.
-    async fn measure(&self, buckets: &[Bucket]) -> Result<(Vec<Row>, usize), Failure> {
+    /// The figures, and the number of names that were listed. The listing is of the buckets `listed`.
+    async fn measure(&self, buckets: &[Bucket], listed: &[Bucket]) -> Result<(Vec<Row>, usize), Failure> {
         let large_objects = ((self.mb as usize) << 20) / LARGE_BYTES;
         let mut load = Load::new(large_objects, Duration::from_secs(self.seconds.into()), self.clients.into());
         let mut rows = Vec::new();
         for workload in Workload::ALL {
+            let buckets = if workload == Workload::List { listed } else { buckets };
             if workload == Workload::List {
                 self.fill(&mut load, buckets).await?;
             }

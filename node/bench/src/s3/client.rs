@@ -12,6 +12,7 @@ pub(super) const REGION: &str = "us-east-1";
 const BUCKET: &str = "bench";
 
 /// The bucket of one server.
+#[derive(Clone)]
 pub(super) struct Bucket {
     /// The server's name in the report.
     pub(super) server: &'static str,

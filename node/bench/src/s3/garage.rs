@@ -17,17 +17,19 @@ const CONFIG: &str = "garage.toml";
 /// Garage takes `GK` and twelve bytes in hex.
 const KEY_ID: &str = "GK000000000000000000000001";
 
-pub(super) async fn start(program: &Path, dir: &Path) -> Result<(Server, Bucket), Failure> {
+/// Starts a node in the new directory `dir`.
+pub(super) async fn start(program: &Path, dir: &Path, is_synced: bool) -> Result<(Server, Bucket), Failure> {
+    fs::create_dir(dir).map_err(|error| Failure::file("make", dir, &error))?;
     let (rpc, s3, secret) = (server::free_address()?, server::free_address()?, server::secret()?);
     // A string of JSON is one of TOML too.
     let folder = |name: &str| json!(dir.join(name).to_string_lossy());
-    let (metadata, data, rpc_secret) = (folder("garage-metadata"), folder("garage-data"), server::secret()?);
+    let (metadata, data, rpc_secret) = (folder("metadata"), folder("data"), server::secret()?);
     let config = format!(
         r#"metadata_dir = {metadata}
 data_dir = {data}
 replication_factor = 1
-metadata_fsync = true
-data_fsync = true
+metadata_fsync = {is_synced}
+data_fsync = {is_synced}
 compression_level = "none"
 rpc_bind_addr = "{rpc}"
 rpc_public_addr = "{rpc}"
