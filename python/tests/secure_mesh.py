@@ -61,8 +61,7 @@ class Peer:
 
 @contextmanager
 def start_peer(folder: Path, *options: str) -> Iterator[Peer]:
-    folder.mkdir(exist_ok=True)
-    (folder / "peer.json").unlink(missing_ok=True)
+    folder.mkdir(0o700)
     line = [command(), "up", "--dir", str(folder), "--name", folder.name, "--no-mdns", "--parent", str(os.getpid())]
     line += ["--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", *options]
     variables = {"PATH": os.environ["PATH"], "SHOAL_SECRET": "the secret of a mesh under test"}

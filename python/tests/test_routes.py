@@ -93,8 +93,12 @@ ROWS = [
     Row("DELETE /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", status=204, refusal=404),
     # Streams
     Row("GET /v1/streams", ANY_KEY),
-    Row("GET /v1/streams/{*name}", READERS, "/v1/streams/b/none", status=404),
-    Row("POST /v1/sql/watch", READERS, body={"sql": "FROM 'b/x.csv'"}),
+    Row("GET /v1/streams/{*name}", READERS, "/v1/streams/b/live"),
+    Row("POST /v1/appends/{*name}", WRITERS, "/v1/appends/b/live", {"n": 1}),
+    Row("GET /v1/appends/{*name}", READERS, "/v1/appends/b/live"),
+    # It tells nothing of a name that the key may not read: that counts as changing each second.
+    Row("POST /v1/sql/watch", ANY_KEY, body={"sql": "FROM b.live"}),
+    Row("POST /v1/rename", WRITERS, body={"from": "b/none", "to": "b/renamed"}, status=404),
     # The mesh
     Row("GET /v1/health", ADMIN, "/v1/health?quick=true"),
     Row("GET /v1/examinations", ADMIN),
@@ -128,6 +132,7 @@ class Site:
         self.keys |= {name: peer.new_key(name, *options) for name, options in KEYS.items()}
         self.keys["wrong"] = str(self.keys["admin"])[:-8] + "a" * 8
         peer.run("put", "-", "b/x.csv", stdin="n\n" + "".join(f"{n}\n" for n in range(2000)))
+        peer.run("sql", "CREATE SOURCE b.live (n BIGINT)")
         chunk = json.loads(self.ask("admin", "GET", "/v1/manifests/b/x.csv")[1])["chunk_list"][0]["id"]
         job = json.loads(self.ask("plain", "POST", "/v1/sql?detach=true", {"sql": "SELECT 1"})[1])["id"]
         self.values = {"$CHUNK": chunk, "$JOB": job, "$URL": f"http://{peer.gateway}/page/icon.svg"}

@@ -6,7 +6,7 @@ mod findings;
 use clap::Args;
 use shoal_gateway::view::{ExaminationView, StatusView};
 use shoal_gateway::{ClientError, LocalAccess};
-use shoal_types::Health;
+use shoal_types::{Error, Health};
 
 use crate::failure::Failure;
 use crate::home::Home;
@@ -44,7 +44,14 @@ impl DoctorArgs {
         findings.extend(disk::check(home.dir()));
         match self.target.client_if_any()? {
             Some(client) => {
-                let asked = async { Ok((client.status().await?, client.examinations().await?)) };
+                let asked = async {
+                    let examinations = match client.examinations().await {
+                        // The links between members are for admins to check.
+                        Err(ClientError::Shoal(Error::Forbidden { .. })) => Vec::new(),
+                        examinations => examinations?,
+                    };
+                    Ok((client.status().await?, examinations))
+                };
                 match asked.await {
                     Ok((status, examinations)) => findings.extend(mesh_findings(&status, &examinations)),
                     Err::<_, ClientError>(error) => {
