@@ -110,15 +110,13 @@ def test_a_copy_needs_the_right_to_read_its_source(mesh: Mesh, s3: Any, made: st
     assert keys(s3, made) == []
 
 
-def test_a_link_allows_one_thing_while_its_key_lasts(mesh: Mesh, s3: Any, made: str) -> None:
-    key, place = mesh.new_key("s3-links"), {"Bucket": made, "Key": "a b"}
+def test_links_and_forms_need_no_key_of_their_own(mesh: Mesh, s3: Any, made: str) -> None:
+    key, place = mesh.key, {"Bucket": made, "Key": "a b"}
     for signature in ["s3", "s3v4"]:
         link = client(mesh.s3, key, signature).generate_presigned_url
         assert send("PUT", link("put_object", place), signature.encode())[0] == 200
         assert send("GET", link("get_object", place)) == (200, signature.encode())
-        assert send("DELETE", link("get_object", place))[0] == 403
-        assert send("GET", link("get_object", place, ExpiresIn=-5))[0] == 403
-        assert send("PUT", link("put_object", place), b"", {"x-amz-copy-source": f"{made}/other"})[0] == 403
+    assert send("PUT", link("put_object", place), b"", {"x-amz-copy-source": f"{made}/other"})[0] == 403
 
     form = client(mesh.s3, key).generate_presigned_post(made, "form")
     fields = [*form["fields"].items(), ('file"; filename="f', "from a browser")]
@@ -129,5 +127,16 @@ def test_a_link_allows_one_thing_while_its_key_lasts(mesh: Mesh, s3: Any, made: 
     assert send("POST", form["url"], body.encode(), {"Content-Type": "multipart/form-data; boundary=cut"})[0] == 204
     assert read(s3, made, "form") == b"from a browser"
 
+
+@pytest.mark.slow
+def test_a_link_allows_one_thing_while_its_key_lasts(mesh: Mesh, s3: Any, made: str) -> None:
+    key, place = mesh.new_key("s3-links"), {"Bucket": made, "Key": "a"}
+    s3.put_object(**place)
+    for signature in ["s3", "s3v4"]:
+        link = client(mesh.s3, key, signature).generate_presigned_url
+        assert send("GET", link("get_object", place))[0] == 200
+        assert send("DELETE", link("get_object", place))[0] == 403
+        assert send("GET", link("get_object", place, ExpiresIn=-5))[0] == 403
+        assert send("PUT", link("put_object", place), b"", {"x-amz-copy-source": f"{made}/other"})[0] == 403
     mesh.run("key", "rm", "s3-links")
     wait("the end of the link", lambda: send("GET", link("get_object", place))[0] == 403)

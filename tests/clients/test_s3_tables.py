@@ -35,7 +35,7 @@ def test_a_csv_file_in_parts_is_a_table_at_once(mesh: Mesh, s3: Any, made: str, 
     assert found == f"{rows + 3},{sum(range(rows)) + 3},1000,1000"
     if len(content) > 32 << 20:
         stat = json.loads(mesh.run("stat", "--json", f"{made}/t/parts.csv"))
-        assert len(stat["chunks"]) > 1, "it is not cut for parallel reading"
+        assert stat["chunks"] > 1, "it is not cut for parallel reading"
 
 
 def test_pyarrow_writes_and_reads_a_partitioned_dataset(mesh: Mesh, s3: Any, made: str) -> None:
