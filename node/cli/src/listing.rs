@@ -5,7 +5,7 @@ use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 use serde::Serialize;
 use shoal_gateway::view::{ObjectView, VersionView};
 use shoal_gateway::{Client, ClientError};
-use shoal_types::Error;
+use shoal_types::{Error, LiveKind};
 
 use crate::failure::Failure;
 use crate::{stdout, units};
@@ -102,7 +102,7 @@ fn long(object: &ObjectView) -> String {
         "{:>10}  {}  {:<7}  {}",
         units::bytes(object.bytes),
         units::time(object.modified_ms),
-        object.format.as_str(),
+        LiveKind::of_etag(&object.etag).map_or(object.format.as_str(), LiveKind::as_str),
         object.name
     )
 }
