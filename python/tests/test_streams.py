@@ -1,5 +1,7 @@
 """Streams from Python, the command line and plain HTTP."""
 
+from __future__ import annotations
+
 import gzip
 import json
 import os
@@ -8,8 +10,11 @@ import subprocess
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from datetime import datetime
 from decimal import Decimal
+from pathlib import Path
+from typing import Any
 
 import pyarrow as pa
 import pyarrow.parquet
@@ -21,27 +26,27 @@ from shoal._process import command
 from .conftest import PATIENCE_SECONDS, LocalMesh
 
 
-def run(gateway, *words, stdin=b""):
+def run(gateway: str, *words: str | Path) -> subprocess.CompletedProcess[bytes]:
     line = [command(), *words, "--peer", gateway]
-    return subprocess.run(line, input=stdin, capture_output=True, timeout=PATIENCE_SECONDS, check=False)
+    return subprocess.run(line, input=b"", capture_output=True, timeout=PATIENCE_SECONDS, check=False)
 
 
-def start(gateway, *words):
+def start(gateway: str, *words: str) -> Any:
     return subprocess.Popen([command(), *words, "--peer", gateway], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
-def rows(mesh, query):
+def rows(mesh: shoal.Mesh, query: str) -> Any:
     return mesh.sql(query).arrow().to_pylist()
 
 
-def wait_until(holds):
+def wait_until(holds: Callable[[], bool]) -> None:
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not holds():
         assert time.monotonic() < deadline
         time.sleep(0.1)
 
 
-def test_python_appends_dicts_and_frames_once_and_reads_them_in_order(mesh):
+def test_python_appends_dicts_and_frames_once_and_reads_them_in_order(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE SOURCE py.bids (id BIGINT, price DECIMAL(20, 2), at TIMESTAMP, note VARCHAR)")
     first = {"id": 1, "price": Decimal("123456789012345678.91"), "at": datetime(2026, 3, 1, 12), "note": "a\n'b'"}
     assert mesh.append("py.bids", first, request_id="één") == shoal.Appended(1, 1, False)
@@ -59,7 +64,9 @@ def test_python_appends_dicts_and_frames_once_and_reads_them_in_order(mesh):
     assert [(it.kind, it.rows) for it in mesh.streams() if it.name == "py/bids"] == [("source", 3)]
 
 
-def test_the_command_appends_files_of_each_format_and_names_a_bad_line(mesh, local_mesh, tmp_path):
+def test_the_command_appends_files_of_each_format_and_names_a_bad_line(
+    mesh: shoal.Mesh, local_mesh: LocalMesh, tmp_path: Path
+) -> None:
     peer = local_mesh.gateways[1]
     mesh.sql("CREATE SOURCE files.log (id BIGINT, note VARCHAR)")
     (tmp_path / "a.csv.gz").write_bytes(gzip.compress(b'note,id\r\n"two\nlines",1\r\n'))
@@ -84,13 +91,13 @@ def test_the_command_appends_files_of_each_format_and_names_a_bad_line(mesh, loc
     assert run(peer, "sql", "--watch", "DROP SOURCE files.log").returncode == 2
 
 
-def test_plain_http_appends_and_follows_and_the_metrics_name_each_view(mesh, local_mesh):
+def test_plain_http_appends_and_follows_and_the_metrics_name_each_view(mesh: shoal.Mesh, local_mesh: LocalMesh) -> None:
     base = f"http://{local_mesh.gateways[2]}"
     mesh.sql("CREATE SOURCE web.hits (n BIGINT)")
     mesh.sql("CREATE MATERIALIZED VIEW web.total AS SELECT sum(n) AS n FROM web.hits")
     send = urllib.request.build_opener(urllib.request.ProxyHandler({})).open
 
-    def append(name, body, **headers):
+    def append(name: str, body: bytes, **headers: str) -> Any:
         return json.load(send(urllib.request.Request(f"{base}/v1/appends/{name}", body, {"x-shoal": "1", **headers})))
 
     with send(f"{base}/v1/appends/web/hits?follow=true", timeout=PATIENCE_SECONDS) as followed:
@@ -108,7 +115,7 @@ def test_plain_http_appends_and_follows_and_the_metrics_name_each_view(mesh, loc
     assert 'shoal_stream_lag_seconds{name="web/total",kind="view"}' in metrics
 
 
-def test_the_manual_leads_from_a_source_to_a_table(mesh):
+def test_the_manual_leads_from_a_source_to_a_table(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP, WATERMARK FOR at AS at - INTERVAL '4 seconds')")
     mesh.sql("""CREATE MATERIALIZED VIEW live.minutes AS SELECT window_end, count(*) AS bids
                 FROM TUMBLE(live.bids, at, INTERVAL '1 minute') GROUP BY window_end EMIT ON WINDOW CLOSE""")
@@ -122,9 +129,10 @@ def test_the_manual_leads_from_a_source_to_a_table(mesh):
     assert rows(mesh, "SELECT window_end, bids FROM shop.minutes") == [closed]
 
 
-def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed():
+def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed() -> None:
     peers = LocalMesh(3)
     peer, mesh = peers.gateways[0], shoal.connect(peers.gateways[0])
+    assert isinstance(mesh, shoal.Mesh)
     mesh.sql("CREATE SOURCE live.numbers (n BIGINT)")
     mesh.sql("CREATE MATERIALIZED VIEW live.total AS SELECT sum(n) AS n FROM live.numbers")
     producer, follower = start(peer, "append", "live/numbers"), start(peer, "tail", "live/numbers", "--follow")
@@ -132,7 +140,7 @@ def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed():
     watched = (json.loads(line)["n"] for line in watcher.stdout if line.strip())
     tail = mesh.tail("live/numbers", follow=True)
 
-    def produce(number, total):
+    def produce(number: int, total: int) -> None:
         producer.stdin.write(b'{"n": %d}\n' % number)
         producer.stdin.flush()
         assert json.loads(follower.stdout.readline())["n"] == next(tail)["n"] == number
