@@ -131,7 +131,7 @@ async fn windows_over_a_table_have_the_bounds_of_the_calendar() {
         ("HOP('raw/t.csv', at, '4 s', '6 s')", &["-4|2|2", "-8|-2|1", "0|6|2", "4|10|1"]),
         ("SESSION(read_csv('raw/t.csv'), at, '4 s')", &["-3|6|3", "6|10|1"]),
         ("SESSION('raw/t.csv', at, '4 s', k)", &["-3|4|2", "2|6|1", "6|10|1"]),
-        ("TUMBLE((FROM TUMBLE('raw/t.csv', at, '5 s')), window_end, '10 s')", &["0|10|3", "10|20|1"]),
+        ("TUMBLE((SELECT * FROM TUMBLE('raw/t.csv', at, '5 s')), window_end, '10 s')", &["0|10|3", "10|20|1"]),
     ] {
         let sql =
             format!("SELECT epoch(window_start)::INT, epoch(window_end)::INT, count(*) FROM {window} GROUP BY ALL");

@@ -100,7 +100,7 @@ fn why_no_part(node: &LogicalPlan, followed: &Followed, functions: &Functions) -
         LogicalPlan::Sort(_) | LogicalPlan::Limit(_) => "it has ORDER BY or LIMIT without the other",
         LogicalPlan::Union(_) => "it unites single rows with others that do not grow in the same way",
         LogicalPlan::Distinct(_) => "it has DISTINCT ON",
-        _ if marks_sessions(node) => "it does not group the rows of SESSION at once",
+        _ if marks_sessions(node) => "its SESSION is not followed directly by a GROUP BY",
         _ => "it has an operator whose result cannot be kept",
     };
     why.to_owned()

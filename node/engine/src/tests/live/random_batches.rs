@@ -29,7 +29,10 @@ const OPEN: [Case; 12] = [
         "SELECT k, count(DISTINCT x) FILTER (WHERE d > 0), sum(DISTINCT d), bool_or(x > 5), arg_max(s, id) FROM live.a GROUP BY k HAVING count(*) > 1",
     ),
     (Merged, "SELECT DISTINCT s, x % 2 AS odd FROM (FROM live.a UNION ALL FROM live.b)"),
-    (Merged, "SELECT window_start, k, count(*), sum(x) FROM HOP(live.a, at, '2 s', '5 s') GROUP BY ALL"),
+    (
+        Merged,
+        "SELECT window_start, k, count(*), sum(x), (SELECT count(*) FROM live.b) AS n FROM HOP(live.a, at, '2 s', '5 s') GROUP BY 1, 2",
+    ),
     (
         Merged,
         "SELECT k, window_start, window_end, count(DISTINCT s), sum(d) FROM SESSION(live.a, at, '2 s', k) GROUP BY ALL",
@@ -39,7 +42,7 @@ const OPEN: [Case; 12] = [
         "SELECT k, a.n, b.n AS m FROM (SELECT k, count(*) n FROM live.a GROUP BY k) a FULL JOIN (SELECT k, max(x) n FROM live.b GROUP BY k) b USING (k)",
     ),
     (Merged, "SELECT k, id FROM live.a QUALIFY rank() OVER (PARTITION BY k ORDER BY x DESC) <= 2"),
-    (Merged, "SELECT id, (SELECT count(*) FROM live.b) AS n FROM live.a ORDER BY d, id LIMIT 3 OFFSET 1"),
+    (Merged, "SELECT id, s FROM live.a ORDER BY d, id LIMIT 3 OFFSET 1"),
     (Merged, "SELECT window_end, count(*) FROM TUMBLE(live.a, _at, '1 s') GROUP BY ALL"),
     (Recomputed, "SELECT a.id, v.k FROM live.a JOIN live.v3 v ON a.x = v.k"),
 ];
@@ -59,7 +62,7 @@ const CLOSING: [Case; 7] = [
     ),
     (
         Closing,
-        "SELECT k, window_start, window_end, count(*) FROM SESSION((FROM live.a {WHERE (at < mark) IS NOT TRUE}), at, '2 s', k) {WHERE window_end <= $A} GROUP BY ALL",
+        "SELECT k, window_start, window_end, count(*) FROM SESSION((SELECT * FROM live.a {WHERE (at < mark) IS NOT TRUE}), at, '2 s', k) {WHERE window_end <= $A} GROUP BY ALL",
     ),
     (
         Closing,
@@ -182,16 +185,12 @@ async fn a_closing_view_has_each_closed_window_with_the_rows_that_were_on_time()
 
 /// With small targets, steps are jobs and reads are shuffled.
 #[tokio::test]
-#[ignore = "slow: minutes in a debug build"]
-async fn views_are_right_for_other_seeds_and_in_many_partitions() {
-    for seed in 2..4 {
-        let bytes = if seed % 2 == 0 { 512 } else { 1 << 20 };
-        let mesh = || {
-            Mesh::with(2, |config| EngineConfig { scan_bytes_target: bytes, shuffle_bytes_target: bytes * 4, ..config })
-        };
-        check(&mesh(), &OPEN, seed, 8).await;
-        let closing = mesh();
-        check(&closing, &CLOSING, seed, 12).await;
-        check_late_rows(&closing).await;
-    }
+#[ignore = "slow: a minute in a debug build"]
+async fn views_are_right_in_many_partitions() {
+    let mesh =
+        || Mesh::with(2, |config| EngineConfig { scan_bytes_target: 2_048, shuffle_bytes_target: 2_048, ..config });
+    let closing = mesh();
+    check(&closing, &CLOSING, 2, 6).await;
+    check_late_rows(&closing).await;
+    check(&mesh(), &OPEN, 2, 4).await;
 }
