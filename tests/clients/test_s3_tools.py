@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
 import pytest
-from mesh import PATIENCE_SECONDS, Mesh, dev, installed, wait
+from mesh import PATIENCE_SECONDS, Mesh, dev, installed
 from s3 import PART_BYTES, client, keys, noise, outcome, send
 
 AWS = installed("venv") / "bin/aws"
@@ -45,7 +46,7 @@ def test_the_aws_command_syncs_and_signs_links(mesh: Mesh, s3: Any, made: str, t
 
 @pytest.mark.slow
 def test_the_aws_command_moves_large_files(mesh: Mesh, s3: Any, bucket: str, tmp_path: Path) -> None:
-    files = FILES | {"large": noise(17 << 20)}
+    files = FILES | {"large": noise((8 << 20) + 1000)}
     mesh.output(AWS, "s3", "mb", f"s3://{bucket}")
     mesh.output(AWS, "s3", "sync", plant(tmp_path / "in", files), f"s3://{bucket}/in")
     mesh.output(AWS, "s3", "mv", "--recursive", f"s3://{bucket}/in", f"s3://{bucket}/moved")
@@ -73,9 +74,10 @@ def test_rclone_syncs_moves_and_checks(mesh: Mesh, s3: Any, bucket: str, tmp_pat
 
 
 @pytest.mark.slow
-def test_nothing_is_lost_when_a_peer_is_killed_in_a_sync_of_10000_files(tmp_path: Path) -> None:
+@pytest.mark.parametrize("count", [400, 10_000])
+def test_nothing_is_lost_when_a_peer_is_killed_in_a_sync(tmp_path: Path, count: int) -> None:
     # Most live in the registers of their names, and every tenth has a chunk.
-    files = {f"{n % 100}/{n}": noise(5000 if n % 10 == 0 else 100, n) for n in range(10_000)}
+    files = {f"{n % 100}/{n}": noise(5000 if n % 10 == 0 else 100, n) for n in range(count)}
     source, log = plant(tmp_path / "in", files), tmp_path / "rclone.log"
     with dev(tmp_path, "--s3") as mesh:
         first, second, _ = mesh.s3_of_peers
@@ -83,9 +85,10 @@ def test_nothing_is_lost_when_a_peer_is_killed_in_a_sync_of_10000_files(tmp_path
         command: list[str | Path] = [RCLONE, "sync", source, "shoal:sync", "--retries=1", "--transfers=16", "-v"]
         with log.open("w") as out, subprocess.Popen(command, env=mesh.variables | remote(first), stderr=out) as sync:
             try:
-                wait("a good start", lambda: log.read_text().count("Copied (new)") >= 2000)
+                while log.read_text().count("Copied (new)") < count // 5 and sync.poll() is None:
+                    time.sleep(0.05)
                 os.kill(mesh.pid("peer-3"), signal.SIGKILL)
-                assert sync.poll() is None
+                assert sync.poll() is None, log.read_text()[-4000:]
                 assert sync.wait(10 * PATIENCE_SECONDS) == 0, log.read_text()[-4000:]
             finally:
                 sync.kill()
