@@ -1,6 +1,7 @@
 //! Fetches from the leaders of a topic, with at most one request under way to each.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, FutureExt};
 use kafka_protocol::ResponseError;
@@ -29,6 +30,9 @@ const PARTITION_BYTES_MIN: usize = 64 << 10;
 /// Reading one answer stops when its records take this many bytes. The rest is fetched again.
 const PLAIN_BYTES_MAX: usize = 2 * FETCH_BYTES;
 
+/// A partition whose leader is silent for this long may have records, and so does not count as idle.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+
 pub(super) struct Reader {
     cluster: Cluster,
     /// By the partition's number.
@@ -43,7 +47,8 @@ pub(super) struct Reader {
 struct Partition {
     next: u64,
     behind: u64,
-    is_asked: bool,
+    /// Since when a request for it is under way.
+    asked_at: Option<Instant>,
 }
 
 struct Answer {
@@ -72,7 +77,7 @@ impl Reader {
                     offset
                 }
             };
-            self.partitions.push(Partition { next, behind: 1, is_asked: false });
+            self.partitions.push(Partition { next, behind: 1, asked_at: None });
         }
         Ok(())
     }
@@ -82,7 +87,10 @@ impl Reader {
         self.add_partitions(&Offsets::new(), EARLIEST).await?;
         self.ask_idle_leaders();
         let mut fetched: Fetched = (self.partitions.iter().enumerate())
-            .map(|(number, partition)| unchanged(number, partition.next, partition.behind))
+            .map(|(number, partition)| {
+                let is_silent = partition.asked_at.is_some_and(|since| since.elapsed() > SILENCE_MAX);
+                unchanged(number, partition.next, partition.behind.max(is_silent.into()))
+            })
             .collect();
         let mut done = self.fetches.join_next().await;
         while let Some(answer) = done {
@@ -90,7 +98,7 @@ impl Reader {
             self.asked.remove(&connection.broker.url);
             self.cluster.keep(connection);
             for (number, found) in partitions {
-                self.partitions[number] = Partition { next: found.next, behind: found.behind, is_asked: false };
+                self.partitions[number] = Partition { next: found.next, behind: found.behind, asked_at: None };
                 fetched[number] = found;
             }
             done = self.fetches.try_join_next();
@@ -101,8 +109,8 @@ impl Reader {
     fn ask_idle_leaders(&mut self) {
         let mut wanted = BTreeMap::<String, Vec<(usize, u64)>>::new();
         for (number, (partition, leader)) in self.partitions.iter_mut().zip(&self.cluster.leaders).enumerate() {
-            if !partition.is_asked && !self.asked.contains(leader) {
-                partition.is_asked = true;
+            if partition.asked_at.is_none() && !self.asked.contains(leader) {
+                partition.asked_at = Some(Instant::now());
                 wanted.entry(leader.clone()).or_default().push((number, partition.next));
             }
         }

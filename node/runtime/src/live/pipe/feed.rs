@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use shoal_ports::{Endpoint, Fetched, Intake, Offsets, PartitionRecords, Record, Records};
+use shoal_ports::{Endpoint, Fetched, Intake, Offsets, PartitionRecords, Record, Records, Rejected};
 use shoal_stream::{Append, Partitions};
-use shoal_types::{Format, Position, Result};
+use shoal_types::{Error, Format, Position, Result};
 
 use super::errors::BadRecord;
 use super::{Pipe, Stop};
@@ -49,14 +49,36 @@ impl Pipe {
         }
     }
 
+    /// Records whose rows are too long for one intake are halved, and a single one is rejected.
     async fn take_in(&self, format: Format, records: &[Record]) -> Result<Intake> {
-        if records.is_empty() {
-            return Ok(Intake::default());
+        let (mut all, mut rows) = (Intake::default(), Vec::new());
+        let mut waiting = Vec::from_iter((!records.is_empty()).then_some((0, records)));
+        while let Some((first, records)) = waiting.pop() {
+            let messages = records.iter().map(|record| record.payload.clone()).collect();
+            let messages = Records::Messages { format, messages };
+            let intake = self.streams.engine()?.intake(&self.name, &self.live.definition, messages);
+            match intake.await {
+                Ok(intake) => {
+                    all.latest_us = all.latest_us.max(intake.latest_us);
+                    all.rejected
+                        .extend(intake.rejected.into_iter().map(|it| Rejected { place: first + it.place, ..it }));
+                    rows.extend(Some(intake.rows).filter(|rows| rows.count > 0));
+                }
+                Err(Error::BadData { .. }) if records.len() > 1 => {
+                    let (earlier, later) = records.split_at(records.len() / 2);
+                    waiting.extend([(first + earlier.len() as u64, later), (first, earlier)]);
+                }
+                Err(Error::BadData { what, .. }) => {
+                    let record = String::from_utf8_lossy(&records[0].payload).into_owned();
+                    all.rejected.push(Rejected { place: first, record, reason: what });
+                }
+                Err(error) => return Err(error),
+            }
         }
-        let messages = records.iter().map(|record| record.payload.clone()).collect();
-        let intake =
-            self.streams.engine()?.intake(&self.name, &self.live.definition, Records::Messages { format, messages });
-        intake.await
+        if !rows.is_empty() {
+            all.rows = self.streams.concat(rows).await?;
+        }
+        Ok(all)
     }
 
     /// Notes how far each partition is. A sample can only tell too early a time, which is safe.
