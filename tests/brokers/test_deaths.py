@@ -18,6 +18,7 @@ from streams import Streams, eventually
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
 PARTITIONS = 3
+BATCH = 25
 
 
 class Bidders(threading.Thread):
@@ -28,11 +29,12 @@ class Bidders(threading.Thread):
         self.kafka, self.count, self.bad, self.done = kafka, 0, 0, threading.Event()
 
     def run(self) -> None:
-        while not self.done.wait(0.05):
-            partition = self.count // 5 % PARTITIONS
-            records = [bid(n) for n in range(self.count, self.count + 5)] + [b"bad"] * (self.count % 50 == 0)
+        # The mock gives one batch of a partition for each fetch, so many small ones would pile up.
+        while not self.done.wait(0.4):
+            partition = self.count // BATCH % PARTITIONS
+            records = [bid(n) for n in range(self.count, self.count + BATCH)] + [b"bad"] * (self.count % 50 == 0)
             self.kafka.produce("bids", partition, records)
-            self.count, self.bad = self.count + 5, self.bad + len(records) - 5
+            self.count, self.bad = self.count + BATCH, self.bad + len(records) - BATCH
 
 
 def bid(n: int) -> bytes:
@@ -69,7 +71,8 @@ def test_a_view_and_its_table_stay_right_while_peers_are_killed(deaths: int, tmp
             # At every moment, no bid is there twice.
             assert mesh.rows("SELECT count(*) - count(DISTINCT n) FROM '@/bids'") == [(0,)]
 
-        ids = [json.loads(it.run("status", "--json"))["peer"] for it in meshes]
+        members = json.loads(mesh.run("status", "--json"))["members"]
+        ids = [it["id"] for it in sorted(members, key=lambda it: it["name"])]
         moves_on()
         for death in range(deaths):
             victim = ids.index(mesh.state(["@/bids", "@/out", "@/sums"][death % 3])["keeper"])
@@ -95,6 +98,6 @@ def test_a_view_and_its_table_stay_right_while_peers_are_killed(deaths: int, tmp
         mesh.shows("FROM lake.sums ORDER BY ALL", expected)
         assert mesh.rows("SELECT count(*) FROM '@/bids'") == [(bidders.count + PARTITIONS,)]
         assert mesh.rows("SELECT count(*) FROM '@/bids.errors'") == [(bidders.bad,)]
-        mesh.run("cp", "-r", "lake/sums/", str(tmp_path / "sums"))
+        mesh.run("get", "-r", "lake/sums/", str(tmp_path / "sums"))
         rows = deltalake.DeltaTable(tmp_path / "sums").to_pyarrow_table().to_pylist()
         assert sorted(tuple(row.values()) for row in rows) == expected

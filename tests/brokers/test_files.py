@@ -11,7 +11,7 @@ from streams import Streams, eventually
 
 def test_each_file_is_read_once_whatever_its_name_and_format(mesh: Streams) -> None:
     def put(name: str, data: bytes) -> None:
-        mesh.run("put", "-", f"@/inbox/{name}", stdin=data)
+        mesh.run("put", "-", f"@/inbox/{name}", "--format", "bytes", stdin=data)
 
     parquet = io.BytesIO()
     pyarrow.parquet.write_table(pyarrow.table({"n": [4, 5]}), parquet)

@@ -44,8 +44,7 @@ def test_a_broker_that_is_away_is_named_and_what_it_forgot_is_told(mesh: Streams
     kafka.control("broker_set_down", 3)
     kafka.control("partition_set_leader", "t", 0, 2)
     mesh.fails_with("@/t", f"kafka://{kafka.addresses[2]} cannot be reached")
-    status = mesh.peer.shoal.attempt("status")
-    assert kafka.addresses[2].encode() in status.stdout + status.stderr
+    eventually(lambda: kafka.addresses[2] in mesh.run("status"), True)
     kafka.produce("t", 0, numbers(range(3, 7)))
     kafka.produce("t", 0, numbers(range(7, 9)))
     kafka.control("partition_delete_records", "t", 0, ctypes.c_int64(7))
