@@ -16,8 +16,8 @@ const SEEDS_MAX: u64 = 60;
 /// The shipped scenario finds the bugs of a takeover as it is.
 const TAKEOVER: &str = include_str!("../scenarios/takeover.toml");
 
-/// And this one those of streams.
-const STREAMS: &str = include_str!("../scenarios/streams.toml");
+/// A view with wrong sums shows them in what it keeps, or in what it emits.
+const WRONG_VIEW: &[&str] = &["views-are-right", "windows-once"];
 
 /// A bug that can be planted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,10 +96,10 @@ impl Bug {
             InjectedBug::ReplansOnTakeover => case(TAKEOVER, &["jobs-end-right"], 1, 12),
             InjectedBug::IgnoresRequestId => case(TAKEOVER, &["writes-once"], 1, 12),
             InjectedBug::AdoptsNothing => case(TAKEOVER, &["work-is-kept"], 2, 12),
-            InjectedBug::StepsInTwoWrites => case(STREAMS, &["views-are-right", "windows-once"], 1, 24),
-            InjectedBug::StepsFromMemory => case(STREAMS, &["views-are-right", "windows-once"], 1, 24),
-            InjectedBug::WatermarkFromClock => case(STREAMS, &["watermarks-follow-rows"], 1, 12),
-            InjectedBug::ReadsByBorders => case(STREAMS, &["views-are-right", "windows-once"], 1, 24),
+            InjectedBug::StepsInTwoWrites => case(scenario!("keepers"), WRONG_VIEW, 1, 24),
+            InjectedBug::StepsFromMemory => case(scenario!("keepers"), WRONG_VIEW, 1, 24),
+            InjectedBug::WatermarkFromClock => case(scenario!("keepers"), &["watermarks-follow-rows"], 1, 12),
+            InjectedBug::ReadsByBorders => case(scenario!("keepers"), WRONG_VIEW, 1, 24),
         }
     }
 

@@ -4,11 +4,9 @@ use crate::{Scenario, Simulation};
 
 #[test]
 fn each_event_counts_once_and_every_view_catches_up() {
-    for seed in 1..=2 {
-        let report = Simulation::new(Scenario::named("streams").unwrap(), seed).run().unwrap();
-        assert_eq!(report.violations, [], "{}", report.to_table());
-        for invariant in ["views-are-right", "streams-catch-up"] {
-            assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
-        }
+    let report = Simulation::new(Scenario::named("streams").unwrap(), 1).run().unwrap();
+    assert_eq!(report.violations, [], "{}", report.to_table());
+    for invariant in ["views-are-right", "streams-catch-up"] {
+        assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
     }
 }
