@@ -99,5 +99,5 @@ def test_a_view_and_its_table_stay_right_while_peers_are_killed(deaths: int, tmp
         assert mesh.rows("SELECT count(*) FROM '@/bids'") == [(bidders.count + PARTITIONS,)]
         assert mesh.rows("SELECT count(*) FROM '@/bids.errors'") == [(bidders.bad,)]
         mesh.run("get", "-r", "lake/sums/", str(tmp_path / "sums"))
-        rows = deltalake.DeltaTable(tmp_path / "sums").to_pyarrow_table().to_pylist()
+        rows = deltalake.DeltaTable(tmp_path / "sums").to_pyarrow_dataset().to_table().to_pylist()
         assert sorted(tuple(row.values()) for row in rows) == expected
