@@ -29,6 +29,17 @@ fn numbers(ids: std::ops::Range<usize>, rest: &str) -> String {
 // Of bzip2, xz and zstd only the first member was read, without a word: half
 // of what pbzip2, pzstd or an append had made.
 #[tokio::test]
+async fn compressed_text_under_a_plain_name_is_known_by_its_first_bytes() {
+    let mesh = Mesh::new(2);
+    for ending in ENDINGS {
+        let name = format!("b/{ending}.csv");
+        mesh.put(&name, packed(ending, ("id\n".to_owned() + &numbers(0..500, "")).as_bytes()).await);
+        let answer = mesh.sql(&format!("SELECT count(*), max(id) FROM '{name}'")).await.unwrap();
+        assert!(answer.text().contains("| 500 ") && answer.text().contains("| 499 "), "{name}\n{}", answer.text());
+    }
+}
+
+#[tokio::test]
 async fn every_member_of_a_compressed_object_is_read() {
     let mesh = Mesh::new(2);
     for ending in ENDINGS {

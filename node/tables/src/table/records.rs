@@ -78,6 +78,7 @@ struct Sample {
     text: Vec<u8>,
     /// The sample is the whole file.
     is_whole: bool,
+    compression: Compression,
     encoding: Encoding,
     /// The delimiter, if the file is CSV.
     separator: u8,
@@ -171,10 +172,9 @@ pub(super) async fn open(
 
 impl TableOpener<'_> {
     async fn file(&self, file: usize, snapshot: FileSnapshot, like: &str) -> Result<SampledFile> {
-        let compression = self.told.compression.unwrap_or_else(|| Compression::of_name(&snapshot.name).0);
         let (_, like) = Compression::of_name(like);
         let snapshot = Arc::new(snapshot);
-        let first = self.first_sample(&snapshot, like, compression).await?;
+        let first = self.first_sample(&snapshot, like).await?;
         let mut opened = SampledFile {
             splits: Vec::new(),
             columns: Vec::new(),
@@ -184,7 +184,7 @@ impl TableOpener<'_> {
             is_one: false,
             text_fallbacks: Vec::new(),
             spelled: Vec::new(),
-            compression,
+            compression: first.compression,
             encoding: first.encoding,
             is_known: first.is_whole,
             is_ascii: first.text.is_ascii(),
@@ -238,10 +238,18 @@ impl TableOpener<'_> {
 
     /// Reads a file's first records: at least one, and possibly all. Fails if the first is longer than the largest
     /// sample.
-    async fn first_sample(&self, snapshot: &Arc<FileSnapshot>, like: &str, compression: Compression) -> Result<Sample> {
+    async fn first_sample(&self, snapshot: &Arc<FileSnapshot>, like: &str) -> Result<Sample> {
+        let mut compression = self.told.compression.unwrap_or_else(|| Compression::of_name(&snapshot.name).0);
         let (mut wanted, mut permit) = (SAMPLE_BYTES, None);
         loop {
             let bytes = read_prefix(self.store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
+            // A file that was uploaded with a `Content-Encoding` keeps its plain name.
+            if let (None, Compression::None, Some(found)) =
+                (self.told.compression, compression, Compression::of_magic(&bytes))
+            {
+                compression = found;
+                continue;
+            }
             let is_whole = bytes.len() < wanted;
             let encoding = match (&self.told.encoding, Encoding::of_bytes(&bytes)) {
                 // The byte order mark decides the byte order of UTF-16.
@@ -259,7 +267,7 @@ impl TableOpener<'_> {
             }
             // For lines and words, the sample affects only the row estimate.
             if is_whole || !text.is_empty() || matches!(self.reader, Reader::Lines { .. } | Reader::Words) {
-                return Ok(Sample { text, is_whole, encoding, separator });
+                return Ok(Sample { text, is_whole, compression, encoding, separator });
             }
             if wanted >= SAMPLE_BYTES_MAX {
                 return Err(long_first_record(snapshot));
