@@ -240,8 +240,9 @@ impl TableFile {
     /// Whether a directory or glob that is read as a table leaves out what has
     /// this part in its path: what begins with a dot, and what Spark and its
     /// like leave beside their data (`_SUCCESS`, `_metadata`, `_temporary/`).
+    /// `hadoop fs -put` calls a file `NAME._COPYING_` until it is whole.
     pub fn is_hidden(part: &str) -> bool {
-        part.starts_with('.') || part.starts_with('_') && !part.contains('=')
+        part.starts_with('.') || part.starts_with('_') && !part.contains('=') || part.ends_with("._COPYING_")
     }
 }
 

@@ -254,7 +254,16 @@ mod tests {
     #[test]
     fn a_file_a_directory_and_a_glob_are_tables() {
         let dir = tempfile::tempdir().unwrap();
-        let names_there = ["b.csv", "a.csv", "odd[1].csv", "sub/c.csv", "sub/.hidden", "sub/_SUCCESS", "sub/_x=1/d"];
+        let names_there = [
+            "b.csv",
+            "a.csv",
+            "odd[1].csv",
+            "sub/c.csv",
+            "sub/.hidden",
+            "sub/_SUCCESS",
+            "sub/_x=1/d",
+            "sub/e.csv._COPYING_",
+        ];
         for name in names_there {
             let path = dir.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
