@@ -2,11 +2,13 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
+use std::time::Duration;
 
 use bytes::Bytes;
 use shoal_gateway::{ClientError, parse_request_id};
 use shoal_types::{Format, ObjectName, RequestId};
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
 use super::batches::{BATCH_BYTES, Batch, Batcher, format_of_head};
 use super::{TRIES, send_until_known};
@@ -19,6 +21,9 @@ use crate::units;
 /// The size of one read, and how many of them may wait. A full queue slows the producer down.
 const PIECE_BYTES: usize = 256 << 10;
 const PIECES_MAX: usize = 64;
+
+/// How long the records of a pipe wait for further ones. A pipe that ends within this time is one append.
+const LINGER: Duration = Duration::from_millis(20);
 
 /// The most bytes of an input that cannot be cut, which is what a peer takes in one request.
 const UNCUT_BYTES_MAX: usize = 64 << 20;
@@ -66,14 +71,24 @@ impl SourceAppend {
         let format = self.format.or_else(|| format_of_name(input)).unwrap_or_else(|| format_of_head(&head));
         let is_live = !input.can_be_read_again() && !self.is_id_given;
         let progress = transfer::progress(input.known_len());
-        let (mut batcher, mut next) = (Batcher::new(format), Some(head));
+        let (mut batcher, mut next, mut due) = (Batcher::new(format), Some(head), None);
         while let Some(piece) = next {
             batcher.push(&piece);
             progress.inc(piece.len() as u64);
-            // What a pipe brings while one batch is on its way makes the next batch.
-            let is_due = batcher.waiting_bytes() > BATCH_BYTES || is_live && pieces.is_empty();
-            if is_due && let Some(batch) = batcher.take(BATCH_BYTES) {
+            let due_at = *due.get_or_insert_with(|| Instant::now() + LINGER);
+            let is_full = batcher.waiting_bytes() > BATCH_BYTES;
+            if is_live
+                && !is_full
+                && let Ok(piece) = timeout_at(due_at, pieces.recv()).await
+            {
+                next = piece.transpose().map_err(unreadable)?;
+                continue;
+            }
+            if (is_live || is_full)
+                && let Some(batch) = batcher.take(BATCH_BYTES)
+            {
                 self.send(input, format, batch).await?;
+                due = None;
             } else if batcher.waiting_bytes() > UNCUT_BYTES_MAX {
                 let what = format!("{input} has over {} that cannot be cut", units::bytes(UNCUT_BYTES_MAX as u64));
                 return Err(Failure::request(
