@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
 use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
-use shoal_types::{Caller, JobId, Manifest, ObjectEntry, Result};
+use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 
 use crate::jobs::Jobs;
 
@@ -45,8 +45,19 @@ pub(super) fn check_pattern(caller: &Caller, pattern: &str) -> Result<()> {
         Some((before, (choices, after))) => choices.split(',').map(|it| format!("{before}{it}{after}")).collect(),
         None => vec![pattern.to_owned()],
     };
-    let buckets = spellings.iter().filter_map(|spelling| Some(spelling.split_once('/')?.0));
-    buckets.filter(|bucket| !bucket.contains(['*', '?', '[', '{', '}'])).try_for_each(|it| caller.check_read(it))
+    let is_spelt = |place: &&String| place.split_once('/').is_some_and(|it| !it.0.contains(['*', '?', '[', '{', '}']));
+    spellings.iter().filter(is_spelt).try_for_each(|place| check_read(caller, place))
+}
+
+/// Like [`Caller::check_read`], which would take the beginning of a machine's path for a bucket.
+fn check_read(caller: &Caller, place: &str) -> Result<()> {
+    caller.check_read(place).map_err(|refusal| match place.split_once('/') {
+        Some(("" | "." | ".." | "~" | "file:", _)) => Error::forbidden(
+            "a key may not read files of a peer's machine, nor does a peer see yours",
+            "name an object, as BUCKET/NAME; bring a local file in with: shoal put FILE BUCKET/",
+        ),
+        Some(_) | None => refusal,
+    })
 }
 
 pub(super) fn check_file(caller: &Caller, file: &TableFile) -> Result<()> {
@@ -69,12 +80,12 @@ pub(super) struct GuardedStore {
 
 impl TableStore for GuardedStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
-        when(self.caller.check_read(folder), || self.store.list(folder, after))
+        when(check_read(&self.caller, folder), || self.store.list(folder, after))
     }
 
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
         if !folder.is_empty() {
-            return when(self.caller.check_read(folder), || self.store.folders(folder));
+            return when(check_read(&self.caller, folder), || self.store.folders(folder));
         }
         let caller = self.caller.clone();
         let readable = move |buckets: Vec<String>| buckets.into_iter().filter(|it| caller.may_read(it)).collect();
@@ -82,7 +93,7 @@ impl TableStore for GuardedStore {
     }
 
     fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>> {
-        when(self.caller.check_read(name), || self.store.find(name))
+        when(check_read(&self.caller, name), || self.store.find(name))
     }
 
     fn read(&self, file: &StoredFile) -> BoxFuture<'static, Result<Bytes>> {
