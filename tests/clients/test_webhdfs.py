@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +18,7 @@ import pyarrow.parquet
 import pytest
 import requests
 from mesh import PATIENCE_SECONDS, Mesh, wait
+from s3 import keys, outcome
 
 #: Each operation that needs a file or a folder, with its method, the path it is tried on, and its parameters.
 READS = [
@@ -141,6 +143,8 @@ def test_folders_behave_as_in_hdfs(web: Web, bucket: str) -> None:
     for method, op, path, query, words in [
         ("DELETE", "DELETE", f"{top}/a", "", "PathIsNotEmptyDirectoryException"),
         ("PUT", "RENAME", f"{top}/a/two", f"destination={top}/taken&renameoptions=NONE", "FileAlreadyExists"),
+        ("PUT", "RENAME", f"{top}/taken", f"destination={top}/a&renameoptions=OVERWRITE", "a file cannot replace"),
+        ("PUT", "RENAME", f"{top}/a", f"destination={top}/taken&renameoptions=OVERWRITE", "a folder cannot replace"),
         ("PUT", "MKDIRS", f"{top}/taken", "", "FileAlreadyExists"),
         ("PUT", "MKDIRS", f"{top}/taken/x/y", "", "ParentNotDirectory"),
         ("PUT", "CREATE", f"{top}/taken/x", "", "ParentNotDirectory"),
@@ -160,6 +164,32 @@ def test_folders_behave_as_in_hdfs(web: Web, bucket: str) -> None:
         assert words in web.refusal(method, op, path, query), (op, path, query)
     assert web.send("PUT", "RENAME", f"{top}/a/two", f"destination={top}/taken&renameoptions=OVERWRITE").ok
     assert web.send("GET", "OPEN", f"{top}/taken").content == b"a/two"
+
+
+def test_neither_face_drops_a_stream(mesh: Mesh, web: Web, s3: Any) -> None:
+    mesh.run("sql", "CREATE SOURCE flowing.bids (n BIGINT)")
+    mesh.run("sql", "CREATE MATERIALIZED VIEW flowing.total AS SELECT sum(n) AS n FROM flowing.bids")
+    mesh.run("append", "flowing/bids", stdin=b'{"n": 7}\n')
+    web.put("/flowing/file")
+    for name in ["total", "bids"]:
+        for operation in [s3.delete_object, s3.put_object]:
+            assert outcome(operation, Bucket="flowing", Key=name) == "InvalidArgument"
+        (error,) = s3.delete_objects(Bucket="flowing", Delete={"Objects": [{"Key": name}]})["Errors"]
+        assert "not an object" in error["Message"]
+        assert not web.json("DELETE", "DELETE", f"/flowing/{name}", "recursive=true")
+        assert not web.json("PUT", "RENAME", f"/flowing/{name}", "destination=/flowing/other")
+        onto = f"destination=/flowing/{name}&renameoptions=OVERWRITE"
+        assert "not an object" in web.refusal("PUT", "RENAME", "/flowing/file", onto)
+    assert keys(s3, "flowing") == ["file"]
+    assert web.json("DELETE", "DELETE", "/flowing", "recursive=true")
+    assert mesh.sql("FROM flowing.bids") == mesh.sql("FROM flowing.total") == "7"
+
+
+def test_a_key_is_told_that_a_path_is_no_object(mesh: Mesh, bucket: str) -> None:
+    token = mesh.run("key", "new", "paths", "--bucket", bucket).strip()
+    for path in ["/tmp/x.csv", "/tmp/folder", "../*.csv"]:
+        refused = mesh.attempt(os.environ["SHOAL"], "sql", f"FROM '{path}'", SHOAL_KEY=token)
+        assert b"may not read files of a peer" in refused.stderr, refused.stderr
 
 
 def test_blocks_name_their_owners(web: Web, bucket: str) -> None:

@@ -15,7 +15,7 @@ impl FileSystem {
             return Ok(false);
         };
         let was_there = match found {
-            Found::File(file) => self.peer.remove(file.name, PutCondition::Always).await?,
+            Found::File(file) => self.peer.remove_object(file.name, PutCondition::Always).await?,
             Found::Folder if is_recursive => {
                 let mut pages = self.walk(bucket.clone(), prefix);
                 while let Some(page) = pages.try_next().await? {
@@ -45,7 +45,7 @@ impl FileSystem {
     pub(crate) async fn unmark_folder(&self, folder: &Path) -> Result<(), Exception> {
         let Some((bucket, prefix)) = folder.in_bucket() else { return Ok(()) };
         if !prefix.is_empty() {
-            self.peer.remove(ObjectName::of_key(&bucket, &prefix)?, PutCondition::Always).await?;
+            self.peer.remove_object(ObjectName::of_key(&bucket, &prefix)?, PutCondition::Always).await?;
         } else if self.peer.remove_bucket(&bucket).await? == BucketRemoval::NotEmpty {
             return Err(not_empty(folder));
         }

@@ -44,6 +44,14 @@ impl FileSystem {
             (None, _) => {}
             (Some(Found::File(_)), Found::File(_)) if overwrites => {}
             (Some(Found::Folder), Found::Folder) if overwrites => self.check_empty(to).await?,
+            (Some(Found::Folder), Found::File(_)) if overwrites => {
+                let why = format!("{to} is a folder, which a file cannot replace: name the file's new path in it");
+                return Err(Class::FileAlreadyExists.saying(why));
+            }
+            (Some(Found::File(_)), Found::Folder) if overwrites => {
+                let why = format!("{to} is a file, which a folder cannot replace: delete it first");
+                return Err(Class::FileAlreadyExists.saying(why));
+            }
             (Some(_), _) => return Err(Exception::exists(to)),
         }
         match source {

@@ -99,7 +99,9 @@ impl Deletion {
             match (version, condition) {
                 (Some(id), _) => history::delete_version(peer, &name, id).await?,
                 (None, Some(condition)) => {
-                    peer.remove(name, &condition).await.map_err(|error| conditions::refusal(&condition, error))?;
+                    peer.remove_object(name, &condition)
+                        .await
+                        .map_err(|error| conditions::refusal(&condition, error))?;
                 }
                 (None, None) => {}
             }

@@ -113,10 +113,17 @@ impl Peer {
         self.services.objects.append_bytes(name, self.new_append_id(), body).await
     }
 
-    /// Removes names, each by itself; for each, in order, whether it existed.
+    /// Like [`Peer::remove`], but it refuses a live name, which that would drop.
+    pub async fn remove_object(&self, name: ObjectName, terms: impl Into<Terms>) -> Result<bool> {
+        self.check_write("remove", name.as_str())?;
+        let _request = ClientRequest::begin(&self.services.node);
+        self.services.metadata.remove(&name, &self.scoped(terms), false).await
+    }
+
+    /// Removes objects, each by itself; for each, in order, whether it existed.
     pub async fn remove_many(&self, names: Vec<ObjectName>) -> Vec<Result<bool>> {
         stream::iter(names)
-            .map(|name| self.remove(name, PutCondition::Always))
+            .map(|name| self.remove_object(name, PutCondition::Always))
             .buffered(REMOVED_AT_ONCE)
             .collect()
             .await
