@@ -6,10 +6,10 @@ import http.client
 import random
 from collections.abc import Callable
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import urlencode, urlsplit
 
 import boto3
-from botocore.auth import SigV4Auth
+from botocore.auth import S3SigV4QueryAuth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.config import Config
 from botocore.credentials import Credentials
@@ -72,6 +72,13 @@ def sign(mesh: Mesh, method: str, path: str, headers: dict[str, str]) -> dict[st
     signer = SigV4Auth(Credentials(mesh.key.id, mesh.key.secret), "s3", REGION)
     signer.add_auth(request)
     return dict(request.headers)
+
+
+def presign(mesh: Mesh, method: str, path: str, parameters: dict[str, str]) -> str:
+    """A link with any parameters."""
+    request = AWSRequest(method, f"{mesh.s3}{path}?{urlencode(parameters)}")
+    S3SigV4QueryAuth(Credentials(mesh.key.id, mesh.key.secret), "s3", REGION).add_auth(request)
+    return str(request.url)
 
 
 def connect(url: str) -> http.client.HTTPConnection:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -9,7 +10,7 @@ from typing import Any
 
 import pytest
 from mesh import Mesh
-from s3 import client, keys, noise, outcome, read, send, sign
+from s3 import client, keys, noise, outcome, presign, read, send, sign
 
 
 def test_an_object_comes_back_from_another_peer_with_its_headers(mesh: Mesh, s3: Any, made: str) -> None:
@@ -37,10 +38,18 @@ def test_an_object_comes_back_from_another_peer_with_its_headers(mesh: Mesh, s3:
     assert outcome(s3.put_object, Bucket=made, Key="a", Metadata={"a": "x" * 9000}) == "MetadataTooLarge"
 
 
-def test_ranges_and_conditions_of_reads(s3: Any, made: str) -> None:
+def test_ranges_and_conditions_of_reads(mesh: Mesh, s3: Any, made: str) -> None:
     etag = s3.put_object(Bucket=made, Key="a", Body=b"0123456789")["ETag"]
     for wanted, expected in {"2-4": b"234", "7-": b"789", "-2": b"89", "8-99": b"89"}.items():
         assert read(s3, made, "a", Range=f"bytes={wanted}") == expected
+    for ignored in ["bytes=5-2", "bytes=0-1,4-5", "lines=1-2"]:
+        assert read(s3, made, "a", Range=ignored) == b"0123456789"
+        assert s3.head_object(Bucket=made, Key="a", Range=ignored)["ContentLength"] == 10
+        for signature in ["s3", "s3v4"]:
+            link = client(mesh.s3, mesh.key, signature).generate_presigned_url
+            url = link("get_object", {"Bucket": made, "Key": "a"})
+            assert send("GET", url, None, {"Range": ignored}) == (200, b"0123456789")
+    assert send("GET", f"{mesh.s3}/{made}/a", None, {"Range": "bytes=5-2"})[0] == 403
     modified = s3.head_object(Bucket=made, Key="a")["LastModified"]
     before = modified - timedelta(seconds=1)
     cases: list[tuple[dict[str, Any], str]] = [
@@ -157,8 +166,33 @@ def test_what_is_not_there_is_refused_and_changes_nothing(mesh: Mesh, s3: Any, m
     assert keys(s3, made) == ["a"] and read(s3, made, "a") == b"kept"
 
 
+def test_the_parameters_of_a_link_are_honoured_or_refused(mesh: Mesh, s3: Any, made: str) -> None:
+    s3.put_object(Bucket=made, Key="a", Body=b"kept")
+    upload = {"Bucket": made, "Key": "a", "UploadId": s3.create_multipart_upload(Bucket=made, Key="a")["UploadId"]}
+    right = base64.b64encode(hashlib.sha256(b"right").digest()).decode()
+
+    def put(body: bytes, parameters: dict[str, str]) -> int:
+        return send("PUT", presign(mesh, "PUT", f"/{made}/a", parameters), body)[0]
+
+    for target in [{}, {"partNumber": "1", "uploadId": upload["UploadId"]}]:
+        for name in ["x-amz-copy-source", "X-Amz-Copy-Source", "x-amz-content-sha256", "x-amz-unknown"]:
+            assert put(b"", target | {name: f"{made}/a"}) == 501, name
+        assert put(b"wrong", target | {"x-amz-checksum-sha256": right}) == 400
+    assert read(s3, made, "a") == b"kept" and "Parts" not in s3.list_parts(**upload)
+
+    assert put(b"right", {"x-amz-checksum-sha256": right, "x-amz-meta-a": "1", "x-amz-acl": "private"}) == 200
+    head = s3.head_object(Bucket=made, Key="a", ChecksumMode="ENABLED")
+    assert (head["ChecksumSHA256"], head["Metadata"]) == (right, {"a": "1"})
+    # As the JavaScript SDK makes its links.
+    usual = {"X-Amz-Content-Sha256": "UNSIGNED-PAYLOAD", "x-id": "PutObject"}
+    assert put(b"any", usual | {"x-amz-checksum-crc32": "AAAAAA==", "x-amz-sdk-checksum-algorithm": "CRC32"}) == 200
+    assert send("GET", presign(mesh, "GET", f"/{made}/a", {"x-amz-checksum-mode": "ENABLED"})) == (200, b"any")
+
+
 @pytest.mark.slow
 def test_a_history_is_versioning(s3: Any, made: str) -> None:
+    s3.put_object(Bucket=made, Key="b/early", Body=b"before")
+    assert read(s3, made, "b/early", VersionId="null") == b"before"
     s3.put_bucket_versioning(Bucket=made, VersioningConfiguration={"Status": "Enabled"})
     assert s3.get_bucket_versioning(Bucket=made)["Status"] == "Enabled"
     ids = [s3.put_object(Bucket=made, Key="a", Body=str(n), Metadata={"n": str(n)})["VersionId"] for n in range(3)]
@@ -172,7 +206,7 @@ def test_a_history_is_versioning(s3: Any, made: str) -> None:
 
     assert listed("Versions") == [(ids[2], True), (ids[1], False), (ids[0], False)]
     marker = s3.delete_object(Bucket=made, Key="a")["VersionId"]
-    assert listed("DeleteMarkers") == [(marker, True)] and keys(s3, made) == ["b/c"]
+    assert listed("DeleteMarkers") == [(marker, True)] and keys(s3, made) == ["b/c", "b/early"]
     for removed, content in [(marker, b"2"), (ids[2], b"1"), (ids[0], b"1")]:
         s3.delete_object(Bucket=made, Key="a", VersionId=removed)
         assert read(s3, made, "a") == content
@@ -180,3 +214,23 @@ def test_a_history_is_versioning(s3: Any, made: str) -> None:
     assert outcome(s3.get_object, Bucket=made, Key="a", VersionId=ids[2]) == "NoSuchVersion"
     s3.delete_object(Bucket=made, Key="a", VersionId=ids[1])
     assert listed("Versions") == listed("DeleteMarkers") == []
+
+    s3.put_object(Bucket=made, Key="b/early", Body=b"after")
+    null = {"Bucket": made, "Key": "b/early", "VersionId": "null"}
+    for operation in [s3.get_object, s3.get_object_tagging, s3.delete_object_tagging, s3.delete_object]:
+        assert outcome(operation, **null) == "NoSuchVersion"
+    assert outcome(s3.copy_object, Bucket=made, Key="restored", CopySource=null) == "NoSuchVersion"
+    versions = s3.list_object_versions(Bucket=made, Prefix="b/early")["Versions"]
+    assert [read(s3, made, "b/early", VersionId=it["VersionId"]) for it in versions] == [b"after", b"before"]
+
+    # A letter is put, its capital deletes that version, `-` deletes the key and `+` its marker.
+    stories = {"a-bB": "", "a-bB+": "a", "ba-bB": "", "a-bcCB": "", "abcCB": "a", "abaA": "b", "aaA": "", "abcBC": ""}
+    for story, expected in stories.items():
+        place, named = {"Bucket": made, "Key": f"story/{story}."}, {"+": marker}
+        for step in story:
+            if step.islower():
+                named[step.upper()] = s3.put_object(**place, Body=step)["VersionId"]
+            else:
+                s3.delete_object(**place, **({} if step == "-" else {"VersionId": named[step]}))
+        is_gone = outcome(s3.get_object, **place) == "NoSuchKey"
+        assert ("" if is_gone else read(s3, made, place["Key"]).decode()) == expected, story

@@ -123,6 +123,17 @@ impl Hasher {
 }
 
 impl Checksum {
+    /// The checksum in a parameter of a link, if it is one.
+    pub(crate) fn of_parameter(name: &str, value: &str) -> Option<Self> {
+        let algorithm = Algorithm::parse(name.to_ascii_lowercase().strip_prefix("x-amz-checksum-")?).ok()?;
+        Some(Self { algorithm, value: value.to_owned() })
+    }
+
+    /// Whether it is the CRC32 of no bytes, which Amazon's JavaScript SDK writes into links for any body.
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.algorithm == Algorithm::Crc32 && self.value == "AAAAAA=="
+    }
+
     /// The first of the values, which are in the order of [`Algorithm::ALL`].
     pub(crate) fn among(values: [&Option<String>; 5]) -> Option<Self> {
         let mut all = Algorithm::ALL.into_iter().zip(values);

@@ -1,21 +1,16 @@
 //! The source of a copy.
 //!
 //! s3s holds the bucket in `x-amz-copy-source` to Amazon's rules, whatever those of the service are. A copy from a
-//! bucket such as `my_data` therefore takes a detour once its signature is verified: it goes to a second service
-//! with a stand-in for the header, and the real source in its extensions.
+//! bucket such as `my_data` therefore takes the [detour](crate::detour).
 
-use async_trait::async_trait;
-use http::{Extensions, HeaderMap, HeaderValue, Method, Uri};
+use http::{Extensions, HeaderMap, HeaderValue};
 use percent_encoding::percent_decode_str;
 use s3s::dto::{CopySource, ParseCopySourceError};
-use s3s::route::S3Route;
-use s3s::service::S3Service;
-use s3s::{Body, S3Request, S3Response, S3Result, s3_error};
+use s3s::{S3Result, s3_error};
 use shoal_runtime::Peer;
 use shoal_types::StoredObject;
 
-use crate::access::Keys;
-use crate::{header, names, unsupported};
+use crate::{header, names};
 
 const HEADER: &str = "x-amz-copy-source";
 
@@ -29,41 +24,17 @@ pub(crate) async fn require(peer: &Peer, parsed: &CopySource, extensions: &Exten
     }
 }
 
-pub(crate) struct Detour {
-    pub(crate) keys: Keys,
-    /// The operations, without a check of signatures.
-    pub(crate) service: S3Service,
+/// Whether s3s would refuse the source for the name of its bucket.
+pub(crate) fn has_wide_name(headers: &HeaderMap) -> bool {
+    matches!(header::text(headers, HEADER).map(CopySource::parse), Some(Err(ParseCopySourceError::InvalidBucketName)))
 }
 
-#[async_trait]
-impl S3Route for Detour {
-    fn is_match(&self, method: &Method, _: &Uri, headers: &HeaderMap, _: &mut Extensions) -> bool {
-        let parsed = header::text(headers, HEADER).map(CopySource::parse);
-        method == Method::PUT && matches!(parsed, Some(Err(ParseCopySourceError::InvalidBucketName)))
-    }
-
-    async fn call(&self, request: S3Request<Body>) -> S3Result<S3Response<Body>> {
-        let S3Request { method, uri, mut headers, mut extensions, credentials, .. } = request;
-        let path = percent_decode_str(uri.path()).decode_utf8_lossy().into_owned();
-        self.keys.admit(credentials, &method, path.split('/').nth(1), &mut extensions).await?;
-        let is_part = ["uploadId", "partNumber"].iter().all(|name| header::parameter(&uri, name).is_some());
-        unsupported::check_request(if is_part { "UploadPartCopy" } else { "CopyObject" }, &uri, &headers)?;
-
-        let source = header::text(&headers, HEADER).and_then(parse);
-        extensions.insert(source.ok_or_else(|| s3_error!(InvalidArgument, "{HEADER} is not BUCKET/KEY"))?);
-        headers.insert(HEADER, HeaderValue::from_static("stand-in/key"));
-        headers.remove("authorization");
-        let (mut parts, ()) = http::Request::new(()).into_parts();
-        (parts.method, parts.uri, parts.headers, parts.extensions) = (method, uri, headers, extensions);
-        let answer = self.service.call(http::Request::from_parts(parts, Body::empty())).await;
-        let (parts, body) = answer.map_err(|error| s3_error!(InternalError, "{error:?}"))?.into_parts();
-        Ok(S3Response {
-            output: body,
-            status: Some(parts.status),
-            headers: parts.headers,
-            extensions: parts.extensions,
-        })
-    }
+/// Moves the source into the extensions, and leaves a stand-in that s3s takes.
+pub(crate) fn set_aside(headers: &mut HeaderMap, extensions: &mut Extensions) -> S3Result<()> {
+    let source = header::text(headers, HEADER).and_then(parse);
+    extensions.insert(source.ok_or_else(|| s3_error!(InvalidArgument, "{HEADER} is not BUCKET/KEY"))?);
+    headers.insert(HEADER, HeaderValue::from_static("stand-in/key"));
+    Ok(())
 }
 
 fn parse(header: &str) -> Option<CopySource> {

@@ -8,12 +8,13 @@ use std::collections::BTreeSet;
 
 use s3s::{S3Error, S3Result, s3_error};
 use shoal_runtime::{NoncurrentVersion, Peer, PutCondition};
-use shoal_types::{BucketName, Error, ObjectName, StoredObject};
+use shoal_types::{BucketName, Error, Manifest, ObjectName, StoredObject};
 
 use crate::conditions::unchanged;
 use crate::error::{OrS3, to_s3};
 
-/// The id of the only version in a bucket without a history.
+/// The id of the only version in a bucket without a history. With one it names nothing, since the history does not
+/// tell which version is older than itself.
 pub(crate) const NULL: &str = "null";
 
 /// The id of a delete marker.
@@ -40,6 +41,12 @@ pub(crate) async fn require_version(peer: &Peer, name: &ObjectName, id: &str) ->
 }
 
 pub(crate) fn no_such_version(id: &str) -> S3Error {
+    if id == NULL {
+        return s3_error!(
+            NoSuchVersion,
+            "with versioning, what was the version \"null\" has an id like any other: find it with ListObjectVersions"
+        );
+    }
     s3_error!(NoSuchVersion, "the object has no version {id:?}")
 }
 
@@ -48,6 +55,8 @@ pub(crate) struct History {
     pub(crate) current: Option<StoredObject>,
     /// The latest first.
     pub(crate) old: Vec<NoncurrentVersion>,
+    /// Whether the first old version was replaced by the current one, and not deleted before that came.
+    is_unbroken: bool,
 }
 
 impl History {
@@ -64,23 +73,34 @@ impl History {
             }
         }
         old.sort_by_key(|version| Reverse((version.replaced_ms, version.manifest.modified_ms)));
+        let is_unbroken = current.as_ref().is_some_and(|object| follows_directly(&object.manifest, &old));
         let mut seen: BTreeSet<_> = current.iter().map(|object| object.manifest.etag.clone()).collect();
         old.retain(|version| seen.insert(version.manifest.etag.clone()));
-        Ok(Self { current, old })
+        Ok(Self { current, old, is_unbroken })
     }
 }
 
-/// Deletes a version for good. If it is the latest, the one before becomes current again.
+/// Whether the `current` content took the place of the latest other one among the `old`, which are sorted.
+///
+/// A write gets its time before it replaces anything, so a version that ended earlier was not replaced by it. A
+/// version that was brought back has a new time: its first one is that of its twin in the history.
+fn follows_directly(current: &Manifest, old: &[NoncurrentVersion]) -> bool {
+    let Some(at) = old.iter().position(|version| version.manifest.etag != current.etag) else { return false };
+    let first_ms = old[..at].iter().map(|twin| twin.manifest.modified_ms).fold(current.modified_ms, u64::min);
+    first_ms <= old[at].replaced_ms
+}
+
+/// Deletes a version for good. If it is the latest, the one that it had replaced becomes current again.
 pub(crate) async fn delete_version(peer: &Peer, name: &ObjectName, id: &str) -> S3Result<()> {
-    let History { current, old } = History::read(peer, name).await?;
+    let History { current, old, is_unbroken } = History::read(peer, name).await?;
     let is_latest = current.as_ref().map_or(DELETED, |object| object.manifest.etag.0.as_str()) == id;
     if is_latest {
         let condition = current.as_ref().map_or(PutCondition::IfAbsent, unchanged);
-        if let Some(before) = old.first() {
+        if let Some(before) = old.first().filter(|_| is_unbroken || current.is_none()) {
             let before = require_version(peer, name, &before.manifest.etag.0).await?;
             peer.copy_object(&before, name.clone(), None, condition).await.or_s3()?;
         } else if current.is_some() {
-            peer.remove(name.clone(), condition).await.or_s3()?;
+            peer.remove_object(name.clone(), condition).await.or_s3()?;
         }
     }
     // To Shoal the beginning of an id is enough, so only whole ones are passed on.

@@ -15,6 +15,7 @@ mod attributes;
 mod checksum;
 mod conditions;
 mod copy_source;
+mod detour;
 mod error;
 mod header;
 mod history;

@@ -52,6 +52,10 @@ pub(crate) async fn require_object(
         (Ok(name), Some(version)) => Some(history::require_version(peer, &name, version).await?),
         (Err(_), _) => None,
     };
+    // Asked after the object, which may else be from a history that has begun in between.
+    if version == Some(history::NULL) && history::is_kept(peer, &bucket_name(bucket)?).await? {
+        return Err(history::no_such_version(history::NULL));
+    }
     if let Some(object) = found {
         return Ok(object);
     }

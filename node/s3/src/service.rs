@@ -16,7 +16,7 @@ use s3s::{HttpResponse, S3Error, S3Result, s3_error};
 use shoal_runtime::Peer;
 
 use crate::access::{Keys, Signed};
-use crate::copy_source::Detour;
+use crate::detour::Detour;
 use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, FORM_FILE_BYTES_MAX};
 use crate::names::BucketNames;
 use crate::operations::Operations;

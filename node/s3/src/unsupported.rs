@@ -5,6 +5,7 @@
 use http::{HeaderMap, Uri};
 use s3s::{S3Result, s3_error};
 
+use crate::checksum::Checksum;
 use crate::header;
 
 /// How a name begins, the values that ask for nothing, and the feature.
@@ -37,6 +38,22 @@ const FALLBACKS: [&str; 5] = ["PutObject", "CopyObject", "DeleteObject", "Create
 const PLAIN_PARAMETERS: [&str; 6] =
     ["awsaccesskeyid", "expires", "signature", "content-type", "content-md5", "versionid"];
 
+/// What may follow `x-amz-` in a query: the parts of a signature, what is read from there, and what asks for nothing.
+const LINK_PARAMETERS: [&str; 12] = [
+    "algorithm",
+    "credential",
+    "date",
+    "expires",
+    "signedheaders",
+    "signature",
+    "security-token",
+    "tagging",
+    "checksum-mode",
+    "sdk-checksum-algorithm",
+    "request-payer",
+    "user-agent",
+];
+
 pub(crate) fn check_request(operation: &str, uri: &Uri, headers: &HeaderMap) -> S3Result<()> {
     for (name, value) in headers {
         check_option(name.as_str(), value.to_str().unwrap_or("?"))?;
@@ -44,11 +61,30 @@ pub(crate) fn check_request(operation: &str, uri: &Uri, headers: &HeaderMap) -> 
     for (name, value) in header::parameters(uri) {
         let lower = name.to_ascii_lowercase();
         check_option(&lower, &value)?;
+        if !may_be_parameter(operation, &lower, &value) {
+            return Err(s3_error!(
+                NotImplemented,
+                "{name:?} is not supported in the query: send it as a signed header"
+            ));
+        }
         if FALLBACKS.contains(&operation) && !lower.starts_with("x-") && !PLAIN_PARAMETERS.contains(&lower.as_str()) {
             return Err(s3_error!(NotImplemented, "Shoal has no operation with the parameter {name:?}"));
         }
     }
     Ok(())
+}
+
+/// Whether a parameter that [`check_option`] has let pass has the effect of the header with its name. s3s reads
+/// only headers, so a link for a copy would put an empty object.
+fn may_be_parameter(operation: &str, name: &str, value: &str) -> bool {
+    let Some(rest) = name.strip_prefix("x-amz-") else { return true };
+    if let Some(checksum) = Checksum::of_parameter(name, value) {
+        return matches!(operation, "PutObject" | "UploadPart") || checksum.is_placeholder();
+    }
+    LINK_PARAMETERS.contains(&rest)
+        || rest.starts_with("meta-")
+        || (rest, value) == ("content-sha256", "UNSIGNED-PAYLOAD")
+        || OPTIONS.iter().any(|(prefix, ..)| name.starts_with(prefix))
 }
 
 /// Checks a header, a parameter of a link or a field of a form. The name is in lower case.

@@ -45,7 +45,7 @@ pub(crate) struct Backlog(Arc<AtomicU64>);
 impl Verifier {
     /// For the bytes of an object or a part. The MD5 is left to the store, which computes it for the ETag anyway.
     ///
-    /// `claimed` is the checksum in the request. `wanted` is computed if the client sends none.
+    /// `claimed` is the checksum in the headers. `wanted` is computed if the client sends none.
     pub(crate) fn of_upload<T>(
         request: &S3Request<T>,
         bytes: Option<u64>,
@@ -59,9 +59,14 @@ impl Verifier {
             return Err(s3_error!(InvalidRequest, "a checksum behind the body needs a V4 signature in a header"));
         }
         let in_headers = Algorithm::ALL.into_iter().filter_map(|it| it.find(&request.headers)).count();
-        if in_headers + usize::from(in_trailer.is_some()) > 1 {
+        let mut in_link: Vec<_> = header::parameters(&request.uri)
+            .filter_map(|(name, value)| Checksum::of_parameter(&name, &value))
+            .filter(|checksum| !checksum.is_placeholder() && Some(checksum) != claimed.as_ref())
+            .collect();
+        if in_headers + in_link.len() + usize::from(in_trailer.is_some()) > 1 {
             return Err(s3_error!(InvalidRequest, "the request has several checksums: send one"));
         }
+        let claimed = claimed.or(in_link.pop());
         let sent = in_trailer.or(claimed.as_ref().map(|checksum| checksum.algorithm));
         if let (Some(sent), Some(wanted)) = (sent, wanted)
             && sent != wanted

@@ -35,9 +35,10 @@ macro_rules! look_up {
         }
         let range = wanted_range(&object, input.range, input.part_number, &$request.headers)?;
         let (attributes, bytes) = (&object.attributes, object.manifest.bytes);
+        let wants_checksum =
+            input.checksum_mode.is_some() || header::parameter(&$request.uri, "x-amz-checksum-mode").is_some();
         // A client would hold a part against the checksum of the whole.
-        let checksum = Checksum::of_stored(attributes.checksum.as_ref())
-            .filter(|_| input.checksum_mode.is_some() && range.is_none());
+        let checksum = Checksum::of_stored(attributes.checksum.as_ref()).filter(|_| wants_checksum && range.is_none());
         let header =
             |name: &str, overridden: &Option<String>| overridden.as_ref().or(attributes.headers.get(name)).cloned();
         let expires = header("expires", &None).and_then(|date| Timestamp::parse(TimestampFormat::HttpDate, &date).ok());

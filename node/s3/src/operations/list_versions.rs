@@ -130,7 +130,7 @@ async fn rows_of_key(peer: &Peer, bucket: &BucketName, query: &ListQuery, key: S
         return Ok(vec![Row::Prefix(key)]);
     }
     let name = ObjectName::of_key(bucket, &key).or_s3()?;
-    let History { current, old } = History::read(peer, &name).await?;
+    let History { current, old, .. } = History::read(peer, &name).await?;
     let mut rows = Vec::new();
     match (current, old.first()) {
         (Some(object), _) => rows.push(version(&key, &object.manifest, object.s3_etag(), true)),

@@ -50,7 +50,8 @@ async fn replace(
     version: Option<String>,
     tags: BTreeMap<String, String>,
 ) -> S3Result<Option<String>> {
-    let current = names::require_object(peer, bucket, key, None).await?;
+    let null = version.as_deref().filter(|id| *id == history::NULL);
+    let current = names::require_object(peer, bucket, key, null).await?;
     if version.is_some_and(|id| id != history::NULL && id != current.manifest.etag.0) {
         return Err(s3_error!(NotImplemented, "only the tags of the current version can be changed"));
     }
