@@ -76,7 +76,7 @@ pub struct AppendArgs {
     #[arg(long, value_name = "ETAG")]
     if_match: Option<String>,
 
-    /// Repeat an append whose outcome is unknown. Under the same id it is applied once.
+    /// Repeat an append whose outcome is unknown. Under the same id, which is 32 hex digits, it is applied once.
     #[arg(long, value_name = "ID")]
     id: Option<RequestId>,
 
