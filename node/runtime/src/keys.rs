@@ -20,7 +20,6 @@ use shoal_types::{Error, ErrorClass, Key, KeyId, KeyToken, Result};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use self::penalty::Penalty;
-pub(crate) use self::store::is_register_of_keys;
 use self::store::{KeyTable, StoredKey};
 
 /// The pause between two reads of the keys.

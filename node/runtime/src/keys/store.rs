@@ -7,10 +7,7 @@ use bytes::BytesMut;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::terms::PutCondition;
-use shoal_types::{
-    BucketName, Error, Etag, Format, Key, KeyId, KeyName, KeyToken, ObjectName, RegisterKey, Result, Rights,
-    SecretText, wire,
-};
+use shoal_types::{Error, Etag, Format, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
 
 use super::{AGE_MAX, Keys};
 
@@ -118,8 +115,4 @@ impl Keys {
         }
         Err(self.not_ready("too many change the keys at once"))
     }
-}
-
-pub(crate) fn is_register_of_keys(register: &RegisterKey) -> bool {
-    matches!(register, RegisterKey::Object(name) if name.bucket() == BucketName::SYSTEM && name.key() == OBJECT)
 }

@@ -8,10 +8,11 @@ use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_ports::Flow;
-use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, Request, Response, Result, TaskTerms, wire};
+use shoal_types::{
+    FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms, wire,
+};
 
 use crate::jobs::worker::WorkerMsg;
-use crate::keys::is_register_of_keys;
 use crate::services::Services;
 
 impl RequestHandler for Services {
@@ -30,8 +31,9 @@ impl Services {
             }
             Request::Register { layout, key, op } => {
                 self.layouts.fetch_if_newer(from, layout)?;
-                // No client waits for a register of the layout, nor for that of the keys, which peers poll.
-                let is_awaited = !matches!(key, RegisterKey::Layout(..)) && !is_register_of_keys(&key);
+                // No client waits for a register of the layout. A read costs an acceptor little, and most are
+                // polls of keys and live names, which would hold repair back for good.
+                let is_awaited = !matches!(key, RegisterKey::Layout(..)) && !matches!(op, RegisterOp::Read);
                 let _request = is_awaited.then(|| ClientRequest::begin(&self.node));
                 self.consensus.accept(layout, key, op).await.map(Response::Register)
             }
