@@ -21,6 +21,16 @@ const SECOND_NS: i128 = 1_000_000_000;
 /// The years 1 to 9999, in seconds since 1970.
 const SECONDS: std::ops::Range<i128> = -62_135_596_800..253_402_300_800;
 
+/// The years 1980 to 2099. Only within so few does the size of a number tell its unit, and set it apart from a date
+/// without separators.
+const COUNTED_SECONDS: std::ops::Range<i128> = 315_532_800..4_102_444_800;
+
+/// Numbers below this are seconds, as examples and tests write them. `202601` is not among them.
+const SMALL_SECONDS: u128 = 100_000;
+
+const NO_COUNT: Misfit =
+    "a number counts s, ms, µs or ns from 1970 to a time in the years 1980 to 2099; write it as 2026-01-31T13:45:00Z";
+
 /// Why a text is no value: the end of a sentence, or nothing if the type says it all.
 type Misfit = &'static str;
 
@@ -156,6 +166,9 @@ fn timestamp(text: &str, unit: TimeUnit) -> Result<i64, Misfit> {
     };
     let digits = [11, 14, 17].into_iter().filter(|digits| whole.unsigned_abs() >= 10_u128.pow(*digits)).count();
     let (ns, _) = scaled(text, 9 - 3 * digits as i64)?;
+    if whole.unsigned_abs() >= SMALL_SECONDS && !COUNTED_SECONDS.contains(&ns.div_euclid(SECOND_NS)) {
+        return Err(NO_COUNT);
+    }
     // The last digits of a fraction are the noise of a double.
     let tick = tick_ns(unit);
     ticks(if is_whole { ns } else { ns.saturating_add(tick / 2).div_euclid(tick) * tick }, unit)
