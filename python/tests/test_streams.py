@@ -129,6 +129,21 @@ def test_the_manual_leads_from_a_source_to_a_table(mesh: shoal.Mesh) -> None:
     assert rows(mesh, "SELECT window_end, bids FROM shop.minutes") == [closed]
 
 
+def test_a_time_far_in_the_future_is_refused_unless_the_source_allows_it(mesh: shoal.Mesh) -> None:
+    columns = "(at TIMESTAMP, WATERMARK FOR at AS at)"
+    mesh.sql(f"CREATE SOURCE ahead.day {columns}")
+    mesh.sql(f"CREATE SOURCE ahead.hour {columns} WITH (max_ahead = '1 hour')")
+    mesh.sql(f"CREATE SOURCE ahead.free {columns} WITH (max_ahead = 'none')")
+    soon, never = {"at": int(time.time()) + 12 * 3600}, {"at": "9999-12-31 23:59:59"}
+    for name, record in [("ahead.day", never), ("ahead.hour", soon)]:
+        with pytest.raises(shoal.Error, match=r"line 2.*max_ahead"):
+            mesh.append(name, [{"at": 0}, record])
+    with pytest.raises(shoal.Error, match="max_ahead"):
+        mesh.sql("INSERT INTO ahead.day VALUES ('9999-12-31 23:59:59')")
+    assert mesh.append("ahead.day", soon).rows == mesh.append("ahead.free", never).rows == 1
+    assert rows(mesh, "SELECT count(*) AS n FROM ahead.day") == [{"n": 1}]
+
+
 def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed() -> None:
     peers = LocalMesh(3)
     peer, mesh = peers.gateways[0], shoal.connect(peers.gateways[0])

@@ -9,6 +9,7 @@
 
 mod columnar;
 mod csv;
+mod horizon;
 mod json;
 mod nested;
 #[cfg(test)]
@@ -28,6 +29,7 @@ use shoal_arrow::batches::BATCH_ROWS;
 use shoal_ports::{Records, Rejected};
 use shoal_types::{Error, Format, Result};
 
+pub use self::horizon::Horizon;
 pub use self::values::can_take;
 
 /// The rows of one call take at most this many bytes, and so do its records when they are unpacked.
@@ -52,6 +54,7 @@ pub struct Target {
     pub schema: SchemaRef,
     /// Whether a field that no column has is left out. Otherwise its record is bad.
     pub ignores_unknown: bool,
+    pub horizon: Option<Horizon>,
 }
 
 /// The good records as rows, and the bad ones in their order.
@@ -204,6 +207,9 @@ impl<'a> Collector<'a> {
             for row in (0..column.len()).filter(|row| column.is_null(*row)) {
                 faults.entry(row).or_insert_with(|| format!("it has no value for the column {}", field.name()));
             }
+        }
+        if let Some(horizon) = &self.target.horizon {
+            horizon.check(&schema, &columns, &mut faults).map_err(bug)?;
         }
         if !faults.is_empty() {
             let rows = columns.first().map_or(0, |column| column.len());

@@ -10,11 +10,12 @@ use arrow::error::ArrowError;
 use arrow::ipc::MetadataVersion;
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
+use chrono::Utc;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_exec::operators::{plain_batches, plain_schema};
 use shoal_ports::{Intake, Records, Rows};
 use shoal_sql::APPEND_COLUMN;
-use shoal_tables::intake::{Taken, Target};
+use shoal_tables::intake::{Horizon, Taken, Target};
 use shoal_types::{Error, LiveDefinition, Result, Segment};
 
 use super::HIDDEN_COLUMNS;
@@ -82,9 +83,14 @@ impl RowsWriter {
 
 /// Turns records into rows of a source.
 pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> Result<Intake> {
-    let (schema, ignores_unknown) = (plain_schema(&columns_of(source)?, true), Facts::of(source)?.ignores_unknown);
+    let (schema, facts) = (plain_schema(&columns_of(source)?, true), Facts::of(source)?);
+    let horizon = source.watermark.as_ref().zip(facts.max_ahead_us).map(|(rule, ahead_us)| Horizon {
+        column: rule.column.clone(),
+        time_us: Utc::now().timestamp_micros().saturating_add(ahead_us),
+    });
     let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
-    let Taken { batches, rejected } = Target { name: name.to_owned(), schema, ignores_unknown }.take_in(records)?;
+    let target = Target { name: name.to_owned(), schema, ignores_unknown: facts.ignores_unknown, horizon };
+    let Taken { batches, rejected } = target.take_in(records)?;
     for batch in batches {
         if let Some(times) = source.watermark.as_ref().and_then(|rule| batch.column_by_name(&rule.column)) {
             latest_us = latest_us.max(latest(times).map_err(failed)?);

@@ -17,6 +17,8 @@ use crate::front_end::{Derivation, SqlQuery};
 pub(crate) struct Facts {
     /// Whether a source leaves out the fields that none of its columns has.
     pub ignores_unknown: bool,
+    /// How far the column of a source's watermark may be ahead of the clock; `None` is without a bound.
+    pub max_ahead_us: Option<i64>,
     /// The columns that the watermark of its log is about.
     pub time_columns: Vec<String>,
     /// The plain views in a view's query, as they were.

@@ -19,6 +19,9 @@ use crate::live::{Facts, define_view, set_columns};
 
 type Options = BTreeMap<String, String>;
 
+/// The default of the option `max_ahead`: a day, which is more than a wrong time zone adds.
+const MAX_AHEAD_US: i64 = 86_400_000_000;
+
 pub(super) async fn plan(request: &Request<'_>, create: &CreateLive) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.live_store()?);
     let kind = match create.body {
@@ -102,8 +105,9 @@ async fn source(
             return Err(Error::invalid(format!("unknown_fields cannot be '{other}'"), "say 'refuse' or 'ignore'"));
         }
     };
+    let max_ahead_us = max_ahead(&mut options, watermark.is_some())?;
     if !options.contains_key("connector") {
-        refuse_others(&options, "a source without a connector", "retention, idle and unknown_fields")?;
+        refuse_others(&options, "a source without a connector", "retention, idle, max_ahead and unknown_fields")?;
     }
     source.options = options;
 
@@ -129,7 +133,7 @@ async fn source(
     }
     set_columns(source, &Schema::new(fields))?;
     let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
-    Facts { ignores_unknown, time_columns, ..Facts::default() }.write_into(source)
+    Facts { ignores_unknown, max_ahead_us, time_columns, ..Facts::default() }.write_into(source)
 }
 
 /// Defines the source that takes the bad records of a connector.
@@ -189,6 +193,18 @@ fn retention(options: &mut Options) -> Result<Option<u64>> {
     match milliseconds(options, "retention")? {
         Some(0) => Err(Error::invalid("a retention of 0 would keep nothing", "leave it out to keep rows for ever")),
         ms => Ok(ms),
+    }
+}
+
+fn max_ahead(options: &mut Options, has_watermark: bool) -> Result<Option<i64>> {
+    match options.remove("max_ahead") {
+        None => Ok(has_watermark.then_some(MAX_AHEAD_US)),
+        Some(_) if !has_watermark => Err(Error::invalid(
+            "max_ahead bounds the column of a watermark, and this source has none",
+            "add WATERMARK FOR to its columns, or leave the option out",
+        )),
+        Some(text) if text.eq_ignore_ascii_case("none") => Ok(None),
+        Some(text) => duration_us(&text, "the option max_ahead").map(Some),
     }
 }
 

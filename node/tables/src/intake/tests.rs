@@ -15,7 +15,7 @@ const TIME: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
 fn target(columns: &[(&str, DataType)]) -> Target {
     let fields: Vec<_> = columns.iter().map(|(name, of)| Field::new(*name, of.clone(), *name != "at")).collect();
-    Target { name: "live/s".into(), schema: Arc::new(Schema::new(fields)), ignores_unknown: false }
+    Target { name: "live/s".into(), schema: Arc::new(Schema::new(fields)), ignores_unknown: false, horizon: None }
 }
 
 fn bids() -> Target {
@@ -111,6 +111,19 @@ fn bad_records_are_set_aside_with_their_lines_and_the_first_refuses_a_push() {
     let taken = lenient.take_in(&Records::Messages { format: Format::Json, messages }).unwrap();
     assert_eq!((rows(&taken).len(), places(&taken)), (2, vec![1, 2]));
     assert!(bids().take_in(&file("1,a,0\n")).unwrap_err().to_string().contains("its field '1'"));
+}
+
+#[test]
+fn a_time_beyond_the_horizon_makes_its_record_bad() {
+    for unit in [TimeUnit::Second, TimeUnit::Millisecond, TimeUnit::Microsecond, TimeUnit::Nanosecond] {
+        let of = DataType::Timestamp(unit, None);
+        let horizon = Some(Horizon { column: "at".into(), time_us: 10_000_000 });
+        let to = Target { horizon, ..target(&[("until", of.clone()), ("at", of)]) };
+        let taken = to.take_in(&file("at,until\n11,0\n10,20\n")).unwrap();
+        assert_eq!(rows(&taken), ["1970-01-01T00:00:20|1970-01-01T00:00:10"]);
+        assert_eq!(places(&taken), [2]);
+        assert!(taken.rejected[0].reason.contains("max_ahead"), "{taken:?}");
+    }
 }
 
 #[test]
