@@ -144,6 +144,25 @@ def test_a_time_far_in_the_future_is_refused_unless_the_source_allows_it(mesh: s
     assert rows(mesh, "SELECT count(*) AS n FROM ahead.day") == [{"n": 1}]
 
 
+def test_a_sink_stops_rather_than_change_a_value(mesh: shoal.Mesh) -> None:
+    mesh.sql("CREATE SOURCE exact.s (m DECIMAL(9, 3), t TIMESTAMP(9))")
+    mesh.sql("CREATE TABLE exact.whole (m INT, t VARCHAR)")
+    mesh.sql("CREATE MATERIALIZED VIEW exact.v AS SELECT m, CAST(t AS TIMESTAMP) AS t FROM exact.s")
+    mesh.append("exact.s", {"m": "1.555", "t": "2026-01-01 10:00:00.123456001"})
+    for sink, of, table in [("a", "s", "fresh"), ("b", "s", "whole"), ("c", "v", "micros")]:
+        mesh.sql(f"CREATE SINK exact.{sink} FROM exact.{of} WITH (connector = 'delta', table = 'exact.{table}')")
+
+    def stream(name: str) -> Any:
+        return next(it for it in mesh.streams() if it.name == name)
+
+    wait_until(lambda: "the column t has nanoseconds" in (stream("exact/a").error or ""))
+    wait_until(lambda: "the column m is DECIMAL(9,3)" in (stream("exact/b").error or ""))
+    wait_until(lambda: stream("exact/c").rows == 1)
+    assert rows(mesh, "FROM exact.whole") == []
+    assert rows(mesh, "FROM exact.micros") == [{"m": Decimal("1.555"), "t": datetime(2026, 1, 1, 10, 0, 0, 123456)}]
+    mesh.sql("DROP SOURCE exact.s CASCADE")
+
+
 def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed() -> None:
     peers = LocalMesh(3)
     peer, mesh = peers.gateways[0], shoal.connect(peers.gateways[0])

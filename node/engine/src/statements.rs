@@ -12,6 +12,7 @@ mod drop;
 mod explain;
 mod history;
 mod insert;
+mod lossless;
 mod optimize;
 mod repeated;
 mod show_create;

@@ -13,8 +13,9 @@ use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
 use uuid::Uuid;
 
 use super::table_statement::Request;
-use super::{create_table, insert};
+use super::{create_table, insert, lossless};
 use crate::catalog::{Catalog, Entry};
+use crate::live::columns_of;
 use crate::planner::Planner;
 use crate::writer::{RowCounts, change_summary};
 
@@ -28,15 +29,18 @@ pub(crate) async fn plan_delivery(
 ) -> Result<JobPlan> {
     // The catalogue looks a name up once, so the commit builds on the version that is read here.
     let catalog = Catalog::new(planner, planning);
-    let mut text = CREATE;
+    let (mut text, mut stored) = (CREATE, None);
     if let Some(Entry::Table(table)) = catalog.entry(&delivery.table).await? {
         let written = table.log.progress(&table.snapshot, &delivery.sink).await?;
         delivery.after = delivery.after.max(written.unwrap_or(0).cast_unsigned());
-        text = INSERT;
+        (text, stored) = (INSERT, Some(table.snapshot.metadata.schema()?));
         if delivery.after >= delivery.until {
             let summary = change_summary(&delivery.table, Some(table.snapshot.version), RowCounts::default())?;
             return planner.constant_job(text, &summary, planning);
         }
+    }
+    if let Some(Entry::Live(input)) = catalog.entry(&delivery.input).await? {
+        lossless::check_columns(columns_of(&input.definition)?.as_ref(), stored.as_deref())?;
     }
     let (source, statement) = bind(text, &delivery)?;
     let request = &Request {

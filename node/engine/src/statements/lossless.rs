@@ -1,0 +1,107 @@
+//! Tells whether a table's columns hold a sink's values unchanged. Nobody watches a sink as it rounds.
+
+use arrow::datatypes::{DataType, Schema, TimeUnit};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_delta::storable_type;
+use shoal_types::{Error, Result};
+
+use super::table_statement::find_column;
+
+/// Checks the input's columns against those of the table, or else against those that a new table would get.
+/// A column without a counterpart is left to the statement, which refuses it.
+pub(super) fn check_columns(input: &Schema, table: Option<&Schema>) -> Result<()> {
+    for field in input.fields() {
+        let (name, from) = (field.name(), field.data_type());
+        let stored = match table {
+            Some(table) => find_column(table, name).map(|at| table.field(at).data_type().clone()),
+            None => storable_type(from),
+        };
+        let Some(to) = stored.filter(|to| !is_lossless(from, to)) else { continue };
+        let (from, to) = (sql_type_name(from), sql_type_name(&to));
+        // The names of timestamps do not tell their unit.
+        let loss = if from == to {
+            "has nanoseconds, which a Delta table would cut to microseconds".to_owned()
+        } else {
+            format!("is {from}, whose values could change in the table's {to}")
+        };
+        return Err(Error::invalid(
+            format!("the column {name} {loss}"),
+            format!("let the sink read a materialized view that has CAST({name} AS {to}), or a cast to VARCHAR"),
+        ));
+    }
+    Ok(())
+}
+
+/// Whether each value either stays what it is, or fails the write as out of range.
+fn is_lossless(from: &DataType, to: &DataType) -> bool {
+    use DataType::*;
+    match (from, to) {
+        _ if from == to => true,
+        (Null, _) => true,
+        (Dictionary(_, plain), _) => is_lossless(plain, to),
+        (List(item) | LargeList(item) | FixedSizeList(item, _), List(stored)) => {
+            is_lossless(item.data_type(), stored.data_type())
+        }
+        (Struct(fields), Struct(stored)) => {
+            let stored = Schema::new(stored.clone());
+            fields.iter().all(|field| {
+                find_column(&stored, field.name())
+                    .is_some_and(|at| is_lossless(field.data_type(), stored.field(at).data_type()))
+            })
+        }
+        (Map(entries, _), Map(stored, _)) => match (entries.data_type(), stored.data_type()) {
+            (Struct(parts), Struct(stored)) => {
+                parts.iter().zip(stored.iter()).all(|(part, stored)| is_lossless(part.data_type(), stored.data_type()))
+            }
+            _ => false,
+        },
+        (Timestamp(unit, _), Timestamp(..)) => *unit != TimeUnit::Nanosecond,
+        (Date32 | Date64, Date32 | Timestamp(..)) => true,
+        (Binary | LargeBinary | BinaryView | FixedSizeBinary(_), Binary | LargeBinary | BinaryView) => true,
+        (Int8 | Int16 | UInt8 | UInt16 | Float16, Float32 | Float64) | (Int32 | UInt32 | Float32, Float64) => true,
+        _ if to.is_string() => !from.is_nested(),
+        _ => scale(from).zip(scale(to)).is_some_and(|(from, to)| from <= to),
+    }
+}
+
+/// The digits after the point of an exact number.
+fn scale(of: &DataType) -> Option<i8> {
+    use DataType::*;
+    match of {
+        Decimal32(_, scale) | Decimal64(_, scale) | Decimal128(_, scale) | Decimal256(_, scale) => Some(*scale),
+        _ => of.is_integer().then_some(0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::datatypes::DataType::*;
+    use arrow::datatypes::Field;
+
+    use super::*;
+
+    #[test]
+    fn a_type_may_widen_and_never_round() {
+        let (micros, nanos) = (Timestamp(TimeUnit::Microsecond, None), Timestamp(TimeUnit::Nanosecond, None));
+        let nested = |of: &DataType| DataType::new_list(Struct(vec![Field::new("x", of.clone(), true)].into()), true);
+        for (from, to, wanted) in [
+            (UInt64, Int64, true),
+            (Int32, Float64, true),
+            (Int64, Decimal128(30, 2), true),
+            (Date32, micros.clone(), true),
+            (nanos.clone(), Utf8, true),
+            (Int64, Float64, false),
+            (Float64, Float32, false),
+            (Float64, Decimal128(30, 2), false),
+            (Decimal128(9, 3), Int32, false),
+            (Decimal128(9, 3), Decimal128(30, 2), false),
+            (Utf8, Decimal128(9, 2), false),
+            (Int32, Boolean, false),
+            (micros.clone(), Date32, false),
+            (nanos, micros, false),
+        ] {
+            assert_eq!(is_lossless(&from, &to), wanted, "{from} to {to}");
+            assert_eq!(is_lossless(&nested(&from), &nested(&to)), wanted, "nested {from} to {to}");
+        }
+    }
+}
