@@ -1,7 +1,7 @@
 //! Reads the constant lengths of time in windows, watermarks and options.
 
 use arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
-use datafusion::sql::sqlparser::ast::{Expr, Interval, Value};
+use datafusion::sql::sqlparser::ast::{Expr, Interval, UnaryOperator, Value};
 use shoal_types::{Error, Result};
 
 use crate::tree::without_parentheses;
@@ -14,16 +14,34 @@ const LENGTH_US_MAX: i64 = 36_525 * DAY_US;
 /// Reads a text such as `4 seconds` or `1 day 12 hours` as µs. `what` names it in the error.
 pub fn duration_us(text: &str, what: &str) -> Result<i64> {
     let length = parse_interval_month_day_nano(text).ok().filter(|length| length.months == 0);
-    length
-        .filter(|length| length.nanoseconds % 1_000 == 0)
-        .and_then(|length| i64::from(length.days).checked_mul(DAY_US)?.checked_add(length.nanoseconds / 1_000))
-        .filter(|us| (0..=LENGTH_US_MAX).contains(us))
-        .ok_or_else(|| no_duration(&format!("'{text}'"), what))
+    let found = format!("'{text}'");
+    let length = length.ok_or_else(|| no_duration(&found, what))?;
+    let us = i64::from(length.days).saturating_mul(DAY_US).saturating_add(length.nanoseconds / 1_000);
+    if us < 0 {
+        return Err(negative(&found, what));
+    }
+    if us > LENGTH_US_MAX || length.nanoseconds % 1_000 != 0 {
+        let hint = "a length of time is whole microseconds, and a hundred years at most";
+        return Err(Error::invalid(format!("{what} is {found}, which is out of range"), hint));
+    }
+    Ok(us)
 }
 
 /// Reads `INTERVAL '4 seconds'`, `INTERVAL 4 SECOND` or `'4 seconds'` as µs.
 pub(crate) fn interval_us(expr: &Expr, what: &str) -> Result<i64> {
-    duration_us(&interval_text(expr).ok_or_else(|| no_duration(&expr.to_string(), what))?, what)
+    match interval_text(expr) {
+        Some(text) => duration_us(&text, what),
+        None if has_minus(expr) => Err(negative(&expr.to_string(), what)),
+        None => Err(no_duration(&expr.to_string(), what)),
+    }
+}
+
+/// Whether it is like `-INTERVAL '4 seconds'` or `INTERVAL -4 SECOND`.
+fn has_minus(expr: &Expr) -> bool {
+    match without_parentheses(expr) {
+        Expr::Interval(interval) => has_minus(&interval.value),
+        other => matches!(other, Expr::UnaryOp { op: UnaryOperator::Minus, .. }),
+    }
 }
 
 /// Returns a literal, or a constant interval with its unit, as text.
@@ -39,6 +57,10 @@ pub(crate) fn interval_text(expr: &Expr) -> Option<String> {
         }
         _ => None,
     }
+}
+
+fn negative(found: &str, what: &str) -> Error {
+    Error::invalid(format!("{what} is {found}, but it must be positive"), "leave out the minus sign")
 }
 
 fn no_duration(found: &str, what: &str) -> Error {

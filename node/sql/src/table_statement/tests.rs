@@ -58,6 +58,8 @@ fn a_clause_without_effect_is_refused_by_name() {
         ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER"),
         ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS b)", "minus a constant delay"),
         ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS a - INTERVAL '1 month')", "no fixed length"),
+        ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS a - INTERVAL '-1 seconds')", "must be positive"),
+        ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS a - INTERVAL '40000 days')", "out of range"),
         ("CREATE SOURCE s.t (a INT) WITH (idle = 0, IDLE = 0)", "given twice"),
         ("CREATE SINK s.t AS SELECT 1", "FROM a source"),
         ("CREATE VIEW s.t AS SELECT 1 EMIT ON WINDOW CLOSE", "ON"),
