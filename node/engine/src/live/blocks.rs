@@ -18,9 +18,9 @@ use shoal_sql::APPEND_COLUMN;
 use shoal_tables::intake::{Horizon, Taken, Target};
 use shoal_types::{Error, LiveDefinition, Result, Segment};
 
-use super::HIDDEN_COLUMNS;
 use super::columns::stored_fields;
 use super::facts::{Facts, columns_of};
+use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 
 /// The type of `_at` and `_watermark`.
 pub(super) const TIME: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
@@ -115,7 +115,10 @@ fn latest(times: &ArrayRef) -> Result<Option<i64>, ArrowError> {
 pub(crate) fn stamp(segment: &Segment, content: &[u8], after: u64) -> Result<Rows> {
     let batches = StreamReader::try_new(content, None).map_err(failed)?;
     let mut fields = batches.schema().fields().to_vec();
+    // A view may have stored the watermark of each row, as its last column.
+    let has_watermarks = fields.last().is_some_and(|field| field.name() == WATERMARK_COLUMN);
     if !segment.is_joined {
+        fields.truncate(fields.len() - usize::from(has_watermarks));
         let hidden = HIDDEN_COLUMNS.into_iter().zip([TIME, DataType::UInt64, TIME]);
         fields.extend(hidden.map(|(name, of)| Arc::new(Field::new(name, of, true))));
     }
@@ -125,7 +128,9 @@ pub(crate) fn stamp(segment: &Segment, content: &[u8], after: u64) -> Result<Row
         if !segment.is_joined {
             let time = |us| Arc::new(TimestampMicrosecondArray::from(vec![us; rows])) as ArrayRef;
             let append = Arc::new(UInt64Array::from_value(segment.end.append, rows)) as ArrayRef;
-            columns.extend([time(Some(segment.end.at_us)), append, time(segment.before.watermark_us)]);
+            let stored = if has_watermarks { columns.pop() } else { None };
+            let watermarks = stored.unwrap_or_else(|| time(segment.before.watermark_us));
+            columns.extend([time(Some(segment.end.at_us)), append, watermarks]);
         }
         let is_new = gt(&columns[schema.index_of(APPEND_COLUMN)?], &UInt64Array::new_scalar(after))?;
         filter_record_batch(&RecordBatch::try_new(Arc::clone(&schema), columns)?, &is_new)

@@ -156,7 +156,8 @@ fn keep(
         let columns = roles.iter().zip(plan.schema().fields());
         columns.filter(move |(role, _)| role.as_ref().is_some_and(is_wanted)).map(|(_, field)| field.name().clone())
     };
-    let starts = named(|role| matches!(role, Role::Start(_))).filter(|_| are_tumbling);
+    let starts: Vec<String> = named(|role| matches!(role, Role::Start(_))).filter(|_| are_tumbling).collect();
+    facts.hands_on_starts = !starts.is_empty();
     facts.time_columns = named(|role| *role == Role::End).chain(starts).collect();
     Ok(Ok(ViewMode::Closing))
 }

@@ -6,7 +6,7 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::ViewBody;
-use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result};
+use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
 use crate::front_end::{Derivation, SqlQuery};
@@ -21,6 +21,8 @@ pub(crate) struct Facts {
     pub max_ahead_us: Option<i64>,
     /// The columns that the watermark of its log is about.
     pub time_columns: Vec<String>,
+    /// Whether one of those is the start of a tumbling window.
+    pub hands_on_starts: bool,
     /// The plain views in a view's query, as they were.
     pub views: Vec<(Vec<String>, ViewBody)>,
     /// The name and the type of each column of its runs.
@@ -74,6 +76,13 @@ impl Facts {
         self.clocks.iter().map(time).min().flatten()
     }
 
+    /// The watermark of the view's log when its own time is `now`. No row that is still to come is behind it, so with
+    /// starts it stays at that of the earliest open window.
+    pub(super) fn watermark_at(&self, now: i64) -> i64 {
+        let starts = self.window_ends.iter().map(|(size, _)| now.saturating_sub(now.rem_euclid(*size)));
+        starts.min().filter(|_| self.hands_on_starts).unwrap_or(now)
+    }
+
     pub(super) fn has_sessions(&self) -> bool {
         self.window_ends.contains(&SESSION_ENDS)
     }
@@ -85,6 +94,12 @@ impl Facts {
             after.map(count) < until.map(count)
         })
     }
+}
+
+/// Whether each block of a log has the column `_watermark`. A step joins many appends of its inputs into one, and a row
+/// must be late or not as it is there.
+pub(super) fn stores_watermarks(definition: &LiveDefinition) -> bool {
+    definition.mode == Some(ViewMode::Appended) && definition.watermark.is_some()
 }
 
 /// The columns of a live name, without the hidden ones.

@@ -30,6 +30,7 @@ use serde::{Deserialize, Serialize};
 use shoal_optimizer::with_columns;
 
 pub(super) use self::followed::Followed;
+pub(super) use self::late::with_watermark;
 pub(super) use self::roles::{Role, roles, timed_windows};
 
 use self::groups::Functions;

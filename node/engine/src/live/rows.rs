@@ -21,12 +21,12 @@ use shoal_sql::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, TableName};
 use shoal_tables::table::StreamFile;
 use shoal_types::{Error, Result, ViewMode};
 
+use super::WATERMARK_COLUMN;
 use super::blocks::TIME;
 use super::columns::{all_columns, column_named, conform, filter, project, union_all};
-use super::facts::{Facts, columns_of, names_and_types};
-use super::keep::{Followed, KeptQuery};
+use super::facts::{Facts, columns_of, names_and_types, stores_watermarks};
+use super::keep::{Followed, KeptQuery, with_watermark};
 use super::snapshot::{LiveSnapshot, RECREATE, Work};
-use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 use crate::front_end::ParsedQuery;
 use crate::planner::TableOpener;
 
@@ -131,6 +131,7 @@ impl RowsPlanner<'_> {
         let Some((plan, followed)) = query else { return self.log(None) };
         let is_closing = match (definition.mode, work) {
             (Some(ViewMode::Appended), Work::Read) => return self.log(Some(plan)),
+            _ if stores_watermarks(definition) => return self.output_with_watermark(plan, &followed),
             (Some(ViewMode::Merged), _) => false,
             (Some(ViewMode::Closing), _) => true,
             _ => return self.output(plan),
@@ -156,7 +157,9 @@ impl RowsPlanner<'_> {
     /// The rows of the segments, and behind them those that a view has yet to commit.
     fn log(&self, tail: Option<LogicalPlan>) -> DfResult<LogicalPlan> {
         let LiveSnapshot { segments, after, hidden, .. } = self.snapshot;
-        let constants = HIDDEN_COLUMNS.map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
+        // A segment lacks none of these, the last two, or all.
+        let constants =
+            [WATERMARK_COLUMN, AT_COLUMN, APPEND_COLUMN].map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
         let mut rows = self.scan("log", self.columns.fields().iter().cloned().chain(constants).collect(), segments)?;
         if let Some(after) = after {
             let is_new = column_named(&rows, APPEND_COLUMN)?.gt(lit(after.cast_signed()));
@@ -187,6 +190,20 @@ impl RowsPlanner<'_> {
     /// Gives the rows of a view's query the columns that the view was created with.
     fn output(&self, plan: LogicalPlan) -> DfResult<LogicalPlan> {
         conform(plan, self.columns.fields()).map_err(|_| self.outdated())
+    }
+
+    /// Like [`RowsPlanner::output`], with the watermark that each row had in its input. By `_at` no row is late.
+    fn output_with_watermark(&self, plan: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
+        let (rows, watermark) = if self.facts.clocks.iter().any(|clock| clock.is_arrival) {
+            (plan, lit(ScalarValue::Int64(None)))
+        } else {
+            let rows = with_watermark(plan, followed)?;
+            let watermark = column_named(&rows, WATERMARK)?;
+            (rows, watermark)
+        };
+        let stored = Arc::new(Field::new(WATERMARK_COLUMN, TIME, true));
+        let fields: Fields = self.columns.fields().iter().cloned().chain([stored]).collect();
+        conform(with_columns(rows, vec![watermark.alias(WATERMARK_COLUMN)])?, &fields).map_err(|_| self.outdated())
     }
 
     /// Like [`RowsPlanner::output`], with earlier windows first.

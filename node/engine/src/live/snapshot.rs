@@ -11,7 +11,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{Reference, SchemaCorrection, StreamFile, TableSnapshot};
 use shoal_types::{Block, Error, Live, LiveDefinition, LiveKind, Mark, Result, Segment, ViewMode};
 
-use super::facts::Facts;
+use super::facts::{Facts, stores_watermarks};
 use super::growth::Growth;
 use super::keep::WindowEnds;
 use crate::catalog::Catalog;
@@ -94,8 +94,9 @@ impl LiveSnapshot {
         let is_wanted = |segment: &&Segment| wanted.up_to.is_none_or(|last| segment.before.append < last);
         let segments: Vec<&Segment> = live.log.after(wanted.after).iter().take_while(is_wanted).collect();
         let file = |segment: &&Segment| {
-            let hidden = [Some(segment.end.at_us), Some(segment.end.append.cast_signed()), segment.before.watermark_us];
-            StreamFile::new(name, &segment.block, if segment.is_joined { Vec::new() } else { hidden.to_vec() })
+            let watermark = (!stores_watermarks(&live.definition)).then_some(segment.before.watermark_us);
+            let hidden = watermark.into_iter().chain([Some(segment.end.at_us), Some(segment.end.append.cast_signed())]);
+            StreamFile::new(name, &segment.block, if segment.is_joined { Vec::new() } else { hidden.collect() })
         };
         let has_at = wanted.names_at && live.definition.kind == LiveKind::Source;
         let hidden = [(has_at, AT_COLUMN), (wanted.names_append, APPEND_COLUMN)];

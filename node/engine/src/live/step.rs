@@ -44,7 +44,7 @@ pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -
     let blocks = if has_new_rows { stepper.store(&snapshot, Work::Keep).await? } else { Vec::new() };
     let mut stepped = Stepped {
         replaces_runs: growth.starts_anew,
-        watermark_us: ends.until.filter(|_| view.definition.watermark.is_some()),
+        watermark_us: ends.until.filter(|_| view.definition.watermark.is_some()).map(|now| facts.watermark_at(now)),
         memo: growth.memo,
         ..Stepped::default()
     };

@@ -58,6 +58,43 @@ async fn a_window_closes_once_and_its_late_rows_can_be_read() {
 }
 
 #[tokio::test]
+async fn windows_over_a_view_do_not_depend_on_its_steps() {
+    let mesh = with_source().await;
+    let count = |over: &str| {
+        format!("SELECT epoch(window_end)::INT, count(*) FROM TUMBLE({over}) GROUP BY window_end EMIT ON WINDOW CLOSE")
+    };
+    let tens = "SELECT window_start FROM TUMBLE(live.s, at, '10 s') GROUP BY ALL EMIT ON WINDOW CLOSE";
+    let views = ["rows", "again", "counts", "tens", "starts"];
+    for pace in ["eager", "lazy"] {
+        let queries = [
+            "FROM live.s WHERE k > 0".to_owned(),
+            format!("SELECT at, unnest([k]) AS k FROM {pace}.rows"),
+            count(&format!("{pace}.again, at, '10 s'")),
+            tens.to_owned(),
+            count(&format!("{pace}.tens, window_start, '15 s'")),
+        ];
+        for (view, query) in views.iter().zip(queries) {
+            rows(&mesh, &format!("CREATE MATERIALIZED VIEW {pace}.{view} AS {query}")).await;
+        }
+    }
+    for (k, at) in [(1, 0), (2, 17), (3, 8), (4, 21)] {
+        mesh.append("live/s", format!("{{\"k\": {k}, \"at\": {at}}}")).await;
+        for view in views {
+            mesh.step(&format!("eager/{view}")).await;
+        }
+    }
+    for view in views {
+        mesh.step(&format!("lazy/{view}")).await;
+    }
+    mesh.join_segments("eager/again", 1..3).await;
+    for pace in ["eager", "lazy"] {
+        assert_eq!(rows(&mesh, &format!("FROM {pace}.counts")).await, ["10|1", "20|1"], "{pace}");
+        assert_eq!(rows(&mesh, &format!("SELECT k FROM late('{pace}/counts')")).await, ["3"], "{pace}");
+        assert_eq!(rows(&mesh, &format!("FROM {pace}.starts")).await, ["15|2"], "{pace}");
+    }
+}
+
+#[tokio::test]
 async fn a_view_follows_a_delta_table_and_starts_anew_after_a_delete() {
     let mesh = Mesh::new(1);
     let query = "SELECT k, sum(n) AS n FROM shop.t GROUP BY k";

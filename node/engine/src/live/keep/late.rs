@@ -68,7 +68,7 @@ fn microseconds(time: Expr) -> Expr {
 }
 
 /// Adds [`WATERMARK`] to the columns of a row-wise plan.
-fn with_watermark(plan: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
+pub(crate) fn with_watermark(plan: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
     let beside = |input: &LogicalPlan, mut exprs: Vec<Expr>| {
         let input = with_watermark(input.clone(), followed)?;
         exprs.push(column_named(&input, WATERMARK)?);
