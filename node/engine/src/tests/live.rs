@@ -126,8 +126,15 @@ async fn what_cannot_be_kept_says_so_and_what_would_be_wrong_is_refused() {
         let query = query.replace('W', "TUMBLE(live.s, at, '1 s')");
         format!("CREATE MATERIALIZED VIEW live.v AS {query} EMIT ON WINDOW CLOSE")
     };
+    let hops = "SELECT window_start, window_end FROM HOP(live.s, at, '1 s', '2 s') GROUP BY ALL";
+    rows(&mesh, &format!("CREATE MATERIALIZED VIEW live.hops AS {hops} EMIT ON WINDOW CLOSE")).await;
+    let over = |table: &str| {
+        closing(&format!("SELECT count(*) FROM TUMBLE({table}, window_start, '4 s') GROUP BY window_end"))
+    };
     for (sql, why) in [
         (closing("FROM live.s"), "in no window"),
+        (over("live.hops"), "the window_start of HOP and SESSION has none"),
+        (over(&format!("({hops})")), "a materialized view of their own"),
         (closing("SELECT k, count(*) FROM W GROUP BY k"), "lacks the window_end"),
         (closing("SELECT max(n) FROM (SELECT count(*) n FROM W GROUP BY window_end)"), "lacks the window_end"),
         (closing("SELECT a.k FROM W a JOIN W b ON a.k = b.k"), "a join in it"),

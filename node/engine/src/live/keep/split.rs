@@ -3,12 +3,12 @@
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use shoal_optimizer::without_alias;
+use shoal_optimizer::{TimeWindow, without_alias};
 
 use super::followed::{Followed, marks_sessions};
 use super::groups::{Functions, Groups};
 use super::part::{Part, SessionColumns};
-use super::roles::keeps_windows_apart;
+use super::roles::{keeps_windows_apart, timed_window};
 use super::top_rows::TopRows;
 
 /// Gives the plan that stands in the place of a part.
@@ -109,13 +109,30 @@ fn why_no_part(node: &LogicalPlan, followed: &Followed, functions: &Functions) -
 fn why_windows_meet(node: &LogicalPlan, followed: &Followed) -> &'static str {
     match node {
         _ if !followed.stands_alone(node) => "a subquery in it reads the rows of all windows",
+        LogicalPlan::Limit(_) | LogicalPlan::Sort(_) => "its LIMIT counts the rows of all windows",
+        _ if has_untimed_window(node, followed, |rows| followed.is_row_wise(rows)) => {
+            "a window in it is over a time that has no watermark. Use the column of a WATERMARK unchanged, _at, or the \
+             window_end of a closing view: the window_start of HOP and SESSION has none"
+        }
+        _ if has_untimed_window(node, followed, |rows| followed.grows(rows)) => {
+            "a window in it is over rows that may still change, such as groups. Make those a materialized view of \
+             their own, with EMIT ON WINDOW CLOSE"
+        }
         LogicalPlan::Aggregate(_) | LogicalPlan::Distinct(_) => {
             "a GROUP BY or DISTINCT in it lacks the window_end of a window over the column of a WATERMARK or over _at"
         }
         LogicalPlan::Window(_) => "a window function in it is not partitioned by window_end",
         LogicalPlan::Join(_) | LogicalPlan::AsOfJoin(_) => "a join in it lacks ON a.window_end = b.window_end",
-        LogicalPlan::Limit(_) | LogicalPlan::Sort(_) => "its LIMIT counts the rows of all windows",
         LogicalPlan::Union(_) => "it unites windows with rows that are in none",
         _ => "its SESSION is not made of single rows, with columns as its keys",
     }
+}
+
+/// Whether a plan has a window that never closes, over rows of some kind.
+fn has_untimed_window(plan: &LogicalPlan, followed: &Followed, is_over: impl Fn(&LogicalPlan) -> bool) -> bool {
+    let is_untimed = |node: &LogicalPlan| {
+        matches!(node, LogicalPlan::Projection(mark) if TimeWindow::of(mark).is_some() && is_over(mark.input.as_ref()))
+            && timed_window(node, followed).is_none()
+    };
+    plan.exists(|node| Ok(is_untimed(node))).unwrap_or(false)
 }
