@@ -115,6 +115,24 @@ def test_plain_http_appends_and_follows_and_the_metrics_name_each_view(mesh: sho
     assert 'shoal_stream_lag_seconds{name="web/total",kind="view"}' in metrics
 
 
+def test_a_tail_ends_with_the_error_of_a_stopped_view_and_a_guard_mends_it(mesh: shoal.Mesh) -> None:
+    mesh.sql("CREATE SOURCE stop.s (v INT)")
+    mesh.sql("CREATE MATERIALIZED VIEW stop.v AS SELECT 100 // v AS x FROM stop.s")
+    mesh.sql("CREATE MATERIALIZED VIEW stop.above AS FROM stop.v")
+    mesh.append("stop/s", {"v": 1})
+    assert next(mesh.tail("stop/above", follow=True))["x"] == 100
+    mesh.append("stop/s", [{"v": 0}, {"v": 2}])
+    for name, follow in [("stop/v", True), ("stop/v", False), ("stop/above", True), ("stop/above", False)]:
+        tail = mesh.tail(name, follow=follow)
+        assert next(tail)["x"] == 100
+        with pytest.raises(shoal.Error, match="'stop/v' has stopped: .*zero"):
+            next(tail)
+
+    mesh.sql("DROP MATERIALIZED VIEW stop.above")
+    mesh.sql("CREATE OR REPLACE MATERIALIZED VIEW stop.v AS SELECT 100 // nullif(v, 0) AS x FROM stop.s")
+    assert rows(mesh, "FROM stop.v ORDER BY x NULLS LAST") == [{"x": 50}, {"x": 100}, {"x": None}]
+
+
 def test_the_manual_leads_from_a_source_to_a_table(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP, WATERMARK FOR at AS at - INTERVAL '4 seconds')")
     mesh.sql("""CREATE MATERIALIZED VIEW live.minutes AS SELECT window_end, count(*) AS bids

@@ -30,6 +30,9 @@ const ERROR_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// A failure that may pass is recorded once it has come so often in a row.
 const FAILURES_UNTOLD: u32 = 3;
 
+/// The recorded error of a view begins with this if waiting will not help.
+pub(super) const STOPPED: &str = "it has stopped: ";
+
 pub(super) struct Keeper {
     streams: Arc<Streams>,
     name: ObjectName,
@@ -127,7 +130,9 @@ impl Keeper {
             && live.definition.kind == LiveKind::View
             && (error.class() != ErrorClass::Retry || self.failures >= FAILURES_UNTOLD)
         {
-            streams.report(&name, &live, Some(error)).await;
+            let stop =
+                has_stopped(error, self.failures).then(|| Error::invalid(format!("{STOPPED}{error}"), error.hint()));
+            streams.report(&name, &live, Some(stop.as_ref().unwrap_or(error))).await;
         }
         next
     }
@@ -262,6 +267,16 @@ impl Duties {
             streams.announce(name, &source);
         }
         Ok(())
+    }
+}
+
+/// Whether an error will stay, after so many failures before it. Bad data may be a wrong guess at the types of a
+/// file, from which the next tries learn.
+fn has_stopped(error: &Error, failures: u32) -> bool {
+    match error {
+        Error::Conflict { .. } | Error::Cancelled => false,
+        Error::BadData { .. } | Error::OutOfMemory { .. } => failures >= FAILURES_UNTOLD,
+        _ => error.class() != ErrorClass::Retry && failures > 0,
     }
 }
 

@@ -8,6 +8,7 @@ use shoal_ports::Rows;
 use shoal_types::{Error, Live, LiveKind, Mark, ObjectName, Result};
 
 use crate::live::Streams;
+use crate::live::keeper::STOPPED;
 
 /// About so many bytes are read at once, and one segment at least.
 const BATCH_BYTES_MAX: u64 = 8 << 20;
@@ -33,7 +34,27 @@ impl Streams {
         Ok(Some(LogRows { end, rows }))
     }
 
+    /// Refuses to wait behind the end of a view that has stopped, or has read all of one that has.
+    async fn require_running(&self, name: &ObjectName, live: Arc<Live>) -> Result<()> {
+        let mut open = vec![(name.clone(), live)];
+        while let Some((name, view)) = open.pop() {
+            if let Some(why) = view.error.as_deref().and_then(|error| error.strip_prefix(STOPPED)) {
+                return Err(Error::invalid(
+                    format!("the materialized view '{name}' has stopped: {why}"),
+                    "if a row makes its query fail, create it again with a guard such as TRY_CAST or nullif",
+                ));
+            }
+            for (input, read) in view.definition.inputs.iter().zip(&view.read) {
+                let found = self.read(&input.name).await?;
+                let found = found.filter(|found| found.id == input.id && found.log.end.append <= read.append);
+                open.extend(found.map(|found| (input.name.clone(), found)));
+            }
+        }
+        Ok(())
+    }
+
     /// The rows after an append, or all that are kept: up to the present end, or for ever if it `follows`.
+    /// Behind the last rows of a view that has stopped comes its error.
     pub(crate) fn tail(
         self: &Arc<Self>,
         name: ObjectName,
@@ -62,6 +83,7 @@ struct Tail {
 
 impl Tail {
     async fn next(mut self) -> Result<Option<(LogRows, Self)>> {
+        let mut waited_at = None;
         while self.after < self.last {
             // The reader may be slow, and the segments of an earlier value gone.
             let live = match self.read.take() {
@@ -72,13 +94,21 @@ impl Tail {
             let live = live.ok_or_else(dropped)?;
             require_kept(&self.name, &live, self.after)?;
             let Some(next) = self.streams.rows_after(&live, self.after).await? else {
+                // While rows flow, the inputs are not read.
+                if waited_at.replace(live.version) == Some(live.version) {
+                    self.streams.require_running(&self.name, live.clone()).await?;
+                }
                 self.streams.wait(&self.name, live.version).await;
                 continue;
             };
             self.after = next.end.append;
+            self.read = (self.after >= self.last).then_some(live);
             if next.rows.count > 0 {
                 return Ok(Some((next, self)));
             }
+        }
+        if let Some(live) = self.read.take().filter(|live| live.log.end.append <= self.after) {
+            self.streams.require_running(&self.name, live).await?;
         }
         Ok(None)
     }
