@@ -165,7 +165,7 @@ def test_a_time_far_in_the_future_is_refused_unless_the_source_allows_it(mesh: s
 def test_a_sink_stops_rather_than_change_a_value(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE SOURCE exact.s (m DECIMAL(9, 3), t TIMESTAMP(9))")
     mesh.sql("CREATE TABLE exact.whole (m INT, t VARCHAR)")
-    mesh.sql("CREATE MATERIALIZED VIEW exact.v AS SELECT m, CAST(t AS TIMESTAMP) AS t FROM exact.s")
+    mesh.sql("CREATE MATERIALIZED VIEW exact.v AS SELECT m, CAST(t AS TIMESTAMP(6)) AS t FROM exact.s")
     mesh.append("exact.s", {"m": "1.555", "t": "2026-01-01 10:00:00.123456001"})
     for sink, of, table in [("a", "s", "fresh"), ("b", "s", "whole"), ("c", "v", "micros")]:
         mesh.sql(f"CREATE SINK exact.{sink} FROM exact.{of} WITH (connector = 'delta', table = 'exact.{table}')")

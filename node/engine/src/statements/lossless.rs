@@ -24,9 +24,11 @@ pub(super) fn check_columns(input: &Schema, table: Option<&Schema>) -> Result<()
         } else {
             format!("is {from}, whose values could change in the table's {to}")
         };
+        // A cast to a plain TIMESTAMP keeps nanoseconds.
+        let to = to.replace("TIMESTAMP", "TIMESTAMP(6)");
         return Err(Error::invalid(
             format!("the column {name} {loss}"),
-            format!("let the sink read a materialized view that has CAST({name} AS {to}), or a cast to VARCHAR"),
+            format!("let the sink read a materialized view that has CAST({name} AS {to}), or change the column's type"),
         ));
     }
     Ok(())
