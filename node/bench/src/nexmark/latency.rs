@@ -151,7 +151,11 @@ async fn serve_sink() -> Result<(String, mpsc::Receiver<Instant>), Failure> {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(failure)?;
     let url = format!("http://{}/", listener.local_addr().map_err(failure)?);
     let (sender, arrivals) = mpsc::channel(16);
-    let take = move |_rows: bytes::Bytes| std::future::ready(drop(sender.try_send(Instant::now())));
+    let take = move |_rows: bytes::Bytes| {
+        // A full queue holds only repeated deliveries.
+        let _ = sender.try_send(Instant::now());
+        std::future::ready(())
+    };
     tokio::spawn(axum::serve(listener, axum::Router::new().route("/", post(take))).into_future());
     Ok((url, arrivals))
 }
