@@ -63,7 +63,7 @@ async fn windows_over_a_view_do_not_depend_on_its_steps() {
     let count = |over: &str| {
         format!("SELECT epoch(window_end)::INT, count(*) FROM TUMBLE({over}) GROUP BY window_end EMIT ON WINDOW CLOSE")
     };
-    let tens = "SELECT window_start FROM TUMBLE(live.s, at, '10 s') GROUP BY ALL EMIT ON WINDOW CLOSE";
+    let tens = "SELECT window_start, count(*) n FROM TUMBLE(live.s, at, '10 s') GROUP BY ALL EMIT ON WINDOW CLOSE";
     let views = ["rows", "again", "counts", "tens", "starts"];
     for pace in ["eager", "lazy"] {
         let queries = [
@@ -126,7 +126,7 @@ async fn what_cannot_be_kept_says_so_and_what_would_be_wrong_is_refused() {
         let query = query.replace('W', "TUMBLE(live.s, at, '1 s')");
         format!("CREATE MATERIALIZED VIEW live.v AS {query} EMIT ON WINDOW CLOSE")
     };
-    let hops = "SELECT window_start, window_end FROM HOP(live.s, at, '1 s', '2 s') GROUP BY ALL";
+    let hops = "SELECT window_start, window_end, count(*) n FROM HOP(live.s, at, '1 s', '2 s') GROUP BY ALL";
     rows(&mesh, &format!("CREATE MATERIALIZED VIEW live.hops AS {hops} EMIT ON WINDOW CLOSE")).await;
     let over = |table: &str| {
         closing(&format!("SELECT count(*) FROM TUMBLE({table}, window_start, '4 s') GROUP BY window_end"))
