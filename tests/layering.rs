@@ -174,7 +174,7 @@ const ROOMS: [(&str, &[&str]); 16] = [
     ("chunks", &["common"]),
     ("gc", &["common", "layout", "chunks"]),
     ("repair", &["common", "layout", "metadata", "chunks"]),
-    ("objects", &["common", "consensus", "metadata", "chunks", "gc"]),
+    ("objects", &["common", "consensus", "layout", "metadata", "chunks", "gc"]),
     ("keys", &["common", "metadata", "objects"]),
     ("jobs", &["common", "metadata", "chunks", "gc", "objects", "keys"]),
     ("live", &["common", "metadata", "gc", "objects", "keys", "jobs"]),
