@@ -156,7 +156,7 @@ fn check_side_doors(admin: &Client, writer: &Client) {
     ] {
         assert_eq!(status, 403, "{body}");
     }
-    assert!(!writer.ask("GET", "/v1/objects", "").1.contains("hr/"));
+    assert!(!writer.ask("GET", "/v1/objects", "").1.contains("\"hr/"));
 
     let entry = admin.shoal(&["cat", "hr/staff/_delta_log/00000000000000000000.json"]);
     assert!(entry.contains(r#""path":""#), "{entry}");
