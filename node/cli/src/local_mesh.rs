@@ -161,6 +161,7 @@ impl LocalMesh {
         for child in self.children.iter_mut().rev() {
             if child.poll_exit()?.is_none()
                 && !child.is_dead()
+                && !child.was_killed()
                 && let Some(gateway) = child.gateway()
             {
                 return Ok(Client::new(&gateway)?);

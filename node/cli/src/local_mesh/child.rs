@@ -41,6 +41,8 @@ pub struct Child {
     process: tokio::process::Child,
     announced: Option<PeerFile>,
     dead: bool,
+    /// Whether it was sent SIGKILL. Its exit is seen only a moment later.
+    killed: bool,
 }
 
 impl Child {
@@ -100,7 +102,7 @@ impl Child {
         let process = command.spawn().map_err(|error| {
             Failure::request(format!("cannot start {name} as '{}': {error}", program.display()), "")
         })?;
-        Ok(Self { name, home: Home::locate(Some(dir))?, log, process, announced: None, dead: false })
+        Ok(Self { name, home: Home::locate(Some(dir))?, log, process, announced: None, dead: false, killed: false })
     }
 
     pub fn name(&self) -> &str {
@@ -156,7 +158,12 @@ impl Child {
 
     /// Sends SIGKILL. Returns whether the child was alive.
     pub fn kill(&mut self) -> bool {
+        self.killed = true;
         !self.dead && self.process.start_kill().is_ok()
+    }
+
+    pub(super) fn was_killed(&self) -> bool {
+        self.killed
     }
 
     /// Reads the end of the child's log.
