@@ -182,7 +182,7 @@ def test_spark_writes_partitions_that_shoal_queries(mesh: Mesh, bucket: str) -> 
     job = [sys.executable, str(HERE / "spark_job.py"), f"{file_system(mesh)}/{bucket}"]
     spark = {"PYTHONPATH": str(installed("spark")), "SPARK_LOCAL_IP": "127.0.0.1", "PYSPARK_PYTHON": sys.executable}
     sums = [[0, sum(range(0, 3_000, 3))], [1, sum(range(1, 3_000, 3))], [2, sum(range(10))]]
-    assert json.loads(mesh.output(*job, **spark)) == sums
+    assert json.loads(mesh.output(*job, stdin=b"", **spark)) == sums
 
     ours = mesh.sql(f"SELECT k, sum(id) FROM '{bucket}/trips/' GROUP BY k ORDER BY k")
     assert ours.splitlines() == [f"{k},{total}" for k, total in sums]
