@@ -58,7 +58,7 @@ def test_duckdb_and_shoal_read_each_others_files(mesh: Mesh, made: str) -> None:
     place = f"ENDPOINT '{mesh.s3.removeprefix('http://')}', REGION '{REGION}', URL_STYLE 'path', USE_SSL false"
     duck.execute(f"CREATE SECRET (TYPE s3, KEY_ID '{mesh.key.id}', SECRET '{mesh.key.secret}', {place})")
     duck.execute(f"COPY (SELECT range AS id FROM range(1000)) TO 's3://{made}/duck.parquet'")
-    mesh.sql(f"COPY (SELECT id * 2 AS id FROM '{made}/duck.parquet') TO '{made}/out/shoal.parquet'")
+    mesh.sql(f"COPY (SELECT id * 2 AS id FROM '{made}/duck.parquet') TO 'shoal://{made}/out/shoal.parquet'")
     assert duck.sql(f"SELECT count(*), sum(id) FROM 's3://{made}/out/*.parquet'").fetchall() == [(1000, 999_000)]
 
 
