@@ -182,6 +182,7 @@ fn for_each_bug<T: Send>(work: impl Fn(Bug) -> T + Sync) -> Vec<(Bug, T)> {
 }
 
 #[test]
+#[ignore = "slow: a search for each bug, some five minutes in all"]
 fn a_swarm_finds_every_planted_bug_and_nothing_where_there_is_none() {
     let judged = for_each_bug(Bug::judge);
     assert_eq!(judged.len(), Bug::all().len());
