@@ -3,7 +3,6 @@
 pub(crate) mod authority;
 pub(crate) mod credentials;
 pub(crate) mod disk;
-pub(crate) mod faces;
 pub(crate) mod peer;
 pub(crate) mod request_handler;
 pub(crate) mod router;

@@ -1,5 +1,7 @@
 //! All services of a peer: one for each room from `consensus` to `jobs`.
 
+mod faces;
+
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ use shoal_ports::Ports;
 use crate::jobs::Jobs;
 use crate::keys::Keys;
 use crate::live::Streams;
-use crate::node::faces::KnownFaces;
+use crate::services::faces::KnownFaces;
 use crate::transfers::Transfers;
 
 /// Each service knows only those that it uses. This is for `admin` and `node`,
