@@ -12,7 +12,7 @@ use tracing_subscriber::filter::Directive;
 /// A peer's default filter: Shoal's own events and other crates' warnings. It hides yamux's
 /// warnings about connections that the other end closed first.
 const PEER_FILTER: &str = "warn,yamux=error,shoal=info";
-/// A client's default filter. An untrusted certificate is told by the command itself, and `shoal login` expects one.
+/// A client's default filter. It hides logs of untrusted certificates, which the command reports itself.
 const CLIENT_FILTER: &str = "warn,rustls_platform_verifier=off";
 /// Crates with services of the runtime. A filter for `shoal_runtime` covers them.
 const RUNTIME_PARTS: [&str; 2] = ["shoal_cluster", "shoal_objects"];

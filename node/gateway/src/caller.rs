@@ -21,7 +21,7 @@ const PEER_AGENT: &str = "shoal/";
 const SEND_A_KEY: &str = "use one by: shoal login URL, by SHOAL_KEY, or by the header 'Authorization: Bearer KEY'; \
                           the peer's owner makes one with: shoal key new NAME";
 
-/// The peer, acting for whoever sent the request.
+/// A handle on the peer with the rights of the request's sender.
 #[derive(Clone)]
 pub(crate) struct AsCaller(pub(crate) Peer);
 

@@ -1,4 +1,4 @@
-//! Starts Garage as a cluster of one node. It syncs only if it is told to.
+//! Starts Garage as a cluster of one node. Syncing is optional.
 
 use std::fs;
 use std::path::Path;

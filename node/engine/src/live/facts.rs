@@ -31,7 +31,7 @@ pub(crate) struct Facts {
     pub clocks: Vec<Clock>,
     /// Its windows end at `offset + n * step`, for some `(step, offset)` of these.
     pub window_ends: Vec<(i64, i64)>,
-    /// The Delta tables that it follows. New files of the first are taken in; any other change starts it anew.
+    /// The Delta tables that the view follows. It takes in new files of the first; other changes recompute it.
     pub tables: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What a client needs to reach a mesh: addresses, a key, and whom to trust.
+//! What a client needs to reach a mesh: addresses, a key, and the certificates to trust.
 
 use std::time::Duration;
 
@@ -84,7 +84,7 @@ impl Client {
             .ok_or_else(|| self.strange("its answer is no certificate".into()))
     }
 
-    /// The authority that whoever answers at `address` claims to have. Nothing is verified and no key is
+    /// Fetches the authority that the server at `address` presents. Nothing is verified and no key is
     /// sent: compare its [fingerprint](shoal_listener::fingerprint) with a pin before trusting it.
     pub async fn unverified_authority(address: &str) -> Result<String> {
         let address = Address::parse(address, false)?;

@@ -128,7 +128,7 @@ impl TailForm {
         }
     }
 
-    /// In JSON it is told from a row by having no `_append`.
+    /// Encodes the error that ends a tail. In JSON, only this line has no `_append`.
     fn error(self, error: &Error) -> Vec<Bytes> {
         let Self::JsonLines = self else { return log_parts::error(error) };
         let json = serde_json::to_vec(&ErrorBody { error: ErrorView::from(error) }).unwrap_or_default();

@@ -17,7 +17,7 @@ use crate::query::{Asked, Nothing};
 use crate::reply::Failure;
 use crate::view::{ErrorView, StreamView};
 
-/// The least time between two changes that a watcher is told of.
+/// The least time between two notices to a watcher.
 const CHANGES_APART: Duration = Duration::from_millis(20);
 
 /// The body of `POST /v1/sql/watch`.
