@@ -1,0 +1,1 @@
+//! Spark's casts, operators and functions as expressions of DataFusion.

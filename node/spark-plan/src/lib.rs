@@ -1,0 +1,1 @@
+//! The unresolved plans of Spark programs, with Spark's types and errors.

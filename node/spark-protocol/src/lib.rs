@@ -1,0 +1,1 @@
+//! The messages of Spark Connect, and the plans that they stand for.

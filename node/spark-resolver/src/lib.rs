@@ -1,0 +1,1 @@
+//! The engine's front end for Spark: resolves plans to logical plans.

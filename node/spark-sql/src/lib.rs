@@ -1,0 +1,1 @@
+//! Parses Spark SQL into unresolved plans.

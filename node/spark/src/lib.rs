@@ -1,0 +1,1 @@
+//! Serves Spark Connect: Spark's clients run their programs on the mesh.
