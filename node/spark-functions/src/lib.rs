@@ -1,1 +1,34 @@
 //! Spark's casts, operators and functions as expressions of DataFusion.
+//!
+//! A [`Function`] checks and casts its arguments as Spark does, and builds an expression. That uses DataFusion's own
+//! operators and functions where they mean the same, since the optimizer knows those. The rest comes from
+//! `datafusion-spark`, or is a [`Kernel`] of this crate.
+//!
+//! ```text
+//! name ─▶ function ─▶ Function::call(arguments) ─▶ Value: expression, type, and Spark's name for the column
+//! ```
+
+mod aggregates;
+mod call;
+mod cast;
+mod coercion;
+mod collections;
+mod conditionals;
+mod datetime;
+mod function;
+mod kernel;
+mod literal;
+mod math;
+mod operators;
+mod strings;
+mod value;
+
+pub use call::{Call, Lambdas, Modifiers};
+pub use cast::{CastMode, cast, shown_text};
+pub use coercion::{coerce_all, common_type};
+pub use collections::{extract, update_field};
+pub use function::{Function, Kind, aggregate_functions, function, function_names, scalar_functions};
+pub use function::{higher_order_functions, window_functions};
+pub use kernel::{Arguments, Kernel};
+pub use literal::{literal, literal_at};
+pub use value::{Context, Value, error, refusal};

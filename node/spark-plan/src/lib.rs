@@ -1,1 +1,31 @@
 //! The unresolved plans of Spark programs, with Spark's types and errors.
+//!
+//! ```text
+//! Spark Connect ─▶ shoal-spark-protocol ─┐
+//!                                        ├─▶ Query ─▶ shoal-spark-resolver ─▶ the engine's planner
+//! Spark SQL ─────▶ shoal-spark-sql ──────┘
+//! ```
+//!
+//! A [`Query`] is what a job carries: a [`Plan`] whose names are not yet bound to columns, the [`Settings`] that its
+//! meaning depends on, and where its rows are written. See `docs/design/spark.md`.
+
+mod command;
+mod data_type;
+mod error;
+mod expression;
+mod literal;
+mod plan;
+mod query;
+mod relation;
+
+pub use command::{CatalogOperation, Command, CreateTable, CreateView, SaveMode, Statement, Write, WriteTarget};
+pub use data_type::{SparkType, StructField};
+pub use error::{error_class, spark_error, unsupported};
+pub use expression::{Expression, Frame, FrameBound, PythonFunction, SortOrder, SubqueryKind, Window};
+pub use literal::Literal;
+pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
+pub use query::{Query, Settings};
+pub use relation::{
+    Aggregate, Grouping, Join, JoinType, Options, Pivot, Read, Relation, RelationKind, SetOperation, SetOperator,
+    Statistic, Unpivot,
+};

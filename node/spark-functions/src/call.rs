@@ -1,0 +1,120 @@
+//! One call of a function, while its expression is built.
+
+use std::ops::RangeInclusive;
+
+use datafusion::common::{DataFusionError, Result};
+use datafusion::logical_expr::{Expr, SortExpr};
+use shoal_spark_plan::{Literal, SparkType};
+
+use crate::{CastMode, Context, Value, cast, coercion, error, literal};
+
+pub struct Call<'a> {
+    /// The name by which it was called, in lower case.
+    pub name: &'a str,
+    /// Without lambdas.
+    pub arguments: Vec<Value>,
+    pub modifiers: Modifiers,
+    pub lambdas: Option<&'a mut dyn Lambdas>,
+    pub context: Context<'a>,
+    /// The name of the column, where it is not `name(arguments)`.
+    pub shown: Option<String>,
+}
+
+/// The clauses of a call of an aggregate or a window function. The resolver adds `FILTER` afterwards.
+#[derive(Debug, Clone, Default)]
+pub struct Modifiers {
+    pub is_distinct: bool,
+    pub ignores_nulls: bool,
+    pub within_group: Vec<SortExpr>,
+}
+
+/// The lambdas among the arguments of a call. They can be resolved once the types of their parameters are known.
+pub trait Lambdas {
+    /// Returns the number of parameters of each.
+    fn arities(&self) -> Vec<usize>;
+
+    /// Resolves a lambda with one value for each parameter. A parameter's uses become that value's expression.
+    fn resolve(&mut self, index: usize, parameters: &[Value]) -> Result<Value>;
+}
+
+impl<'a> Call<'a> {
+    pub fn new(name: &'a str, arguments: Vec<Value>, context: Context<'a>) -> Self {
+        Self { name, arguments, modifiers: Modifiers::default(), lambdas: None, context, shown: None }
+    }
+
+    /// Checks the number of arguments. After that, their indices are safe to use.
+    pub fn expect(&self, count: RangeInclusive<usize>) -> Result<()> {
+        let (given, least, most) = (self.arguments.len(), *count.start(), *count.end());
+        let wanted = match most {
+            _ if count.contains(&given) => return Ok(()),
+            usize::MAX => format!("at least {least}"),
+            _ if most == least => least.to_string(),
+            _ => format!("{least} to {most}"),
+        };
+        let what = format!("The `{}` requires {wanted} parameters but the actual number is {given}.", self.name);
+        Err(error("WRONG_NUM_ARGS.WITHOUT_SUGGESTION", what))
+    }
+
+    /// Adds an argument at `index` if it is the first that is missing. It shows in the name: `round(x, 0)`.
+    pub fn default(&mut self, index: usize, value: Literal) -> Result<()> {
+        if self.arguments.len() == index {
+            self.arguments.push(literal(&value, self.context)?);
+        }
+        Ok(())
+    }
+
+    /// Returns an argument as `wanted`, where Spark casts it implicitly.
+    pub fn argument(&self, index: usize, wanted: &SparkType) -> Result<Expr> {
+        self.expect(index + 1..=usize::MAX)?;
+        let given = &self.arguments[index];
+        if !coercion::casts_implicitly(&given.data_type, wanted) {
+            return Err(self.mismatch(index, &format!("\"{}\"", wanted.sql())));
+        }
+        Ok(cast(given.clone(), wanted, CastMode::Ansi, self.context)?.expr)
+    }
+
+    /// Checks that there is one argument for each type, and returns them as those types.
+    pub fn arguments_as<const N: usize>(&self, wanted: [SparkType; N]) -> Result<[Expr; N]> {
+        self.expect(N..=N)?;
+        let mut exprs = std::array::from_fn(|_| Expr::default());
+        for (index, wanted) in wanted.iter().enumerate() {
+            exprs[index] = self.argument(index, wanted)?;
+        }
+        Ok(exprs)
+    }
+
+    /// Returns an argument that must be constant text.
+    pub fn constant_text(&self, index: usize) -> Result<&str> {
+        let text = self.arguments.get(index).and_then(|given| given.constant()?.try_as_str()?);
+        text.ok_or_else(|| self.not_constant(index))
+    }
+
+    /// Returns the error for an argument of the wrong type. `wanted` is such as `"ARRAY"`, with the quotes.
+    pub fn mismatch(&self, index: usize, wanted: &str) -> DataFusionError {
+        let given = self.arguments.get(index);
+        let found =
+            given.map(|given| format!(", however \"{}\" has the type \"{}\"", given.name, given.data_type.sql()));
+        let (call, position, found) = (self.column_name(), index + 1, found.unwrap_or_default());
+        let what = format!("Cannot resolve \"{call}\": parameter {position} requires the {wanted} type{found}.");
+        error("DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE", what)
+    }
+
+    pub fn not_constant(&self, index: usize) -> DataFusionError {
+        let what = format!("Cannot resolve \"{}\": parameter {} must be a constant.", self.column_name(), index + 1);
+        error("DATATYPE_MISMATCH.NON_FOLDABLE_INPUT", what)
+    }
+
+    /// Returns the session's time zone as a literal, for a kernel.
+    pub fn time_zone(&self) -> Expr {
+        datafusion::logical_expr::lit(self.context.settings.time_zone.as_str())
+    }
+
+    /// Returns the name that Spark gives to the column.
+    pub fn column_name(&self) -> String {
+        self.shown.clone().unwrap_or_else(|| {
+            let arguments: Vec<&str> = self.arguments.iter().map(|argument| argument.name.as_str()).collect();
+            let distinct = if self.modifiers.is_distinct { "DISTINCT " } else { "" };
+            format!("{}({distinct}{})", self.name, arguments.join(", "))
+        })
+    }
+}

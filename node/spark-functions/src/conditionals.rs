@@ -1,0 +1,5 @@
+//! conditionals
+
+use crate::function::Family;
+
+pub(crate) const FAMILIES: &[Family] = &[];

@@ -1,0 +1,5 @@
+//! datetime
+
+use crate::function::Family;
+
+pub(crate) const FAMILIES: &[Family] = &[];

@@ -1,0 +1,163 @@
+//! Kernels: plain functions over arrays, for what neither DataFusion nor `datafusion-spark` computes as Spark does.
+
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, PrimitiveArray, StringViewArray};
+use arrow::compute::{CastOptions, cast, cast_with_options};
+use arrow::datatypes::{ArrowPrimitiveType, DataType, Field, FieldRef};
+use datafusion::common::{Result, ScalarValue, internal_datafusion_err};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
+    Volatility,
+};
+use shoal_spark_plan::SparkType;
+
+/// A pure function over arrays.
+///
+/// It has no state, so a task finds it by name. Patterns and time zones reach it as constant arguments. Its caller
+/// casts the arguments and says the type of the result.
+#[derive(Debug, Clone, Copy)]
+pub struct Kernel {
+    /// Begins with `spark_`.
+    pub name: &'static str,
+    /// Returns one value for each row. The result is cast if its layout is not that of [`Arguments::returns`].
+    pub run: fn(&Arguments<'_>) -> Result<ArrayRef>,
+}
+
+/// The arguments of a kernel for one batch.
+pub struct Arguments<'a> {
+    pub values: &'a [ColumnarValue],
+    pub rows: usize,
+    pub returns: &'a DataType,
+}
+
+impl Kernel {
+    /// Returns a call whose result may be NULL.
+    pub fn call(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
+        self.typed(returns.to_arrow(), Nulls::Anywhere).call(arguments)
+    }
+
+    /// Returns a call whose result is NULL only where an argument is.
+    pub fn call_strict(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
+        self.typed(returns.to_arrow(), Nulls::OfArguments).call(arguments)
+    }
+
+    /// Returns a call whose result is never NULL.
+    pub fn call_not_null(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
+        self.typed(returns.to_arrow(), Nulls::Never).call(arguments)
+    }
+
+    /// An encoded plan has the type of each call, so this one needs none.
+    pub(crate) fn for_tasks(&self) -> Arc<ScalarUDF> {
+        Arc::new(self.typed(DataType::Null, Nulls::Anywhere))
+    }
+
+    fn typed(&self, returns: DataType, nulls: Nulls) -> ScalarUDF {
+        debug_assert!(crate::function::kernels().any(|known| known.name == self.name), "{} is in no family", self.name);
+        let signature =
+            Signature::one_of(vec![TypeSignature::VariadicAny, TypeSignature::Nullary], Volatility::Immutable);
+        ScalarUDF::new_from_impl(TypedKernel { kernel: *self, returns, nulls, signature })
+    }
+}
+
+impl Arguments<'_> {
+    /// Returns an argument with one value for each row.
+    pub fn array(&self, index: usize) -> Result<ArrayRef> {
+        let value =
+            self.values.get(index).ok_or_else(|| internal_datafusion_err!("a kernel lacks argument {index}"))?;
+        value.to_array(self.rows)
+    }
+
+    pub fn text(&self, index: usize) -> Result<StringViewArray> {
+        Ok(cast(&self.array(index)?, &DataType::Utf8View)?.as_string_view().clone())
+    }
+
+    /// Returns an argument that its caller has cast to this type.
+    pub fn primitive<T: ArrowPrimitiveType>(&self, index: usize) -> Result<PrimitiveArray<T>> {
+        let array = self.array(index)?;
+        let typed = array.as_primitive_opt::<T>().cloned();
+        typed.ok_or_else(|| internal_datafusion_err!("argument {index} of a kernel is {}", array.data_type()))
+    }
+
+    /// Returns an argument if it is a constant. One that its caller has given as a literal always is.
+    pub fn constant(&self, index: usize) -> Option<&ScalarValue> {
+        match self.values.get(index)? {
+            ColumnarValue::Scalar(value) => Some(value),
+            ColumnarValue::Array(_) => None,
+        }
+    }
+
+    /// Returns an argument that its caller has given as a literal text.
+    pub fn constant_text(&self, index: usize) -> Result<&str> {
+        let text = self.constant(index).and_then(|value| value.try_as_str()?);
+        text.ok_or_else(|| internal_datafusion_err!("argument {index} of a kernel is no constant text"))
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Nulls {
+    Anywhere,
+    OfArguments,
+    Never,
+}
+
+#[derive(Debug)]
+struct TypedKernel {
+    kernel: Kernel,
+    returns: DataType,
+    nulls: Nulls,
+    signature: Signature,
+}
+
+impl TypedKernel {
+    fn identity(&self) -> (&str, &DataType, Nulls) {
+        (self.kernel.name, &self.returns, self.nulls)
+    }
+}
+
+impl PartialEq for TypedKernel {
+    fn eq(&self, other: &Self) -> bool {
+        self.identity() == other.identity()
+    }
+}
+
+impl Eq for TypedKernel {}
+
+impl Hash for TypedKernel {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.identity().hash(state);
+    }
+}
+
+impl ScalarUDFImpl for TypedKernel {
+    fn name(&self) -> &str {
+        self.kernel.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        Ok(self.returns.clone())
+    }
+
+    fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
+        let is_nullable = match self.nulls {
+            Nulls::Anywhere => true,
+            Nulls::OfArguments => arguments.arg_fields.iter().any(|field| field.is_nullable()),
+            Nulls::Never => false,
+        };
+        Ok(Arc::new(Field::new(self.kernel.name, self.returns.clone(), is_nullable)))
+    }
+
+    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let returns = call.return_field.data_type();
+        let mut result = (self.kernel.run)(&Arguments { values: &call.args, rows: call.number_rows, returns })?;
+        if result.data_type() != returns {
+            result = cast_with_options(&result, returns, &CastOptions { safe: false, ..CastOptions::default() })?;
+        }
+        Ok(ColumnarValue::Array(result))
+    }
+}

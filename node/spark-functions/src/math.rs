@@ -1,0 +1,5 @@
+//! math
+
+use crate::function::Family;
+
+pub(crate) const FAMILIES: &[Family] = &[];

@@ -1,0 +1,5 @@
+//! operators
+
+use crate::function::Family;
+
+pub(crate) const FAMILIES: &[Family] = &[];

@@ -1,0 +1,5 @@
+//! strings
+
+use crate::function::Family;
+
+pub(crate) const FAMILIES: &[Family] = &[];

@@ -1,0 +1,76 @@
+//! What a job of the front end for Spark carries.
+
+use serde::{Deserialize, Serialize};
+use shoal_types::{QuerySource, Result, wire};
+
+use crate::{Plan, RelationId, Write};
+
+/// Encoding recurses through expressions and views. Only the pages that it touches take memory.
+const STACK_BYTES: usize = 64 << 20;
+
+/// A plan, with everything of the client's session that its answer depends on.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Query {
+    /// Temporary views are inside it already.
+    pub plan: Plan,
+    pub root: RelationId,
+    pub settings: Settings,
+    /// Where the rows go. Without it, they are the answer.
+    pub write: Option<Write>,
+    /// The query for people, as the job's title.
+    pub title: String,
+}
+
+/// The settings of a session that change what a plan means.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// `spark.sql.session.timeZone`: a name such as `Europe/Paris`, or an offset such as `+01:00`.
+    pub time_zone: String,
+    /// The database of table names that have none.
+    pub database: String,
+    /// `spark.sql.caseSensitive`.
+    pub is_case_sensitive: bool,
+    /// `spark.sql.sources.default`.
+    pub default_format: String,
+    /// Whether `spark.sql.sources.partitionOverwriteMode` is `dynamic`.
+    pub overwrites_partitions: bool,
+    /// The name that `current_user()` gives.
+    pub user: String,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            time_zone: "UTC".into(),
+            database: "default".into(),
+            is_case_sensitive: false,
+            default_format: "parquet".into(),
+            overwrites_partitions: false,
+            user: "shoal".into(),
+        }
+    }
+}
+
+impl Settings {
+    /// Whether two names of columns or fields are the same.
+    pub fn same_name(&self, one: &str, other: &str) -> bool {
+        let lower = |name| str::chars(name).flat_map(char::to_lowercase);
+        one == other || (!self.is_case_sensitive && lower(one).eq(lower(other)))
+    }
+}
+
+impl Query {
+    /// The name of the engine's front end for these queries.
+    pub const FRONT_END: &str = "spark";
+
+    pub fn to_source(&self) -> Result<QuerySource> {
+        self.plan.all_relations()?;
+        let bytes = stacker::grow(STACK_BYTES, || wire::encode(self))?;
+        Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes })
+    }
+
+    /// Decodes what [`Query::to_source`] has made. Clients cannot send such bytes: their depth is not checked.
+    pub fn decode(bytes: &[u8]) -> Result<Self> {
+        stacker::grow(STACK_BYTES, || wire::decode(bytes))
+    }
+}
