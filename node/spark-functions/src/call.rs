@@ -13,6 +13,8 @@ pub struct Call<'a> {
     pub name: &'a str,
     /// Without lambdas.
     pub arguments: Vec<Value>,
+    /// The name of each argument that is a column, a field or an alias: `struct` and `arrays_zip` name fields by it.
+    pub field_names: Vec<Option<String>>,
     pub modifiers: Modifiers,
     pub lambdas: Option<&'a mut dyn Lambdas>,
     pub context: Context<'a>,
@@ -39,7 +41,15 @@ pub trait Lambdas {
 
 impl<'a> Call<'a> {
     pub fn new(name: &'a str, arguments: Vec<Value>, context: Context<'a>) -> Self {
-        Self { name, arguments, modifiers: Modifiers::default(), lambdas: None, context, shown: None }
+        Self {
+            name,
+            arguments,
+            field_names: Vec::new(),
+            modifiers: Modifiers::default(),
+            lambdas: None,
+            context,
+            shown: None,
+        }
     }
 
     /// Checks the number of arguments. After that, their indices are safe to use.

@@ -26,3 +26,13 @@ pub fn update_field(
 ) -> datafusion::common::Result<crate::Value> {
     Err(crate::refusal("this", ""))
 }
+
+/// `concat`, if an argument is an array.
+pub(crate) fn concat_arrays(_: &mut crate::Call<'_>) -> datafusion::common::Result<datafusion::logical_expr::Expr> {
+    Err(crate::refusal("this", ""))
+}
+
+/// `reverse`, if its argument is an array.
+pub(crate) fn reverse_array(_: &mut crate::Call<'_>) -> datafusion::common::Result<datafusion::logical_expr::Expr> {
+    Err(crate::refusal("this", ""))
+}
