@@ -1,0 +1,73 @@
+//! A resolved relation: a logical plan, its columns, and the order of its rows.
+
+use std::sync::Arc;
+
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::{LogicalPlan, Projection, Sort, SortExpr};
+use shoal_arrow::error::external;
+use shoal_spark_functions::Value;
+use shoal_spark_plan::SparkType;
+
+use crate::column::Column;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Resolved {
+    /// It has a field for each of `columns` and each key of `order`, in any sequence, and perhaps more.
+    pub plan: LogicalPlan,
+    pub columns: Vec<Column>,
+    /// The order of the rows, by fields of `plan`. The plan does not sort until [`Resolved::sorted`] is called, so a
+    /// sort outlives the operators that would mix partitions, and costs nothing below a join or an aggregate.
+    pub order: Vec<SortExpr>,
+}
+
+impl Resolved {
+    /// Returns a relation whose rows have no order.
+    pub(crate) fn new(plan: LogicalPlan, columns: Vec<Column>) -> Self {
+        Self { plan, columns, order: Vec::new() }
+    }
+
+    pub(crate) fn visible(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| column.is_visible())
+    }
+
+    pub(crate) fn value(&self, column: &Column) -> Result<Value> {
+        column_value(column, self.plan.schema())
+    }
+
+    /// Returns the values of the visible columns.
+    pub(crate) fn values(&self) -> Result<Vec<Value>> {
+        self.visible().map(|column| self.value(column)).collect()
+    }
+
+    /// Sorts the plan, for an operator that takes rows by position. The relation keeps its order.
+    pub(crate) fn sorted(mut self) -> Self {
+        if !self.order.is_empty() {
+            self.plan = LogicalPlan::Sort(Sort { expr: self.order.clone(), input: Arc::new(self.plan), fetch: None });
+        }
+        self
+    }
+
+    /// Forgets the order. The plan's fields become exactly the visible columns, in their sequence.
+    pub(crate) fn only_visible(mut self) -> Result<Self> {
+        self.columns.retain(Column::is_visible);
+        let fields = self.plan.schema().fields().iter().map(|field| field.name());
+        if !fields.eq(self.columns.iter().map(|column| &column.id)) {
+            let exprs = self.columns.iter().map(Column::expr).collect();
+            self.plan = LogicalPlan::Projection(Projection::try_new(exprs, Arc::new(self.plan))?);
+        }
+        Ok(Self::new(self.plan, self.columns))
+    }
+
+    /// Notes that the visible columns are those of a DataFrame.
+    pub(crate) fn tag(&mut self, plan_id: Option<i64>) {
+        for column in self.columns.iter_mut().filter(|column| column.is_visible()) {
+            column.plan_ids.extend(plan_id);
+        }
+    }
+}
+
+pub(crate) fn column_value(column: &Column, schema: &DFSchema) -> Result<Value> {
+    let field = schema.inner().field_with_name(&column.id)?;
+    let data_type = SparkType::of(field.data_type()).map_err(external)?;
+    Ok(Value { expr: column.expr(), data_type, is_nullable: field.is_nullable(), name: column.name.clone() })
+}

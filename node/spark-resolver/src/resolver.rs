@@ -1,0 +1,126 @@
+//! Resolves the relations of a plan, each from its inputs.
+
+use std::cell::Cell;
+
+use datafusion::common::{DFSchema, Result};
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use shoal_arrow::error::external;
+use shoal_spark_functions::{Context, Value, refusal};
+use shoal_spark_plan::{PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, RelationKind, Settings, with_stack};
+use shoal_types::Error;
+
+use crate::column::{Column, Output, Visibility};
+use crate::resolved::Resolved;
+
+/// An opaque name begins with at most this much of Spark's name, for the readers of plans.
+const ID_PREFIX_CHARS_MAX: usize = 24;
+
+/// The state of resolving one query.
+pub(crate) struct Resolver<'a> {
+    pub session: &'a SessionState,
+    pub settings: &'a Settings,
+    /// The plan that relation ids refer to: the query's, or that of the view that is being resolved.
+    pub plan: &'a Plan,
+    ids: Cell<usize>,
+    depth: usize,
+    /// A relation with several readers is resolved for each, so this may grow faster than the plan.
+    relations: usize,
+}
+
+impl<'a> Resolver<'a> {
+    pub(crate) fn new(session: &'a SessionState, settings: &'a Settings, plan: &'a Plan) -> Self {
+        Self { session, settings, plan, ids: Cell::new(0), depth: 0, relations: 0 }
+    }
+
+    /// Resolves a relation. Each call gives its columns new ids.
+    pub(crate) fn relation(&mut self, id: RelationId) -> Result<Resolved> {
+        self.relations += 1;
+        if self.depth >= PLAN_DEPTH_MAX {
+            return Err(too_large(format!("nests more than {PLAN_DEPTH_MAX} steps")));
+        }
+        if self.relations > RELATIONS_MAX {
+            return Err(too_large(format!("has more than {RELATIONS_MAX} steps, if each use of a step counts")));
+        }
+        let relation = &self.plan[id];
+        self.depth += 1;
+        let resolved = with_stack(|| self.relation_of_kind(&relation.kind));
+        self.depth -= 1;
+        let mut resolved = resolved?;
+        resolved.tag(relation.plan_id);
+        Ok(resolved)
+    }
+
+    fn relation_of_kind(&mut self, kind: &'a RelationKind) -> Result<Resolved> {
+        use RelationKind::*;
+        match kind {
+            Table { .. } => Err(refusal("tables", "")),
+            Read(_) => Err(refusal("reading", "")),
+            Parse { .. } => Err(refusal("parsing", "")),
+
+            View { name, plan, root } => self.view(name, plan, *root),
+            Project { .. } | WithColumns { .. } | Filter { .. } | Having { .. } => Err(refusal("this", "")),
+            Aggregate(_) | Sort { .. } | LateralView { .. } => Err(refusal("this", "")),
+
+            Local { .. } | Uploaded { .. } | Checkpointed { .. } | OneRow | Values(_) => Err(refusal("this", "")),
+            Range { .. } | TableFunction { .. } | Join(_) | SetOperation(_) => Err(refusal("this", "")),
+            Limit { .. } | Offset { .. } | Tail { .. } | Deduplicate { .. } | Sample { .. } => Err(refusal("this", "")),
+            Repartition { .. } | Hint { .. } | Same { .. } | Alias { .. } | ToDf { .. } => Err(refusal("this", "")),
+            Rename { .. } | Drop { .. } | ToSchema { .. } | Unpivot(_) | Transpose { .. } => Err(refusal("this", "")),
+            FillNa { .. } | DropNa { .. } | Replace { .. } | Statistic { .. } => Err(refusal("this", "")),
+            AsText { .. } | Show { .. } => Err(refusal("this", "")),
+
+            MapPartitions { .. } | MapGroups { .. } => Err(refusal("Python functions", "")),
+        }
+    }
+
+    fn view(&mut self, name: &[String], plan: &'a Plan, root: RelationId) -> Result<Resolved> {
+        let around = std::mem::replace(&mut self.plan, plan);
+        let view = self.relation(root);
+        self.plan = around;
+        let mut view = view?;
+        view.columns.retain(Column::is_visible);
+        for column in &mut view.columns {
+            column.qualifier = name.to_vec();
+        }
+        Ok(view)
+    }
+
+    pub(crate) fn context<'s>(&self, schema: &'s DFSchema) -> Context<'s>
+    where
+        'a: 's,
+    {
+        Context { schema, settings: self.settings }
+    }
+
+    /// Returns a name that no field of the query has yet, such as `age#12`.
+    pub(crate) fn new_id(&self, name: &str) -> String {
+        let number = self.ids.replace(self.ids.get() + 1);
+        let word = name.chars().take_while(|letter| letter.is_ascii_alphanumeric() || *letter == '_');
+        format!("{}#{number}", word.take(ID_PREFIX_CHARS_MAX).collect::<String>())
+    }
+
+    /// Returns a visible column that has no qualifier and belongs to no DataFrame yet.
+    pub(crate) fn new_column(&self, name: impl Into<String>) -> Column {
+        let (name, visibility) = (name.into(), Visibility::Visible);
+        Column { id: self.new_id(&name), name, qualifier: Vec::new(), plan_ids: Vec::new(), metadata: None, visibility }
+    }
+
+    /// Makes a new column of a value, under the value's name.
+    pub(crate) fn output(&self, value: Value) -> Output {
+        Output { column: self.new_column(value.name), expr: value.expr }
+    }
+
+    /// Makes a relation of any plan. Its fields become new columns, under `names`.
+    pub(crate) fn adopt(&mut self, plan: LogicalPlan, names: impl IntoIterator<Item = String>) -> Result<Resolved> {
+        let fields = plan.schema().columns().into_iter().map(Expr::Column);
+        let outputs = names.into_iter().zip(fields).map(|(name, expr)| Output { column: self.new_column(name), expr });
+        let outputs = outputs.collect();
+        self.project(Resolved::new(plan, Vec::new()), outputs)
+    }
+}
+
+fn too_large(what: String) -> datafusion::common::DataFusionError {
+    let remedy = "write an intermediate result to a table, and go on from there";
+    external(Error::invalid(format!("[PLAN_TOO_LARGE] The plan {what}."), remedy))
+}
