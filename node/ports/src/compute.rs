@@ -43,6 +43,17 @@ pub trait Compute: Send + Sync {
         futures::future::ready(Err(Error::invalid(what, "send the query as SQL"))).boxed()
     }
 
+    /// Describes a query of any front end without running it. What the query would write stays unwritten.
+    fn describe_source(
+        &self,
+        source: QuerySource,
+        _: DescriptionDetail,
+        _: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<SourceDescription>> {
+        let what = format!("this engine describes no query of the front end '{}'", source.front_end);
+        futures::future::ready(Err(Error::invalid(what, ""))).boxed()
+    }
+
     /// The plan that adds appends to a Delta table, which it creates if need be. Each append gets
     /// there once, however often and by however many peers it is delivered.
     fn plan_delivery(&self, _: TableDelivery, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
@@ -151,6 +162,29 @@ pub trait Compute: Send + Sync {
     /// record does: what is appended to them is then a record of its own.
     /// `false` where that cannot be told cheaply. Looks at each byte once at most.
     fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool;
+}
+
+/// How much [`Compute::describe_source`] finds out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DescriptionDetail {
+    /// The columns alone. The query is neither optimized nor cut into stages.
+    Columns,
+    /// The columns and the files.
+    Files,
+    /// The columns and the stages. This plans the query, which runs its scalar subqueries.
+    Stages,
+}
+
+/// What is known of a query before it runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SourceDescription {
+    /// The answer's columns, as an Arrow IPC stream without rows.
+    pub schema: Bytes,
+    /// The names of the files that it reads, sorted; only for [`DescriptionDetail::Files`].
+    pub files: Vec<String>,
+    /// A readable text of each stage; only for [`DescriptionDetail::Stages`].
+    pub stages: Vec<String>,
 }
 
 /// What planning may ask.

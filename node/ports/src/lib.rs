@@ -20,7 +20,10 @@ mod transport;
 use std::sync::Arc;
 
 pub use clock::Clock;
-pub use compute::{Compute, Cut, Cutter, FrameStream, LocalFiles, Planning, TableFile, TableSource, TaskIo};
+pub use compute::{
+    Compute, Cut, Cutter, DescriptionDetail, FrameStream, LocalFiles, Planning, SourceDescription, TableFile,
+    TableSource, TaskIo,
+};
 pub use connector::{
     Connector, Direction, Endpoint, Fetched, Offsets, PartitionRecords, Record, RecordReader, RowWriter, TableDelivery,
 };

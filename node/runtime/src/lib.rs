@@ -65,6 +65,7 @@ pub use shoal_objects::objects::request::{ContentMd5, CopyVersion, Said};
 pub use shoal_objects::objects::staged::Staged;
 pub use shoal_objects::objects::unnamed::Unnamed;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
+pub use shoal_ports::{DescriptionDetail, SourceDescription};
 
 /// The former name of [`NoncurrentVersion`].
 #[deprecated(note = "use `NoncurrentVersion`")]

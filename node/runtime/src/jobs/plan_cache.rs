@@ -10,10 +10,13 @@ use tokio::sync::Mutex as Turns;
 use crate::jobs::Jobs;
 
 /// The longest plan fragment that a worker takes, in bytes.
-const FRAGMENT_BYTES_MAX: u32 = 64 << 20;
+const FRAGMENT_BYTES_MAX: u32 = 128 << 20;
 
 /// Fragments that are kept for later tasks.
 const FRAGMENTS_MAX: usize = 128;
+
+/// The bytes of all kept fragments. A fragment is large if it carries rows that a client has sent.
+const KEPT_BYTES_MAX: usize = 2 * FRAGMENT_BYTES_MAX as usize;
 
 /// Plan fragments by id. Each is fetched once from a coordinator, however many tasks
 /// need it at once.
@@ -62,7 +65,7 @@ impl PlanCache {
         let Inner { kept, order, .. } = &mut *lock(&self.inner);
         if kept.insert(id, bytes.clone()).is_none() {
             order.push_back(id);
-            if order.len() > FRAGMENTS_MAX
+            while (order.len() > FRAGMENTS_MAX || kept.values().map(Bytes::len).sum::<usize>() > KEPT_BYTES_MAX)
                 && let Some(oldest) = order.pop_front()
             {
                 kept.remove(&oldest);

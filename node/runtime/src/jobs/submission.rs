@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unnamed::Unnamed;
+use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
     Caller, Error, ErrorClass, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
 };
@@ -14,7 +15,7 @@ use crate::jobs::answer::Answer;
 use crate::jobs::coordinator::{Origin, Start};
 use crate::jobs::follower::Follower;
 use crate::jobs::record::{JobRecord, KEY_BYTES, Progress, RecordWriter, Written};
-use crate::jobs::tables::PlannedJob;
+use crate::jobs::tables::{PlannedJob, Tables};
 use crate::keys::audit;
 
 impl Jobs {
@@ -33,9 +34,7 @@ impl Jobs {
         if self.has_injected(InjectedBug::IgnoresRequestId) {
             options.request_id = None;
         }
-        if caller.key().is_some() && self.ports.files.is_some() {
-            return Err(Error::forbidden("this peer serves local files, which no key reaches", "ask a peer of a mesh"));
-        }
+        self.check_caller(&caller)?;
         let record = self.new_record(caller, work, options)?;
         audit::job(&record.caller, "submit a job", record.job);
         if !record.is_durable
@@ -58,6 +57,26 @@ impl Jobs {
             }
         }
         self.start_followed(Start { jobs: self.clone(), record, writer, origin: Origin::Client, files })
+    }
+
+    /// Describes a query as its planner would see it for this caller.
+    pub(crate) async fn describe(
+        self: &Arc<Self>,
+        caller: Caller,
+        source: QuerySource,
+        detail: DescriptionDetail,
+    ) -> Result<SourceDescription> {
+        self.check_caller(&caller)?;
+        let planned = PlannedJob { id: self.new_job_id(None), priority: 0, is_repeated: false, caller, is_step: false };
+        let query = Query::new(format!("a subquery of the front end {}", source.front_end));
+        self.ports.compute.describe_source(source, detail, Arc::new(Tables::of(self, query, planned))).await
+    }
+
+    fn check_caller(&self, caller: &Caller) -> Result<()> {
+        if caller.key().is_some() && self.ports.files.is_some() {
+            return Err(Error::forbidden("this peer serves local files, which no key reaches", "ask a peer of a mesh"));
+        }
+        Ok(())
     }
 
     /// Runs a part of a query, whose plan is given. It has no record, and does not wait in the queue.

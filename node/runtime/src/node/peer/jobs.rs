@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use shoal_objects::objects::unnamed::Unnamed;
+use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
     JobDetails, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob, ProgramLog,
     ProgramOptions, ProgramReport, Query, QuerySource, Request, Response, Result,
@@ -49,6 +50,12 @@ impl Peer {
     /// Like [`Peer::query_source`], with the memory and the tables of `query`. Its text is only the job's title.
     pub async fn query_source_with(&self, source: QuerySource, query: Query) -> Result<Answer> {
         self.submit(JobWork::Source { source, query }, JobOptions::default(), Vec::new()).await
+    }
+
+    /// Describes a query of any front end, with the caller's rights and without a job.
+    pub async fn describe_source(&self, source: QuerySource, detail: DescriptionDetail) -> Result<SourceDescription> {
+        self.services.require_layout()?;
+        self.services.jobs.describe(self.caller.clone(), source, detail).await
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.
