@@ -79,7 +79,7 @@ def evaluate(case: Case, names: dict[str, Any]) -> Any:
     if not isinstance(last, ast.Expr):
         statements, last = [*statements, last], ast.parse("None").body[0]
     assert isinstance(last, ast.Expr)
-    exec(compile(ast.Module(statements, []), "<case>", "exec"), names)
+    exec(compile(ast.Module(statements, []), "<case>", "exec"), names)  # noqa: S102
     return eval(compile(ast.Expression(last.value), "<case>", "eval"), names)
 
 

@@ -1,30 +1,53 @@
 //! The messages of Spark Connect, and the plans that they stand for.
+//!
+//! A message inside another is declared as bytes, and decoded when its turn comes. So the depth of a plan is
+//! bounded by [`shoal_spark_plan::PLAN_DEPTH_MAX`] and not by the protobuf library, whose limit is some fifty calls
+//! of a DataFrame. A kind of message that Shoal lacks is refused by its name.
+
+mod catalog;
+mod command;
+mod data_type;
+mod decoder;
+mod expression;
+mod literal;
+mod messages;
+mod relation;
+#[cfg(test)]
+mod tests;
 
 use bytes::Bytes;
-use shoal_spark_plan::{Plan, RelationId, SparkType, Statement, unsupported};
+use prost::Message;
+use shoal_spark_plan::{Plan, RelationId, Statement, unsupported};
 use shoal_types::Result;
 
+pub use data_type::encode_type;
+
+use crate::decoder::{Decoder, decode, missing};
+use crate::messages::{commands, relations};
+
 /// Decodes a `spark.connect.Plan`: a relation or a command. SQL in it is parsed.
-pub fn decode_plan(_bytes: Bytes, _plan: &mut Plan) -> Result<Statement> {
-    Err(unsupported("this", ""))
+pub fn decode_plan(bytes: Bytes, plan: &mut Plan) -> Result<Statement> {
+    match decode::<commands::Plan>(bytes)?.kind.ok_or_else(|| missing("plan"))? {
+        commands::PlanKind::Root(relation) => Decoder::new(plan).statement(relation),
+        commands::PlanKind::Command(command) => Decoder::new(plan).command(command),
+        commands::PlanKind::CompressedOperation(_) => Err(unsupported("compressed plans", "")),
+    }
 }
 
 /// Decodes a `spark.connect.Relation`.
-pub fn decode_relation(_bytes: Bytes, _plan: &mut Plan) -> Result<RelationId> {
-    Err(unsupported("this", ""))
+pub fn decode_relation(bytes: Bytes, plan: &mut Plan) -> Result<RelationId> {
+    Decoder::new(plan).relation(bytes)
 }
 
 /// Whether a `spark.connect.Plan` is a `sql_command`. Its answer is a relation, not rows.
-pub fn is_sql_command(_bytes: Bytes) -> bool {
-    false
-}
-
-/// Encodes a `spark.connect.DataType`.
-pub fn encode_type(_: &SparkType) -> Bytes {
-    Bytes::new()
+pub fn is_sql_command(bytes: Bytes) -> bool {
+    let Ok(commands::Plan { kind: Some(commands::PlanKind::Command(command)) }) = decode(bytes) else { return false };
+    matches!(decode(command), Ok(commands::Command { kind: Some(commands::CommandKind::SqlCommand(_)) }))
 }
 
 /// Encodes a `spark.connect.Relation` of the rows in an Arrow IPC stream.
 pub fn encode_local_relation(stream: Bytes) -> Bytes {
-    stream
+    let local = relations::LocalRelation { data: Some(stream), schema: None };
+    let kind = Some(relations::RelationKind::LocalRelation(local));
+    relations::Relation { common: Bytes::new(), kind }.encode_to_vec().into()
 }
