@@ -1,38 +1,41 @@
-//! collections
+//! Arrays, maps and structs, with generators, lambdas, JSON, CSV and hashes.
+//!
+//! The kernels do not look at the types of elements. They read arrays and maps as ranges of one Arrow array
+//! (`lists`), compare elements by their `keys`, and pick the positions of the result's elements.
+
+mod arrays;
+mod editing;
+mod extract;
+mod generators;
+mod hash;
+mod keys;
+mod lambdas;
+mod layout;
+mod limit;
+mod lists;
+mod maps;
+mod search;
+mod sets;
+mod structs;
+mod typing;
+
+pub(crate) use arrays::concat_arrays;
+pub(crate) use editing::reverse_array;
+pub use extract::extract;
+pub(crate) use lambdas::higher_order_implementations;
+pub use structs::update_field;
 
 use crate::function::Family;
 
-pub(crate) const FAMILIES: &[Family] = &[];
-
-pub(crate) fn higher_order_implementations() -> Vec<std::sync::Arc<datafusion::logical_expr::HigherOrderUDF>> {
-    Vec::new()
-}
-
-/// Returns a field of a struct (or of an array of structs), an element of an array, or a value of a map.
-pub fn extract(
-    _child: crate::Value,
-    _key: crate::Value,
-    _: crate::Context<'_>,
-) -> datafusion::common::Result<crate::Value> {
-    Err(crate::refusal("this", ""))
-}
-
-/// `withField`, or `dropFields` if there is no value.
-pub fn update_field(
-    _child: crate::Value,
-    _path: &[String],
-    _value: Option<crate::Value>,
-    _: crate::Context<'_>,
-) -> datafusion::common::Result<crate::Value> {
-    Err(crate::refusal("this", ""))
-}
-
-/// `concat`, if an argument is an array.
-pub(crate) fn concat_arrays(_: &mut crate::Call<'_>) -> datafusion::common::Result<datafusion::logical_expr::Expr> {
-    Err(crate::refusal("this", ""))
-}
-
-/// `reverse`, if its argument is an array.
-pub(crate) fn reverse_array(_: &mut crate::Call<'_>) -> datafusion::common::Result<datafusion::logical_expr::Expr> {
-    Err(crate::refusal("this", ""))
-}
+pub(crate) const FAMILIES: &[Family] = &[
+    arrays::FAMILY,
+    editing::FAMILY,
+    extract::FAMILY,
+    generators::FAMILY,
+    hash::FAMILY,
+    lambdas::FAMILY,
+    maps::FAMILY,
+    search::FAMILY,
+    sets::FAMILY,
+    structs::FAMILY,
+];

@@ -1,0 +1,159 @@
+//! Makes maps, and takes them apart.
+
+use std::collections::HashSet;
+
+use arrow::array::{Array, ArrayRef};
+use arrow::datatypes::DataType;
+use arrow::util::display::array_value_to_string;
+use datafusion::common::Result;
+use datafusion::logical_expr::{Expr, lit};
+use shoal_spark_plan::SparkType;
+
+use super::arrays::{CONCAT, make_array, pad};
+use super::extract::{FIELDS, map_and_key};
+use super::keys::keys;
+use super::layout::structs;
+use super::lists::{Lists, null_test};
+use super::search::CONTAINS;
+use super::structs::pairs;
+use super::typing::{
+    Element, call_kernel, different_types, elements, entries, exprs, has_map, type_error, widen, widest,
+};
+use crate::function::Family;
+use crate::{Call, Function, Kernel, error};
+
+pub(super) const FAMILY: Family = Family {
+    functions: &[
+        Function::scalar(&["map", "create_map"], make),
+        Function::scalar(&["map_from_arrays"], from_arrays),
+        Function::scalar(&["map_from_entries"], from_entries),
+        Function::scalar(&["map_concat"], concat),
+        Function::scalar(&["map_keys"], |call| side(call, 0)),
+        Function::scalar(&["map_values"], |call| side(call, 1)),
+        Function::scalar(&["map_entries"], |call| {
+            call.expect(1..=1)?;
+            Ok(CONCAT.call_strict(exprs(call), &entry_array(entries(call, 0)?)))
+        }),
+        Function::scalar(&["map_contains_key"], contains_key),
+    ],
+    kernels: &[FROM_ARRAYS, FROM_ENTRIES],
+};
+
+const FROM_ARRAYS: Kernel = Kernel {
+    name: "spark_map_of_arrays",
+    run: |arguments| {
+        let (keys, values) = (Lists::argument(arguments, 0)?, Lists::argument(arguments, 1)?);
+        if (0..arguments.rows).filter_map(|row| keys.range(row).zip(values.range(row))).any(|(k, v)| k.len() != v.len())
+        {
+            return Err(error(
+                "_LEGACY_ERROR_TEMP_2128",
+                "The arrays of a map's keys and values must have the same length.",
+            ));
+        }
+        let both = pad(&[keys, values], arguments.rows)?;
+        make_maps(&both[0], both[1].values.clone(), arguments.returns)
+    },
+};
+
+const FROM_ENTRIES: Kernel = Kernel {
+    name: "spark_map_of_entries",
+    run: |arguments| {
+        let lists = Lists::argument(arguments, 0)?;
+        let is_null = null_test(&lists.values);
+        let whole = lists.pick(arguments.rows, &lists.values, |_, range, picks| {
+            Ok(!range.clone().any(&is_null) && picks.all(range)?)
+        })?;
+        make_maps(&whole.with_values(whole.field(0)?), whole.field(1)?, arguments.returns)
+    },
+};
+
+/// Returns maps with one value for each key. Keys must be distinct, and not NULL.
+pub(super) fn make_maps(lists: &Lists, values: ArrayRef, returns: &DataType) -> Result<ArrayRef> {
+    if lists.values.logical_null_count() > 0 {
+        return Err(error("NULL_MAP_KEY", "Cannot use null as map key."));
+    }
+    let keys = keys(&lists.values)?;
+    for mut range in lists.ranges().flatten() {
+        let mut seen = HashSet::with_capacity(range.len());
+        if let Some(twice) = range.find(|at| !seen.insert(keys.row(*at))) {
+            let key = array_value_to_string(&lists.values, twice)?;
+            return Err(error(
+                "DUPLICATED_MAP_KEY",
+                format!("Duplicate map key {key} was found, please check the input data."),
+            ));
+        }
+    }
+    lists.with_values(structs(vec![lists.values.clone(), values], None, lists.values.len())?).finish(returns)
+}
+
+/// Returns the type of maps, if their keys can be compared.
+pub(super) fn map_type(call: &Call<'_>, key: &SparkType, value: &Element) -> Result<SparkType> {
+    if has_map(key) {
+        return Err(type_error(call, "INVALID_MAP_KEY_TYPE", &format!("a key cannot be or contain \"{}\"", key.sql())));
+    }
+    Ok(value.map(key))
+}
+
+fn entry_array([key, value]: [Element; 2]) -> SparkType {
+    Element::new(SparkType::Struct(vec![key.field("key"), value.field("value")]), false).array()
+}
+
+fn make(call: &mut Call<'_>) -> Result<Expr> {
+    call.name = "map";
+    let (keys, values): (Vec<_>, Vec<_>) = pairs(call)?.iter().map(|[key, value]| (key, value)).unzip();
+    let (keys, key) = make_array(call, &keys, "CREATE_MAP_KEY_DIFF_TYPES")?;
+    let (values, value) = make_array(call, &values, "CREATE_MAP_VALUE_DIFF_TYPES")?;
+    Ok(FROM_ARRAYS.call_not_null(vec![keys, values], &map_type(call, &key.data_type, &value)?))
+}
+
+fn from_arrays(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(2..=2)?;
+    Ok(FROM_ARRAYS.call_strict(exprs(call), &map_type(call, &elements(call, 0)?.data_type, &elements(call, 1)?)?))
+}
+
+fn from_entries(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(1..=1)?;
+    let entry = elements(call, 0)?;
+    let (SparkType::Struct(fields), array) = (&entry.data_type, &call.arguments[0]) else {
+        return Err(call.mismatch(0, "\"ARRAY\" of pair \"STRUCT\""));
+    };
+    let [key, value] = &fields[..] else { return Err(call.mismatch(0, "\"ARRAY\" of pair \"STRUCT\"")) };
+    let returns = map_type(call, &key.data_type, &Element::new(value.data_type.clone(), value.is_nullable))?;
+    Ok(call_kernel(&FROM_ENTRIES, exprs(call), &returns, entry.is_nullable || array.is_nullable))
+}
+
+fn concat(call: &mut Call<'_>) -> Result<Expr> {
+    if call.arguments.is_empty() {
+        let returns = Element::new(SparkType::String, false).map(&SparkType::String);
+        let none = make_array(call, &[], "")?.0;
+        return Ok(FROM_ARRAYS.call_not_null(vec![none.clone(), none], &returns));
+    }
+    if call.arguments.iter().any(|given| !matches!(given.data_type, SparkType::Map { .. })) {
+        return Err(different_types(call, "MAP_CONCAT_DIFF_TYPES"));
+    }
+    let returns = widest(call, call.arguments.iter().map(|given| &given.data_type));
+    let Some(returns @ SparkType::Map { key, value, contains_null }) = &returns else {
+        return Err(different_types(call, "DATA_DIFF_TYPES"));
+    };
+    let maps = call.arguments.iter().map(|given| widen(given, returns, call.context)).collect::<Result<_>>()?;
+    let entries = entry_array([Element::new((**key).clone(), false), Element::new((**value).clone(), *contains_null)]);
+    Ok(FROM_ENTRIES.call_strict(vec![CONCAT.call_strict(maps, &entries)], returns))
+}
+
+/// Returns the keys or the values.
+fn side(call: &Call<'_>, index: usize) -> Result<Expr> {
+    call.expect(1..=1)?;
+    let returns = entries(call, 0)?[index].or_null(true).array();
+    Ok(FIELDS.call_strict(vec![call.arguments[0].expr.clone(), lit(index as i32)], &returns))
+}
+
+fn contains_key(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(2..=2)?;
+    if call.arguments[1].data_type == SparkType::Null {
+        return Err(type_error(call, "NULL_TYPE", "NULL without a type cannot be an argument"));
+    }
+    let mut arguments = map_and_key(call)?;
+    let map = call.context.value(arguments.remove(0), "")?;
+    arguments.insert(0, call.context.call("map_keys", vec![map])?.expr);
+    Ok(CONTAINS.call(arguments, &SparkType::Boolean))
+}
