@@ -1,35 +1,42 @@
 //! Dates, timestamps and intervals: their text, their arithmetic and their functions.
+//!
+//! A timestamp is an instant in UTC. Kernels get the session's time zone as an argument, and UTC for a timestamp
+//! without zone, so that one kernel serves both.
 
+mod arguments;
+mod arithmetic;
 mod calendar;
+mod epoch;
+mod fields;
+mod formats;
 mod interval_text;
+mod intervals;
+mod pattern;
 mod scanner;
+mod steps;
 mod text;
+mod wall_clock;
+mod windows;
 mod zone;
 
+pub(crate) use arithmetic::{arithmetic, is_temporal};
 pub(crate) use calendar::{MICROS_PER_DAY, MICROS_PER_SECOND};
 pub(crate) use interval_text::{parse_calendar_interval, parse_day_time, parse_year_month};
 pub(crate) use interval_text::{write_calendar_interval, write_day_time, write_year_month};
+pub use pattern::Pattern;
 pub(crate) use text::{has_zone, parse_date, parse_time, parse_timestamp, parse_timestamp_ntz};
 pub(crate) use text::{write_date, write_time, write_timestamp};
 pub use zone::Zone;
 
-use shoal_spark_plan::SparkType;
-
 use crate::function::Family;
 
-pub(crate) const FAMILIES: &[Family] = &[];
-
-/// Whether an operator with an operand of this type is a matter for [`arithmetic`].
-pub(crate) fn is_temporal(data_type: &SparkType) -> bool {
-    use SparkType::*;
-    matches!(data_type, Date | Timestamp | TimestampNtz | Time | YearMonthInterval | DayTimeInterval | CalendarInterval)
-}
-
-/// Builds `+`, `-`, `*`, `/`, `negative` or `abs`.
-pub(crate) fn arithmetic(
-    _: &crate::Call<'_>,
-    operator: &str,
-    _: crate::CastMode,
-) -> datafusion::common::Result<datafusion::logical_expr::Expr> {
-    Err(crate::refusal(format!("{operator} of dates and intervals"), ""))
-}
+pub(crate) const FAMILIES: &[Family] = &[
+    arithmetic::FAMILY,
+    epoch::FAMILY,
+    fields::FAMILY,
+    formats::FAMILY,
+    intervals::FAMILY,
+    steps::FAMILY,
+    wall_clock::FAMILY,
+    windows::FAMILY,
+];

@@ -9,6 +9,7 @@
 //! ```
 
 mod aggregates;
+mod by_row;
 mod call;
 mod cast;
 mod coercion;
@@ -27,7 +28,7 @@ pub use call::{Call, Lambdas, Modifiers};
 pub use cast::{CastMode, cast, shown_text};
 pub use coercion::{coerce_all, common_type};
 pub use collections::{extract, update_field};
-pub use datetime::Zone;
+pub use datetime::{Pattern, Zone};
 pub use function::{Function, Kind, aggregate_functions, function, function_names, scalar_functions};
 pub use function::{higher_order_functions, window_functions};
 pub use kernel::{Arguments, Kernel};

@@ -1,0 +1,108 @@
+//! Dates and timestamps made of what a clock shows, and the times that clocks in other zones show.
+
+use arrow::array::ArrayRef;
+use arrow::datatypes::Decimal128Type;
+use datafusion::common::{DataFusionError, Result};
+use datafusion::logical_expr::{Expr, lit};
+use shoal_spark_plan::SparkType;
+
+use super::Zone;
+use super::arguments::{flag_at, in_range, is_try, temporal_by_row, zone_of};
+use super::calendar::{Date, MICROS_PER_MINUTE, join, time_of};
+use crate::by_row::Compiled;
+use crate::function::Family;
+use crate::{Arguments, Call, CastMode, Function, Kernel, cast, error, refusal};
+
+use SparkType::{Integer, String as TEXT, Timestamp, TimestampNtz};
+
+pub(super) const FAMILY: Family = Family {
+    functions: &[
+        Function::scalar(&["make_date"], |call| {
+            Ok(MAKE_DATE.call_strict(call.arguments_as([Integer, Integer, Integer])?.into(), &SparkType::Date))
+        }),
+        Function::scalar(
+            &["make_timestamp", "make_timestamp_ltz", "try_make_timestamp", "try_make_timestamp_ltz"],
+            |call| make_timestamp(call, &Timestamp),
+        ),
+        Function::scalar(&["make_timestamp_ntz", "try_make_timestamp_ntz"], |call| make_timestamp(call, &TimestampNtz)),
+        Function::scalar(&["from_utc_timestamp"], |call| {
+            let [instant, zone] = call.arguments_as([Timestamp, TEXT])?;
+            Ok(CONVERT.call_strict(vec![lit("UTC"), zone, instant], &Timestamp))
+        }),
+        Function::scalar(&["to_utc_timestamp"], |call| {
+            let [instant, zone] = call.arguments_as([Timestamp, TEXT])?;
+            Ok(CONVERT.call_strict(vec![zone, lit("UTC"), instant], &Timestamp))
+        }),
+        Function::scalar(&["convert_timezone"], |call| {
+            if call.arguments.len() == 2 {
+                call.arguments.insert(0, call.context.call("current_timezone", Vec::new())?);
+            }
+            Ok(CONVERT.call_strict(call.arguments_as([TEXT, TEXT, TimestampNtz])?.into(), &TimestampNtz))
+        }),
+    ],
+    kernels: &[MAKE_DATE, MAKE_TIMESTAMP, CONVERT],
+};
+
+const MAKE_DATE: Kernel = Kernel {
+    name: "spark_make_date",
+    run: |arguments| {
+        let days = days(arguments)?;
+        temporal_by_row(arguments, false, |row| days(row).map(Some))
+    },
+};
+const MAKE_TIMESTAMP: Kernel = Kernel { name: "spark_make_timestamp", run: make_timestamps };
+const CONVERT: Kernel = Kernel { name: "spark_convert_timezone", run: convert };
+
+fn make_timestamp(call: &Call<'_>, returns: &SparkType) -> Result<Expr> {
+    match call.arguments.len() {
+        1 => {
+            let date = call.context.value(call.argument(0, &SparkType::Date)?, "")?;
+            return Ok(cast(date, returns, CastMode::Ansi, call.context)?.expr);
+        }
+        2 | 3 => return Err(refusal(format!("{} of a date and a time", call.name), "give the six numbers")),
+        _ => call.expect(6..=if *returns == Timestamp { 7 } else { 6 })?,
+    }
+    let mut arguments = (0..5).map(|index| call.argument(index, &Integer)).collect::<Result<Vec<_>>>()?;
+    let zone = if call.arguments.len() == 7 { call.argument(6, &TEXT)? } else { zone_of(call, returns) };
+    arguments.extend([call.argument(5, &SparkType::Decimal { precision: 16, scale: 6 })?, zone, is_try(call)]);
+    Ok(MAKE_TIMESTAMP.call(arguments, returns))
+}
+
+/// Returns the date of each row, from the first three arguments.
+fn days(arguments: &Arguments<'_>) -> Result<impl Fn(usize) -> Result<i64>> {
+    let parts = [arguments.counts(0)?, arguments.counts(1)?, arguments.counts(2)?];
+    Ok(move |row| {
+        let [year, month, day] = parts.each_ref().map(|part| part.value(row));
+        Date::new(year, month, day).map(Date::days).ok_or_else(|| invalid(&format!("date {year}-{month}-{day}")))
+    })
+}
+
+fn invalid(what: &str) -> DataFusionError {
+    error("DATETIME_FIELD_OUT_OF_BOUNDS.WITHOUT_SUGGESTION", format!("There is no {what}."))
+}
+
+fn make_timestamps(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (days, hours, minutes) = (days(arguments)?, arguments.counts(3)?, arguments.counts(4)?);
+    let (seconds, names, mut zones) = (arguments.primitive::<Decimal128Type>(5)?, arguments.text(6)?, Compiled::new());
+    temporal_by_row(arguments, flag_at(arguments, 7), |row| {
+        let (hour, minute, micros) = (hours.value(row), minutes.value(row), seconds.value(row) as i64);
+        let time = time_of(hour, minute, 0).ok_or_else(|| invalid(&format!("time {hour}:{minute}")))?;
+        match micros {
+            0..=MICROS_PER_MINUTE => {}
+            ..0 | 61_000_000.. => return Err(invalid(&format!("second {}", micros as f64 / 1e6))),
+            _ => return Err(error("INVALID_FRACTION_OF_SECOND", "The second 60 cannot have a fraction.")),
+        }
+        let zone = zones.get(names.value(row), Zone::named)?;
+        in_range(join(days(row)?, time + micros).and_then(|local| zone.to_instant(local)))
+    })
+}
+
+fn convert(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (sources, targets, times) = (arguments.text(0)?, arguments.text(1)?, arguments.counts(2)?);
+    let (mut source, mut target) = (Compiled::new(), Compiled::new());
+    temporal_by_row(arguments, false, |row| {
+        let instant = source.get(sources.value(row), Zone::named)?.to_instant(times.value(row));
+        let target = target.get(targets.value(row), Zone::named)?;
+        in_range(instant.and_then(|instant| target.to_local(instant)))
+    })
+}
