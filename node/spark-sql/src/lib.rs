@@ -1,7 +1,40 @@
 //! Parses Spark SQL into unresolved plans.
+//!
+//! ```text
+//! text ─▶ token ─▶ Parser: statement ─▶ query ─▶ select ─▶ from ─▶ expression ─▶ primary ─▶ Plan
+//! ```
+//!
+//! The parser descends recursively through Spark's grammar, and adds relations to the plan as it meets them. It never
+//! backtracks, so its time is linear in the text. A clause that no plan can express is refused by name.
 
-use shoal_spark_plan::{Expression, Plan, RelationId, SparkType, Statement, StructField, unsupported};
+mod call;
+mod create;
+mod data_type;
+mod expression;
+mod from;
+mod grouping;
+mod interval;
+mod json_type;
+mod literal;
+mod parser;
+mod pivot;
+mod primary;
+mod query;
+mod select;
+mod statement;
+mod token;
+mod window;
+
+#[cfg(test)]
+mod tests;
+
+use shoal_spark_plan::{Expression, Plan, RelationId, SparkType, Statement, StructField, spark_error};
 use shoal_types::Result;
+
+use self::parser::Parser;
+
+/// A text has at most this many bytes. So have the parts that it repeats, such as parameters and named windows.
+pub const TEXT_BYTES_MAX: usize = 4 << 20;
 
 /// What the markers and some names of a text stand for.
 #[derive(Debug, Clone, Default)]
@@ -15,26 +48,56 @@ pub struct Bindings {
 }
 
 /// Parses one statement, and adds its relations to `plan`.
-pub fn parse_statement(_text: &str, _bindings: &Bindings, _plan: &mut Plan) -> Result<Statement> {
-    Err(unsupported("SQL", ""))
+pub fn parse_statement(text: &str, bindings: &Bindings, plan: &mut Plan) -> Result<Statement> {
+    Parser::new(text, bindings, plan)?.whole(Parser::statement)
 }
 
 /// Parses the text of `expr` or `selectExpr`, which may be a star or end with an alias.
-pub fn parse_expression(_text: &str, _plan: &mut Plan) -> Result<Expression> {
-    Err(unsupported("SQL", ""))
+pub fn parse_expression(text: &str, plan: &mut Plan) -> Result<Expression> {
+    Parser::new(text, &Bindings::default(), plan)?.whole(Parser::named_expression)
 }
 
 /// Parses a type: `array<int>`, columns as in `id int, name string`, or Spark's JSON for a type.
-pub fn parse_type(_text: &str) -> Result<SparkType> {
-    Err(unsupported("SQL", ""))
+pub fn parse_type(text: &str) -> Result<SparkType> {
+    if text.trim_start().starts_with(['{', '"']) {
+        return json_type::parse(text);
+    }
+    Parser::new(text, &Bindings::default(), &mut Plan::default())?.whole(Parser::type_or_columns)
 }
 
 /// Like [`parse_type`], but the type must be a struct.
-pub fn parse_schema(_text: &str) -> Result<Vec<StructField>> {
-    Err(unsupported("SQL", ""))
+pub fn parse_schema(text: &str) -> Result<Vec<StructField>> {
+    match parse_type(text)? {
+        SparkType::Struct(fields) => Ok(fields),
+        other => {
+            let what =
+                format!("The schema \"{}\" is not a struct. Name its columns: `id INT, name STRING`.", other.sql());
+            Err(spark_error("INVALID_SCHEMA.NON_STRUCT_TYPE", what))
+        }
+    }
 }
 
 /// Splits the name of a column or a table at the dots outside backticks. Other characters need no quotes.
-pub fn parse_name(_text: &str) -> Result<Vec<String>> {
-    Err(unsupported("SQL", ""))
+pub fn parse_name(text: &str) -> Result<Vec<String>> {
+    let invalid = || {
+        let what = format!("Syntax error in the attribute name: {text}. Check that backticks appear in pairs.");
+        spark_error("INVALID_ATTRIBUTE_NAME_SYNTAX", what)
+    };
+    let (mut parts, mut rest) = (Vec::new(), text);
+    loop {
+        let is_quoted = rest.starts_with('`');
+        let length = match is_quoted {
+            true => token::quoted_length(rest, false).ok_or_else(invalid)?,
+            false => rest.find(['.', '`']).unwrap_or(rest.len()),
+        };
+        let (part, after) = rest.split_at(length);
+        if part.is_empty() && !text.is_empty() {
+            return Err(invalid());
+        }
+        parts.push(if is_quoted { token::without_backticks(part) } else { part.into() });
+        if after.is_empty() {
+            return Ok(parts);
+        }
+        rest = after.strip_prefix('.').ok_or_else(invalid)?;
+    }
 }

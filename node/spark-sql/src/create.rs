@@ -1,0 +1,204 @@
+//! `CREATE` and `INSERT`.
+
+use shoal_spark_plan::{
+    CatalogOperation, Command, CreateTable, CreateView, Expression, Options, Read, RelationKind, SaveMode, StructField,
+    Write, WriteTarget, unsupported,
+};
+use shoal_types::Result;
+
+use crate::from::file_of;
+use crate::parser::Parser;
+use crate::statement::DATABASE;
+use crate::token::Kind;
+
+/// Clauses of `CREATE` that say what Shoal does not keep.
+const REFUSED_CLAUSES: [&str; 10] = [
+    "COMMENT",
+    "TBLPROPERTIES",
+    "CLUSTERED BY",
+    "CLUSTER BY",
+    "SKEWED BY",
+    "ROW FORMAT",
+    "LIKE",
+    "DEFAULT COLLATION",
+    "WITH DBPROPERTIES",
+    "WITH PROPERTIES",
+];
+
+impl Parser<'_> {
+    pub(crate) fn create(&mut self) -> Result<Command> {
+        let replaces = self.eat("OR REPLACE");
+        let is_global = self.eat("GLOBAL");
+        let is_temporary = self.eat_any(&["TEMPORARY", "TEMP"]).is_some();
+        if is_temporary && self.eat("VIEW") {
+            return self.create_view(is_global, replaces);
+        }
+        if !is_temporary && !is_global && self.eat_any(&["TABLE", "EXTERNAL TABLE"]).is_some() {
+            return self.create_table(replaces);
+        }
+        if is_temporary || is_global || replaces || self.eat_any(&DATABASE).is_none() {
+            let remedy = if self.sees("VIEW") { "create a TEMPORARY VIEW, or a view with 'shoal sql'" } else { "" };
+            return Err(self.refuse_statement(remedy));
+        }
+        let (if_not_exists, name) = (self.eat("IF NOT EXISTS"), self.name()?);
+        self.refuse_clauses()?;
+        if self.sees("LOCATION") {
+            return Err(unsupported("the LOCATION of a database", "its tables lie in the bucket of its name"));
+        }
+        Ok(Command::CatalogStatement(CatalogOperation::CreateDatabase { name, if_not_exists }))
+    }
+
+    pub(crate) fn insert(&mut self) -> Result<Command> {
+        let mode = match self.eat_any(&["INTO", "OVERWRITE"]) {
+            Some("INTO") => SaveMode::Append,
+            Some(_) => SaveMode::Overwrite,
+            None => return Err(self.expected("INTO or OVERWRITE")),
+        };
+        let (mut format, mut options) = (None, Options::new());
+        let target = if mode == SaveMode::Overwrite && self.eat("DIRECTORY") {
+            let path = (self.peek(0).kind == Kind::Text).then(|| self.string()).transpose()?;
+            self.expect("USING")?;
+            format = Some(self.format()?);
+            options = self.after("OPTIONS", Self::options)?.unwrap_or_default();
+            path.map_or(WriteTarget::Unnamed, WriteTarget::Path)
+        } else if self.sees("LOCAL DIRECTORY") {
+            return Err(self.refuse_statement("leave out LOCAL"));
+        } else {
+            self.insert_target(mode)?
+        };
+        let write = Write { target, format, mode, partition_by: Vec::new(), options };
+        Ok(Command::Write { input: self.query()?, write })
+    }
+
+    /// Parses `(key 'value', other.key = 1)`.
+    pub(crate) fn options(&mut self) -> Result<Options> {
+        let option = |parser: &mut Self| {
+            let key = if parser.peek(0).kind == Kind::Text { parser.string()? } else { parser.name()?.join(".") };
+            parser.eat("=");
+            let is_bare = parser.peek(0).kind == Kind::Number || parser.peek(0).is_any(&["TRUE", "FALSE"]);
+            let value = if is_bare { parser.advance().text.to_lowercase() } else { parser.constant_text()? };
+            Ok((key.to_lowercase(), value))
+        };
+        Ok(self.bracketed_list(option)?.into_iter().collect())
+    }
+
+    pub(crate) fn view_name(&self, mut name: Vec<String>) -> Result<String> {
+        name.pop().filter(|_| name.is_empty()).ok_or_else(|| {
+            self.error("TEMP_VIEW_NAME_TOO_MANY_NAME_PARTS", "A temporary view has a name of one part, without dots.")
+        })
+    }
+
+    fn create_view(&mut self, is_global: bool, replaces: bool) -> Result<Command> {
+        if self.sees("IF NOT EXISTS") {
+            return Err(self.expected("a name: a temporary view takes OR REPLACE, and not IF NOT EXISTS"));
+        }
+        let name = self.name().and_then(|name| self.view_name(name))?;
+        let reads_files = self.sees("USING") || self.sees("(") && self.token(self.peek(0).next).is("USING");
+        let input = if reads_files {
+            let schema = self.columns()?;
+            self.expect("USING")?;
+            let format = Some(self.format()?);
+            let mut options = self.after("OPTIONS", Self::options)?.unwrap_or_default();
+            let paths = options.remove("path").into_iter().collect();
+            self.plan.add(RelationKind::Read(Read { format, paths, schema, options }))?
+        } else {
+            let names = self.column_names()?;
+            self.refuse_clauses()?;
+            self.expect("AS")?;
+            let input = self.query()?;
+            if names.is_empty() { input } else { self.plan.add(RelationKind::ToDf { input, names })? }
+        };
+        Ok(Command::CreateView(CreateView { input, name, is_global, replaces }))
+    }
+
+    fn create_table(&mut self, replaces: bool) -> Result<Command> {
+        let mode = match replaces {
+            true => SaveMode::Overwrite,
+            false if self.eat("IF NOT EXISTS") => SaveMode::Ignore,
+            false => SaveMode::ErrorIfExists,
+        };
+        let (name, schema) = (self.name()?, self.columns()?);
+        let (partition_by, options) = (Vec::new(), Options::new());
+        let mut table = CreateTable { name, schema, format: None, location: None, partition_by, options, mode };
+        while self.table_clause(&mut table)? {}
+        let file = file_of(&table.name);
+        if !self.eat("AS") && !self.sees_query(0) {
+            let refusal = || unsupported("CREATE TABLE at a path without a query", "give it a name and a LOCATION");
+            return if file.is_some() { Err(refusal()) } else { Ok(Command::CreateTable(table)) };
+        }
+        let CreateTable { name, schema, format, location, partition_by, mut options, mode } = table;
+        if schema.is_some() {
+            return Err(self.expected("no query, since the table has a list of columns"));
+        }
+        options.extend(location.map(|path| ("path".into(), path)));
+        let (target, format) = match file {
+            Some((of_path, path)) => (WriteTarget::Path(path), format.or(Some(of_path))),
+            None => (WriteTarget::Table { name, must_exist: false }, format),
+        };
+        Ok(Command::Write { input: self.query()?, write: Write { target, format, mode, partition_by, options } })
+    }
+
+    /// Parses one clause of `CREATE TABLE`, and returns whether there was one.
+    fn table_clause(&mut self, table: &mut CreateTable) -> Result<bool> {
+        self.refuse_clauses()?;
+        match self.eat_any(&["USING", "STORED AS", "OPTIONS", "LOCATION", "PARTITIONED BY"]) {
+            Some("USING" | "STORED AS") => table.format = Some(self.format()?),
+            Some("OPTIONS") => table.options = self.options()?,
+            Some("LOCATION") => table.location = Some(self.constant_text()?),
+            Some(_) => {
+                let column = |parser: &mut Self| match parser.peek(1) {
+                    next if next.is("(") => Err(unsupported("partitions by a function of a column", "")),
+                    next if next.is_name() => {
+                        let column = parser.column()?;
+                        table.schema.get_or_insert_default().push(column.clone());
+                        Ok(column.name)
+                    }
+                    _ => parser.identifier(),
+                };
+                table.partition_by = self.bracketed_list(column)?;
+            }
+            None => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn insert_target(&mut self, mode: SaveMode) -> Result<WriteTarget> {
+        self.eat("TABLE");
+        let name = self.name()?;
+        if file_of(&name).is_some() {
+            return Err(unsupported("INSERT into a path", "use df.write.mode(\"append\").save(path)"));
+        }
+        // A partition without a value is a column of the query.
+        let key = |parser: &mut Self| {
+            let column = parser.identifier()?;
+            Ok(parser.after("=", Self::value)?.map(|value| (column, value)))
+        };
+        let keys = self.after("PARTITION", |parser| parser.bracketed_list(key))?;
+        let partition: Vec<(String, Expression)> = keys.into_iter().flatten().flatten().collect();
+        if let Some(clause) = self.eat_any(&["IF NOT EXISTS", "REPLACE WHERE", "WITH ("]) {
+            return Err(unsupported(format!("INSERT with {clause}"), ""));
+        }
+        if !self.eat("BY NAME") {
+            return Ok(WriteTarget::Insert { name, columns: self.column_names()?, partition });
+        }
+        match partition.is_empty() && mode == SaveMode::Append {
+            true => Ok(WriteTarget::Table { name, must_exist: true }),
+            false => Err(unsupported("BY NAME with OVERWRITE or PARTITION", "list the columns behind the table")),
+        }
+    }
+
+    fn columns(&mut self) -> Result<Option<Vec<StructField>>> {
+        (self.sees("(") && !self.sees_query(1)).then(|| self.bracketed_list(Self::column)).transpose()
+    }
+
+    fn format(&mut self) -> Result<String> {
+        Ok(self.name()?.join(".").to_lowercase())
+    }
+
+    fn refuse_clauses(&mut self) -> Result<()> {
+        match self.eat_any(&REFUSED_CLAUSES) {
+            Some(clause) => Err(unsupported(format!("CREATE with {clause}"), "leave the clause out")),
+            None => Ok(()),
+        }
+    }
+}
