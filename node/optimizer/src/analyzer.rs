@@ -44,3 +44,12 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = round_casts::analyze(plan)?;
     decorrelate::analyze(plan)
 }
+
+/// Applies only the rules that do not depend on a dialect, for a front end that has its own casts and order of rows.
+pub fn analyze_without_dialect(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let plan = lateral_unnest::analyze(plan)?;
+    let plan = intersect_except_all::analyze(plan)?;
+    let plan = overflow::analyze(plan)?;
+    let plan = compare_floats::analyze(plan)?;
+    decorrelate::analyze(plan)
+}

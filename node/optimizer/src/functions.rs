@@ -33,6 +33,7 @@ pub use at_time_zone::UTC;
 pub(crate) use clock::TIMESTAMP;
 pub(crate) use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub(crate) use min_max::{max, min};
+pub use normalize::comparable_values;
 pub(crate) use normalize::{normalize, normalize_nan};
 pub(crate) use only_value::only_value;
 pub use only_value::several_rows_error;
@@ -45,6 +46,8 @@ use std::sync::Arc;
 
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
+use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
+use datafusion::logical_expr::AggregateUDF;
 
 use crate::analyzer::{like_pattern, similar_pattern};
 
@@ -101,6 +104,19 @@ pub fn register(state: &mut SessionState) {
     let _ = state.register_expr_planner(Arc::new(time_arithmetic::TimeArithmeticPlanner));
     register_exact_division(state);
     size_limit::limit_sizes(state);
+}
+
+/// Returns one of the aggregates that [`register`] replaces, for a front end that builds its calls without a session.
+pub fn aggregate_function(name: &str) -> Option<Arc<AggregateUDF>> {
+    Some(match name {
+        "sum" => sum::sum(),
+        "avg" => avg::average(),
+        "min" => min(),
+        "max" => max(),
+        "bool_and" => sliding::with_sliding_frames(bool_and_udaf()),
+        "bool_or" => sliding::with_sliding_frames(bool_or_udaf()),
+        _ => return None,
+    })
 }
 
 /// Registers exact averages and division for decimals.

@@ -29,9 +29,13 @@ mod push_filters;
 mod time_windows;
 pub mod volatile;
 
-pub use analyzer::{CheckConstantOverflow, CompareFloats, analyze, check_arithmetic, fail_on_overflow};
+pub use analyzer::{
+    CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, fail_on_overflow,
+};
 pub use field_access::FieldAccessPlanner;
-pub use functions::{UTC, register, register_exact_division, several_rows_error};
+pub use functions::{
+    UTC, aggregate_function, comparable_values, register, register_exact_division, several_rows_error,
+};
 pub use join_order::JoinOrder;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;

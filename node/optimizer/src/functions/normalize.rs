@@ -58,6 +58,11 @@ impl ScalarUDFImpl for Normalize {
     }
 }
 
+/// Does to an array what the function `comparable` does in a plan.
+pub fn comparable_values(values: &ArrayRef) -> DfResult<ArrayRef> {
+    normalize_array(values, 0.0)
+}
+
 fn normalize_array(values: &ArrayRef, zero: f32) -> DfResult<ArrayRef> {
     Ok(match values.data_type() {
         DataType::Float32 => {
