@@ -95,7 +95,7 @@ pub fn scalar_functions() -> Vec<Arc<ScalarUDF>> {
 
 /// Like [`scalar_functions`].
 pub fn aggregate_functions() -> Vec<Arc<AggregateUDF>> {
-    aggregates::implementations().into_iter().chain(datafusion_spark::all_default_aggregate_functions()).collect()
+    aggregates::implementations()
 }
 
 /// Like [`scalar_functions`].

@@ -24,6 +24,7 @@ mod operators;
 mod strings;
 mod value;
 
+pub use aggregates::depends_on_order;
 pub use call::{Call, Lambdas, Modifiers};
 pub use cast::{CastMode, cast, shown_text};
 pub use coercion::{coerce_all, common_type};

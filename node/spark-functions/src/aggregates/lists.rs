@@ -1,0 +1,179 @@
+//! Aggregates that list their values: `collect_list`, `collect_set` and `listagg`.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, LargeBinaryBuilder, ListArray};
+use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, Field};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::Expr;
+use shoal_spark_plan::{Literal, SparkType};
+
+use super::keyed::{self, FIRST_KEY, KeyedFormat, KeyedRows, OPTION};
+use super::method::{Definition, Method, Setup};
+use super::row_format::{pairs, put_pair};
+use super::{aggregate, evaluate, has_map, refuse_ignore_nulls, refuse_within_group};
+use crate::function::Family;
+use crate::{Call, error};
+
+pub(super) const FAMILY: Family = Family {
+    functions: &[
+        aggregate(&["collect_list", "array_agg"], collect_list),
+        aggregate(&["collect_set"], collect_set),
+        aggregate(&["listagg", "string_agg"], listagg),
+    ],
+    kernels: &[],
+};
+
+pub(super) const DEFINITIONS: &[Definition] = &[LIST, SET, JOINED, TOP];
+
+pub(super) const LIST: Definition = Definition::new::<List>("spark_collect_list", without_nulls).never_null();
+const SET: Definition = Definition::new::<List>("spark_collect_set", without_nulls).never_null().always_distinct();
+
+/// Its option is the delimiter.
+pub(super) const JOINED: Definition = Definition::new::<List>("spark_listagg", |types| types[0].clone());
+
+/// Its option is the number of values. It skips the rows whose key is NULL.
+pub(super) const TOP: Definition =
+    Definition::new::<List>("spark_top_by", |types| DataType::new_list(types[0].clone(), true));
+
+fn without_nulls(types: &[DataType]) -> DataType {
+    DataType::new_list(types[0].clone(), types[0].is_null())
+}
+
+fn collect_list(call: &mut Call<'_>) -> Result<Expr> {
+    call.name = "collect_list";
+    collect(call, LIST)
+}
+
+fn collect_set(call: &mut Call<'_>) -> Result<Expr> {
+    if call.arguments.iter().any(|given| has_map(&given.data_type)) {
+        let what = format!("Cannot resolve \"{}\": the input cannot have the type \"MAP\".", call.column_name());
+        return Err(error("DATATYPE_MISMATCH.UNSUPPORTED_INPUT_TYPE", what));
+    }
+    collect(call, SET)
+}
+
+fn collect(call: &Call<'_>, into: Definition) -> Result<Expr> {
+    refuse_within_group(call)?;
+    call.expect(1..=1)?;
+    Ok(into.call(keyed::arguments(call.arguments[0].expr.clone(), false.into(), &[]), call))
+}
+
+fn listagg(call: &mut Call<'_>) -> Result<Expr> {
+    refuse_ignore_nulls(call)?;
+    call.expect(1..=2)?;
+    call.default(1, Literal::Null(SparkType::Null))?;
+    let (given, order) = (&call.arguments[0], &call.modifiers.within_group);
+    if call.modifiers.is_distinct && order.iter().any(|key| key.expr != given.expr) {
+        let what = format!("With DISTINCT, `{}` can be ordered only by its input.", call.name);
+        return Err(error("INVALID_WITHIN_GROUP_EXPRESSION.MISMATCH_WITH_DISTINCT_INPUT", what));
+    }
+    let of = if given.data_type == SparkType::Binary { SparkType::Binary } else { SparkType::String };
+    let delimiter = evaluate(call, 1, &of)?.ok_or_else(|| call.not_constant(1))?;
+    let arguments = keyed::arguments(call.argument(0, &of)?, delimiter.cast_to(&DataType::Binary)?, order);
+    if !order.is_empty() {
+        call.name = "listagg";
+    }
+    Ok(JOINED.call(arguments, call))
+}
+
+#[derive(Debug)]
+struct List {
+    format: KeyedFormat,
+    shape: Shape,
+    returns: DataType,
+}
+
+#[derive(Debug)]
+enum Shape {
+    All,
+    Top(usize),
+    Joined(Vec<u8>),
+}
+
+impl Method for List {
+    /// Pairs of a key and a value.
+    type State = Vec<u8>;
+    type Batch = KeyedRows;
+
+    fn new(setup: &Setup) -> Result<Self> {
+        let shape = match setup.constant(OPTION)? {
+            ScalarValue::Binary(delimiter) => Shape::Joined(delimiter.clone().unwrap_or_default()),
+            ScalarValue::Int64(Some(count)) => Shape::Top(*count as usize),
+            _ => Shape::All,
+        };
+        Ok(Self { format: KeyedFormat::new(setup)?, shape, returns: setup.returns.clone() })
+    }
+
+    fn counted(&self, columns: &[ArrayRef]) -> Option<NullBuffer> {
+        columns[if matches!(self.shape, Shape::Top(_)) { FIRST_KEY } else { 0 }].logical_nulls()
+    }
+
+    fn read(&self, columns: &[ArrayRef]) -> Result<KeyedRows> {
+        self.format.read(columns)
+    }
+
+    fn add(&self, state: &mut Vec<u8>, batch: &KeyedRows, row: usize) {
+        let (key, value) = batch.get(row);
+        put_pair(state, key, value);
+    }
+
+    fn encode(&self, state: &mut Vec<u8>, out: &mut Vec<u8>) {
+        match self.shape {
+            Shape::Top(_) => self.in_order(state).into_iter().for_each(|(key, value)| put_pair(out, key, value)),
+            Shape::All | Shape::Joined(_) => out.extend_from_slice(state),
+        }
+    }
+
+    fn merge(&self, state: &mut Vec<u8>, encoded: &[u8]) {
+        state.extend_from_slice(encoded);
+    }
+
+    fn finish(&self, states: &mut [Vec<u8>]) -> Result<ArrayRef> {
+        let (mut values, mut lengths) = (Vec::new(), Vec::with_capacity(states.len()));
+        for state in states.iter() {
+            let pairs = self.in_order(state);
+            lengths.push(pairs.len());
+            values.extend(pairs.into_iter().map(|(_, value)| value));
+        }
+        if i32::try_from(values.len()).is_err() {
+            return Err(error("COLLECTION_SIZE_LIMIT_EXCEEDED.FUNCTION", "The lists have too many elements."));
+        }
+        let values = self.format.values.columns(values.into_iter())?.swap_remove(0);
+        let is_top = matches!(self.shape, Shape::Top(_));
+        if let Shape::Joined(delimiter) = &self.shape {
+            return Ok(cast(&join(&values, &lengths, delimiter)?, &self.returns)?);
+        }
+        let nulls = is_top.then(|| lengths.iter().map(|length| *length > 0).collect());
+        let item = Field::new_list_field(values.data_type().clone(), is_top || values.data_type().is_null());
+        Ok(Arc::new(ListArray::try_new(Arc::new(item), OffsetBuffer::from_lengths(lengths), values, nulls)?))
+    }
+
+    fn heap_bytes(state: &Vec<u8>) -> usize {
+        state.capacity()
+    }
+}
+
+impl List {
+    fn in_order<'a>(&self, state: &'a [u8]) -> Vec<(&'a [u8], &'a [u8])> {
+        let mut pairs: Vec<_> = pairs(state).collect();
+        pairs.sort_by_key(|(key, _)| *key);
+        if let Shape::Top(count) = self.shape {
+            pairs.truncate(count);
+        }
+        pairs
+    }
+}
+
+/// Joins runs of values. An empty run gives NULL.
+fn join(values: &ArrayRef, lengths: &[usize], delimiter: &[u8]) -> Result<ArrayRef> {
+    let values = cast(values, &DataType::BinaryView)?;
+    let (mut values, mut joined) = (values.as_binary_view().iter().flatten(), LargeBinaryBuilder::new());
+    for length in lengths {
+        let run: Vec<&[u8]> = values.by_ref().take(*length).collect();
+        joined.append_option((!run.is_empty()).then(|| run.join(delimiter)));
+    }
+    Ok(cast(&joined.finish(), &DataType::Binary)?)
+}

@@ -1,0 +1,199 @@
+//! Variances, skewness, kurtosis, correlations and regressions, from central moments.
+//!
+//! The updates are those of Pébay, "Formulas for robust, one-pass parallel computation of covariances and
+//! arbitrary-order statistical moments" (2008).
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Float64Array};
+use arrow::buffer::NullBuffer;
+use arrow::datatypes::{DataType, Float64Type};
+use datafusion::common::{Result, internal_datafusion_err};
+use datafusion::logical_expr::Expr;
+use shoal_spark_plan::SparkType;
+
+use super::method::{Definition, Method, Setup, put_words, words};
+use super::{aggregate, expect_plain};
+use crate::Call;
+use crate::function::Family;
+
+pub(super) const FAMILY: Family = Family {
+    functions: &[
+        aggregate(&["stddev_samp", "stddev", "std"], |call| statistic(call, "stddev_samp", 1)),
+        aggregate(&["var_samp", "variance"], |call| statistic(call, "var_samp", 1)),
+        aggregate(&["stddev_pop", "var_pop", "skewness", "kurtosis"], |call| statistic(call, call.name, 1)),
+        aggregate(&["corr", "covar_samp", "covar_pop"], |call| statistic(call, call.name, 2)),
+        aggregate(&["regr_slope", "regr_intercept", "regr_r2"], |call| statistic(call, call.name, 2)),
+        aggregate(&["regr_sxx", "regr_sxy", "regr_syy"], |call| statistic(call, call.name, 2)),
+    ],
+    kernels: &[],
+};
+
+pub(super) const DEFINITIONS: &[Definition] = &[
+    define::<Moments>("spark_stddev_samp"),
+    define::<Moments>("spark_stddev_pop"),
+    define::<Moments>("spark_var_samp"),
+    define::<Moments>("spark_var_pop"),
+    define::<Moments>("spark_skewness"),
+    define::<Moments>("spark_kurtosis"),
+    define::<Comoments>("spark_corr"),
+    define::<Comoments>("spark_covar_samp"),
+    define::<Comoments>("spark_covar_pop"),
+    define::<Comoments>("spark_regr_slope"),
+    define::<Comoments>("spark_regr_intercept"),
+    define::<Comoments>("spark_regr_r2"),
+    define::<Comoments>("spark_regr_sxx"),
+    define::<Comoments>("spark_regr_sxy"),
+    define::<Comoments>("spark_regr_syy"),
+];
+
+const fn define<M: Method>(name: &'static str) -> Definition {
+    Definition::new::<M>(name, |_| DataType::Float64)
+}
+
+fn statistic(call: &Call<'_>, name: &str, count: usize) -> Result<Expr> {
+    expect_plain(call, count..=count)?;
+    let mut arguments = (0..count).map(|index| call.argument(index, &SparkType::Double)).collect::<Result<Vec<_>>>()?;
+    if name.starts_with("regr_") {
+        // A regression takes y first.
+        arguments.reverse();
+    }
+    let definition = DEFINITIONS.iter().find(|known| known.name.strip_prefix("spark_") == Some(name));
+    Ok(definition.ok_or_else(|| internal_datafusion_err!("there is no statistic {name}"))?.call(arguments, call))
+}
+
+/// Divides, or gives NULL where a statistic has too few different values.
+fn ratio(sum: f64, by: f64) -> Option<f64> {
+    (by > 0.0 || by.is_nan()).then(|| sum / by)
+}
+
+fn decode<const N: usize>(encoded: &[u8]) -> [f64; N] {
+    let mut words = words(encoded);
+    std::array::from_fn(|_| words.next().map_or(0.0, f64::from_bits))
+}
+
+/// Its state is the count, the mean, and the sums of the second to fourth powers of the deviations.
+#[derive(Debug)]
+struct Moments(fn([f64; 5]) -> Option<f64>);
+
+impl Method for Moments {
+    type State = [f64; 5];
+    type Batch = Float64Array;
+
+    fn new(setup: &Setup) -> Result<Self> {
+        Ok(Self(match setup.definition.name {
+            "spark_stddev_samp" => |[n, _, m2, ..]| ratio(m2, n - 1.0).map(f64::sqrt),
+            "spark_stddev_pop" => |[n, _, m2, ..]| ratio(m2, n).map(f64::sqrt),
+            "spark_var_samp" => |[n, _, m2, ..]| ratio(m2, n - 1.0),
+            "spark_var_pop" => |[n, _, m2, ..]| ratio(m2, n),
+            "spark_skewness" => |[n, _, m2, m3, _]| ratio(n.sqrt() * m3, (m2 * m2 * m2).sqrt()),
+            _ => |[n, _, m2, _, m4]| ratio(n * m4, m2 * m2).map(|kurtosis| kurtosis - 3.0),
+        }))
+    }
+
+    fn read(&self, columns: &[ArrayRef]) -> Result<Float64Array> {
+        Ok(columns[0].as_primitive::<Float64Type>().clone())
+    }
+
+    fn add(&self, [n, mean, m2, m3, m4]: &mut [f64; 5], batch: &Float64Array, row: usize) {
+        *n += 1.0;
+        let delta = batch.value(row) - *mean;
+        let share = delta / *n;
+        let (delta2, share2) = (delta * delta, share * share);
+        *mean += share;
+        *m2 += delta * (delta - share);
+        *m3 = *m3 - 3.0 * share * *m2 + delta * (delta2 - share2);
+        *m4 = *m4 - 4.0 * share * *m3 - 6.0 * share2 * *m2 + delta * (delta * delta2 - share * share2);
+    }
+
+    fn encode(&self, state: &mut [f64; 5], out: &mut Vec<u8>) {
+        put_words(out, state.map(f64::to_bits));
+    }
+
+    fn merge(&self, state: &mut [f64; 5], encoded: &[u8]) {
+        let ([a, mean, a2, a3, a4], later @ [b, later_mean, b2, b3, b4]) = (*state, decode(encoded));
+        if a == 0.0 || b == 0.0 {
+            *state = if a == 0.0 { later } else { *state };
+            return;
+        }
+        let delta = later_mean - mean;
+        let share = delta / (a + b);
+        let m2 = a2 + b2 + delta * share * a * b;
+        let m3 = a3 + b3 + share * share * delta * a * b * (a - b) + 3.0 * share * (a * b2 - b * a2);
+        let m4 = a4
+            + b4
+            + share * share * share * delta * a * b * (a * a - a * b + b * b)
+            + 6.0 * share * share * (a * a * b2 + b * b * a2)
+            + 4.0 * share * (a * b3 - b * a3);
+        *state = [a + b, mean + share * b, m2, m3, m4];
+    }
+
+    fn finish(&self, states: &mut [[f64; 5]]) -> Result<ArrayRef> {
+        Ok(Arc::new(states.iter().copied().map(self.0).collect::<Float64Array>()))
+    }
+}
+
+/// Its state is the count, the means of x and y, and the sums of the products xy, xx and yy of their deviations.
+#[derive(Debug)]
+struct Comoments(fn([f64; 6]) -> Option<f64>);
+
+impl Method for Comoments {
+    type State = [f64; 6];
+    type Batch = [Float64Array; 2];
+
+    fn new(setup: &Setup) -> Result<Self> {
+        Ok(Self(match setup.definition.name {
+            "spark_corr" => |[.., xy, xx, yy]| ratio(xy, (xx * yy).sqrt()),
+            "spark_covar_samp" => |[n, _, _, xy, ..]| ratio(xy, n - 1.0),
+            "spark_covar_pop" => |[n, _, _, xy, ..]| ratio(xy, n),
+            "spark_regr_slope" => |[.., xy, xx, _]| ratio(xy, xx),
+            "spark_regr_intercept" => |[_, x, y, xy, xx, _]| ratio(xy, xx).map(|slope| y - slope * x),
+            "spark_regr_r2" => {
+                |[.., xy, xx, yy]| (xx != 0.0).then(|| ratio(xy, (xx * yy).sqrt()).map_or(1.0, |corr| corr * corr))
+            }
+            "spark_regr_sxx" => |[n, .., xx, _]| (n > 0.0).then_some(xx),
+            "spark_regr_sxy" => |[n, _, _, xy, ..]| (n > 0.0).then_some(xy),
+            _ => |[n, .., yy]| (n > 0.0).then_some(yy),
+        }))
+    }
+
+    fn counted(&self, columns: &[ArrayRef]) -> Option<NullBuffer> {
+        NullBuffer::union(columns[0].nulls(), columns[1].nulls())
+    }
+
+    fn read(&self, columns: &[ArrayRef]) -> Result<[Float64Array; 2]> {
+        Ok([0, 1].map(|index| columns[index].as_primitive::<Float64Type>().clone()))
+    }
+
+    fn add(&self, [n, mean_x, mean_y, xy, xx, yy]: &mut [f64; 6], batch: &[Float64Array; 2], row: usize) {
+        let (x, y) = (batch[0].value(row), batch[1].value(row));
+        let (dx, dy) = (x - *mean_x, y - *mean_y);
+        *n += 1.0;
+        *mean_x += dx / *n;
+        *mean_y += dy / *n;
+        *xy += dx * (y - *mean_y);
+        *xx += dx * (x - *mean_x);
+        *yy += dy * (y - *mean_y);
+    }
+
+    fn encode(&self, state: &mut [f64; 6], out: &mut Vec<u8>) {
+        put_words(out, state.map(f64::to_bits));
+    }
+
+    fn merge(&self, state: &mut [f64; 6], encoded: &[u8]) {
+        let ([a, ax, ay, axy, axx, ayy], later @ [b, bx, by, bxy, bxx, byy]) = (*state, decode(encoded));
+        if a == 0.0 || b == 0.0 {
+            *state = if a == 0.0 { later } else { *state };
+            return;
+        }
+        let (n, dx, dy) = (a + b, bx - ax, by - ay);
+        let (share_x, share_y) = (dx / n, dy / n);
+        let xy = axy + bxy + dx * share_y * a * b;
+        let (xx, yy) = (axx + bxx + dx * share_x * a * b, ayy + byy + dy * share_y * a * b);
+        *state = [n, ax + share_x * b, ay + share_y * b, xy, xx, yy];
+    }
+
+    fn finish(&self, states: &mut [[f64; 6]]) -> Result<ArrayRef> {
+        Ok(Arc::new(states.iter().copied().map(self.0).collect::<Float64Array>()))
+    }
+}
