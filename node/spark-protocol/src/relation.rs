@@ -50,6 +50,10 @@ impl Decoder<'_> {
     fn add(&mut self, kind: Kind, plan_id: Option<i64>, named: Vec<(String, RelationId)>) -> Result<Statement> {
         let inner = match kind {
             Kind::Catalog(bytes) => Statement::Command(catalog_command(bytes)?),
+            // Java asks for the first row of the catalogue's answers, which have one.
+            Kind::Limit(limit) if let Some(bytes) = catalog_in(&limit.input) => {
+                Statement::Command(catalog_command(bytes)?)
+            }
             Kind::Sql(sql) => self.sql(sql, named)?,
             Kind::WithRelations(with) => {
                 let references = self.each(with.references, Self::relation)?;
@@ -87,5 +91,12 @@ impl Decoder<'_> {
         }
         bindings.positional.extend(self.expressions(sql.pos_arguments)?);
         parse_statement(&sql.query, &bindings, self.plan)
+    }
+}
+
+fn catalog_in(relation: &Bytes) -> Option<Bytes> {
+    match decode::<messages::Relation>(relation.clone()).ok()?.kind? {
+        Kind::Catalog(bytes) => Some(bytes),
+        _ => None,
     }
 }
