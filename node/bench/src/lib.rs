@@ -17,6 +17,7 @@ mod remote;
 mod s3;
 pub mod sample_text;
 mod sort;
+mod spark;
 mod store;
 mod tables;
 mod text;
@@ -40,6 +41,7 @@ use shoal_host::{memory_bytes, slots};
   shoal bench tpch --sf 1 --versus datafusion
   shoal bench tpch --sf 1 --peers 3 --queries 1,6,9 --json
   shoal bench tpcds --python venv/bin/python
+  shoal bench spark --python venv/bin/python
   shoal bench text --mb 256 --peers 3
   shoal bench sort --mb 1000 --peers 2
   shoal bench tables --python venv/bin/python
@@ -62,6 +64,7 @@ pub struct BenchArgs {
 enum Benchmark {
     Tpch(tpch::TpchArgs),
     Tpcds(tpcds::TpcdsArgs),
+    Spark(spark::SparkArgs),
     Text(text::TextArgs),
     Sort(sort::SortArgs),
     Tables(tables::TablesArgs),
@@ -85,6 +88,7 @@ impl BenchArgs {
             match self.what {
                 Benchmark::Tpch(args) => args.run().await,
                 Benchmark::Tpcds(args) => args.run().await,
+                Benchmark::Spark(args) => args.run().await,
                 Benchmark::Text(args) => args.run().await,
                 Benchmark::Sort(args) => args.run().await,
                 Benchmark::Tables(args) => args.run().await,
