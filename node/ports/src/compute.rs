@@ -84,6 +84,12 @@ pub trait Compute: Send + Sync {
         false
     }
 
+    /// Whether a query calls programs. Like [`Compute::is_write`], it reads the query alone. Such a job
+    /// needs the right to run programs, and its tasks go only to peers that run them.
+    fn calls_programs(&self, _source: &QuerySource) -> bool {
+        false
+    }
+
     /// Whether tasks that run programs may run here.
     fn runs_programs(&self) -> bool {
         false

@@ -106,6 +106,7 @@ pub(crate) enum Origin {
     /// The planner of a query needs its answer, or a step of a view. Steps are too many to remember.
     Subquery {
         is_step: bool,
+        runs_programs: bool,
     },
     /// With a `verdict`, the job fails with that.
     Takeover {
@@ -195,6 +196,8 @@ impl Actor for Coordinator {
         let work = record.work().cloned().ok_or_else(|| Error::bug("a coordinator for a job that has ended"))?;
         let now = jobs.ports.clock.now();
         let age_ms = if record.epoch == 0 { 0 } else { jobs.ports.clock.wall_ms().saturating_sub(record.submitted_ms) };
+        let runs_programs =
+            matches!(origin, Origin::Subquery { runs_programs: true, .. }) || jobs.calls_programs(&work);
         let mut state = State {
             title: title_of(&work),
             phase: Phase::Queued,
@@ -203,7 +206,7 @@ impl Actor for Coordinator {
             planning_failures: 0,
             job: None,
             stages: Vec::new(),
-            permissions: matches!(*work, JobWork::Program { .. }).then(Permissions::default),
+            permissions: runs_programs.then(Permissions::default),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
             interruption: None,

@@ -21,7 +21,14 @@ impl Jobs {
 
     /// The tables of a step of a view. Its jobs have no record, and are not remembered.
     pub(crate) fn step_tables(self: &Arc<Self>, title: String, caller: Caller) -> Arc<Tables> {
-        let planned = PlannedJob { id: self.new_job_id(None), priority: 0, is_repeated: false, caller, is_step: true };
+        let planned = PlannedJob {
+            id: self.new_job_id(None),
+            priority: 0,
+            is_repeated: false,
+            caller,
+            is_step: true,
+            runs_programs: false,
+        };
         Arc::new(Tables::of(self, Query::new(title), planned))
     }
 }

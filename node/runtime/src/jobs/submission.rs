@@ -93,7 +93,7 @@ impl Jobs {
             progress: Progress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
             caller: whole.caller.clone(),
         };
-        let origin = Origin::Subquery { is_step: whole.is_step };
+        let origin = Origin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
         self.start_followed(Start { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
     }
 
@@ -115,6 +115,15 @@ impl Jobs {
             JobWork::Query(query) => self.ports.compute.is_write(&QuerySource::sql(&query.sql)),
             JobWork::Source { source, .. } => self.ports.compute.is_write(source),
             JobWork::Program { job, .. } => job.output.is_some(),
+        }
+    }
+
+    /// Whether the work runs programs.
+    pub(crate) fn calls_programs(&self, work: &JobWork) -> bool {
+        match work {
+            JobWork::Query(_) => false,
+            JobWork::Source { source, .. } => self.ports.compute.calls_programs(source),
+            JobWork::Program { .. } => true,
         }
     }
 

@@ -49,6 +49,8 @@ pub(crate) struct PlannedJob {
     pub(crate) caller: Caller,
     /// Whether it is a step of a view, and no client's job.
     pub(crate) is_step: bool,
+    /// Whether it runs programs, as its subqueries then may.
+    pub(crate) runs_programs: bool,
 }
 
 /// What was found out about the tables so far.

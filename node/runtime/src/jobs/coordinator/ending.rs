@@ -64,7 +64,7 @@ impl State {
             return;
         }
         let summary = &ending.details.summary;
-        if !matches!(self.origin, Origin::Subquery { is_step: true }) {
+        if !matches!(self.origin, Origin::Subquery { is_step: true, .. }) {
             self.jobs.meters.job_ended(summary);
             self.jobs.remember(ending.clone());
             self.jobs.ended.notify(summary.id);

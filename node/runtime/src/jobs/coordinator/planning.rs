@@ -53,7 +53,8 @@ impl State {
         let (jobs, query, number) = (self.jobs.clone(), query_of(&self.work), self.plan_number());
         let is_repeated = self.record.epoch > 0 || failure.is_some();
         let (id, priority, caller) = (self.record.job, self.record.options.priority, self.record.caller.clone());
-        let planned = PlannedJob { id, priority, is_repeated, caller, is_step: false };
+        let planned =
+            PlannedJob { id, priority, is_repeated, caller, is_step: false, runs_programs: self.runs_programs() };
         let is_first_try = self.record.epoch > 0 && failure.is_none();
         if let (true, Progress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
             (*tries, *began_ms) = (*tries + 1, jobs.ports.clock.wall_ms());

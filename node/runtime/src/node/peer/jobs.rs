@@ -24,8 +24,10 @@ impl Peer {
     /// # Errors
     /// [`Error::Busy`] while the queue is full; [`Error::Invalid`] if the request's id was used for other work.
     pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<Unnamed>) -> Result<Answer> {
-        if let JobWork::Program { job, options } = &work {
+        if self.services.jobs.calls_programs(&work) {
             self.check_exec()?;
+        }
+        if let JobWork::Program { job, options } = &work {
             options.check(job)?;
             if let Some(output) = &job.output {
                 self.check_write("store the output of programs", &output.folder)?;
