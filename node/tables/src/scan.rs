@@ -18,6 +18,7 @@ mod json;
 mod locate;
 mod paths;
 mod pieces;
+mod records;
 mod text;
 
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,7 @@ pub(crate) use encoding::encoding_hint;
 pub use exec::RecordScanExec;
 pub(crate) use ipc::{arrow_batches, arrow_schema};
 pub(crate) use locate::lines_before;
+pub use records::{RecordEnd, RecordSyntax};
 
 /// The serializable description of a scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +76,8 @@ pub enum Reader {
     Pieces {
         is_lines: bool,
     },
+    /// A row per record, unparsed.
+    Records(RecordSyntax),
 }
 
 /// A file of the scan.

@@ -50,6 +50,7 @@ pub(crate) use blocks::column_names;
 pub(crate) use csv::unique_names;
 pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
 pub(crate) use hive_partitions::PathColumns;
+pub use hive_partitions::partition_pairs;
 pub use options::ReadOptions;
 pub(crate) use parquet::SanitizingReaderFactory;
 pub use parquet::with_sanitized_statistics;
@@ -116,9 +117,13 @@ impl OpenTable {
         let told = &table.reference.options;
         // Skipped files count too, so that a column's type does not depend on the filters.
         let names = || table.snapshots.iter().map(|snapshot| &snapshot.name).chain(&table.skipped).map(String::as_str);
-        let mut paths = PathColumns::of(names()).without(|name| told.no_paths || all_files_have(name));
+        let is_left_out = |name: &str| told.no_paths || !told.is_as_in_spark && all_files_have(name);
+        let mut paths = PathColumns::of(names()).without(is_left_out);
         if told.with_names {
             paths = paths.with_names(names());
+        }
+        if told.is_as_in_spark {
+            paths = paths.into_text(ReadOptions::PATH_PREFIX);
         }
         if paths.fields.is_empty() {
             return self;
@@ -201,7 +206,7 @@ pub async fn open_table(
         TableKind::Avro => Reader::Avro,
         TableKind::Csv => Reader::Csv,
         TableKind::Json => Reader::Json,
-        TableKind::Text => Reader::Lines { with_file: false },
+        TableKind::Text => table.reference.options.records.map_or(Reader::Lines { with_file: false }, Reader::Records),
         TableKind::Lines => Reader::Lines { with_file: true },
         TableKind::Words => Reader::Words,
         TableKind::Workbook => Reader::Workbook,
@@ -231,6 +236,7 @@ pub async fn open_table(
         ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow | Reader::Workbook, .. } => {
             vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
         }
+        ScanFormat::Records { reader: Reader::Records(_), .. } => vec![Vec::new()],
         // The functions for lines and words have fixed columns.
         _ => return Ok(open),
     };

@@ -24,7 +24,7 @@ pub enum Encoding {
 
 impl Encoding {
     /// Looks an encoding up by any of its common names.
-    pub(crate) fn named(name: &str) -> Result<Self> {
+    pub fn named(name: &str) -> Result<Self> {
         let label = match name.trim().to_ascii_lowercase().replace('_', "-").as_str() {
             "latin-1" | "latin 1" => "latin1".to_owned(),
             "latin-9" => "iso-8859-15".to_owned(),

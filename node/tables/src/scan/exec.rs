@@ -25,6 +25,7 @@ use super::json::JsonDecode;
 use super::locate::located;
 use super::paths::PathValues;
 use super::pieces::PiecesDecode;
+use super::records::RecordsDecode;
 use super::text::TextDecode;
 use super::{Decode, Reader, RecordScan, ScanFile, Slice};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
@@ -70,6 +71,7 @@ impl DisplayAs for RecordScanExec {
             Reader::Arrow => "arrow",
             Reader::Workbook => "workbook",
             Reader::Pieces { .. } => "bytes",
+            Reader::Records(_) => "records",
         };
         let columns: Vec<_> = self.scan.projection.iter().map(|at| self.table.field(*at).name().as_str()).collect();
         let (files, partitions) = (self.scan.files.len(), self.scan.partitions.len());
@@ -249,6 +251,7 @@ fn decoder(
         Reader::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
         Reader::Workbook => return internal_err!("the scan of a workbook has no region"),
         Reader::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),
+        Reader::Records(syntax) => Box::new(RecordsDecode::new(syntax, &scan.projection, slice.start == 0)),
     })
 }
 

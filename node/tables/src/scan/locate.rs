@@ -121,7 +121,7 @@ fn hint(reader: Reader) -> &'static str {
         }
         Reader::Json => "there must be one JSON object per line; read_text gives the lines as they are",
         Reader::Avro | Reader::Arrow => "the file may be damaged or cut off: put it again, whole",
-        Reader::Lines { .. } | Reader::Words | Reader::Workbook | Reader::Pieces { .. } => "",
+        Reader::Lines { .. } | Reader::Words | Reader::Workbook | Reader::Pieces { .. } | Reader::Records(_) => "",
     }
 }
 

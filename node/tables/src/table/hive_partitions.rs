@@ -32,14 +32,14 @@ impl PathColumns {
     /// `01`.
     pub(super) fn of<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> Self {
         let mut names: Vec<String> = Vec::new();
-        for (name, _) in paths.clone().flat_map(pairs) {
+        for (name, _) in paths.clone().flat_map(partition_pairs) {
             if !names.contains(&name) {
                 names.push(name);
             }
         }
         let values: Vec<Vec<_>> = paths
             .map(|path| {
-                let its: Vec<_> = pairs(path).collect();
+                let its: Vec<_> = partition_pairs(path).collect();
                 // Of two directories with the same key, the inner one wins.
                 let value = |name: &String| its.iter().rev().find(|(key, _)| key == name)?.1.clone();
                 names.iter().map(value).collect()
@@ -57,6 +57,13 @@ impl PathColumns {
         self.fields.push(Arc::new(Field::new("filename", DataType::Utf8View, true)));
         self.values.iter_mut().zip(paths).for_each(|(file, path)| file.push(Some(path.to_owned())));
         self
+    }
+
+    /// Makes all columns text, and puts `prefix` before their names.
+    pub(super) fn into_text(self, prefix: &str) -> Self {
+        let text =
+            |field: &FieldRef| Arc::new(Field::new(format!("{prefix}{}", field.name()), DataType::Utf8View, true));
+        Self { fields: self.fields.iter().map(text).collect(), values: self.values }
     }
 
     /// Leaves out the columns that the files have themselves.
@@ -132,7 +139,7 @@ fn column<'a>(values: impl IntoIterator<Item = &'a Option<String>>, field: &Fiel
 }
 
 /// Parses the `name=value` directories of a path.
-fn pairs(path: &str) -> impl Iterator<Item = (String, Option<String>)> {
+pub fn partition_pairs(path: &str) -> impl Iterator<Item = (String, Option<String>)> {
     let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
     directories.split('/').filter_map(|part| {
         let (name, value) = part.split_once('=')?;

@@ -8,7 +8,7 @@ use shoal_types::{Error, Result};
 use super::types::sql_type;
 use crate::csv::values::Decimal;
 use crate::csv::{ColumnRef, Options};
-use crate::scan::{Compression, Encoding};
+use crate::scan::{Compression, Encoding, RecordSyntax};
 use crate::workbook::CellRange;
 
 /// The options that a query gives for reading a table's files.
@@ -24,6 +24,13 @@ pub struct ReadOptions {
     /// The name or number of a workbook's sheet, and the cells to read of it.
     pub(crate) sheet: Option<String>,
     pub(crate) range: Option<CellRange>,
+    /// Reads text as unparsed records, not as lines.
+    pub records: Option<RecordSyntax>,
+    /// Makes each column nullable, and Parquet's INT96 an instant. Columns of paths are text, and their names begin
+    /// with [`ReadOptions::PATH_PREFIX`].
+    pub is_as_in_spark: bool,
+    /// Leaves out the columns that the first Parquet file lacks.
+    pub has_columns_of_first: bool,
 }
 
 /// Options of `read_csv`, each with its other names.
@@ -81,6 +88,8 @@ const PARQUET: &[&str] = &["filename", "hive_partitioning", "union_by_name"];
 const TEXT: &[&str] = &["encoding", "compression"];
 
 impl ReadOptions {
+    pub const PATH_PREFIX: &str = "/";
+
     /// Parses the arguments that follow the files in a call of `function`.
     pub fn from_arguments(kind: TableKind, function: &str, arguments: &[FunctionArg]) -> Result<Self> {
         let mut options = Self::default();

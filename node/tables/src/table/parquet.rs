@@ -7,7 +7,7 @@ mod statistics;
 
 use std::sync::Arc;
 
-use arrow::datatypes::{Schema, SchemaRef, TimeUnit};
+use arrow::datatypes::{FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use datafusion::common::parquet_config::DFTimeUnit;
 use datafusion::datasource::physical_plan::parquet::Int96Coercer;
 use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
@@ -19,7 +19,10 @@ use shoal_types::{Error, Result};
 
 use super::supertype::unite_schemas;
 use super::types::table_schema;
-use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot, column_names, uuids};
+use super::{
+    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, Split, TableSnapshot, column_names,
+    uuids,
+};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
 pub(crate) use sanitize_statistics::SanitizingReaderFactory;
@@ -50,7 +53,7 @@ pub(super) async fn open(
 ) -> Result<OpenTable> {
     let open = |snapshot: FileSnapshot| async move {
         let metadata = footer(&snapshot, store, footers).await?;
-        let schema = Arc::new(columns(&snapshot, &metadata)?);
+        let schema = Arc::new(columns(&snapshot, &metadata, &table.reference.options)?);
         Ok::<_, Error>(ParquetFile { metadata, schema })
     };
     let files: Vec<ParquetFile> = stream::iter(table.snapshots.clone())
@@ -59,9 +62,18 @@ pub(super) async fn open(
         .try_collect()
         .await?;
     let names = || table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
+    let told = &table.reference.options;
     let schema = match &files[..] {
+        [first, ..] if told.has_columns_of_first => {
+            let is_shared = |field: &&FieldRef| first.schema.fields().find(field.name()).is_some();
+            let shared = |file: &ParquetFile| {
+                Schema::new(file.schema.fields().iter().filter(is_shared).cloned().collect::<Fields>())
+            };
+            let schemas: Vec<Schema> = files.iter().map(shared).collect();
+            Arc::new(unite_schemas(table.snapshots.iter().map(|file| file.name.as_str()).zip(&schemas))?)
+        }
         // A single file keeps its own NOT NULL constraints.
-        [one] => Arc::clone(&one.schema),
+        [one] if !told.is_as_in_spark => Arc::clone(&one.schema),
         several => Arc::new(unite_schemas(names().zip(several.iter().map(|file| file.schema.as_ref())))?),
     };
     let failed = |error| Error::bug(format!("reading statistics of files: {error}"));
@@ -83,7 +95,7 @@ pub(super) async fn open(
 }
 
 /// Returns a file's schema, converted to table types.
-fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData) -> Result<Schema> {
+fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData, told: &ReadOptions) -> Result<Schema> {
     let file = metadata.file_metadata();
     let schema = parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
         .map_err(|error| bad(snapshot, error.to_string()))?;
@@ -96,7 +108,8 @@ fn columns(snapshot: &FileSnapshot, metadata: &ParquetMetaData) -> Result<Schema
         let (what, hint) = (format!("it has two columns named '{}'", field.name()), "write it with a name for each");
         return Err(Error::BadData { object: snapshot.name.clone(), what, hint: hint.into() });
     }
-    let far = Int96Coercer::new(file.schema_descr(), &schema, &INT96_UNIT).coerce();
+    let zone = told.is_as_in_spark.then(|| "UTC".into());
+    let far = Int96Coercer::new(file.schema_descr(), &schema, &INT96_UNIT).with_timezone(zone).coerce();
     Ok(table_schema(&far.unwrap_or(schema)))
 }
 

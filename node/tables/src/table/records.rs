@@ -21,7 +21,7 @@ use super::{
 use crate::chunker::Quotes;
 use crate::csv::{Dialect, separator};
 use crate::json::complete;
-use crate::scan::{Compression, Encoding, Reader, ScanFile, read_prefix};
+use crate::scan::{Compression, Encoding, Reader, RecordEnd, RecordSyntax, ScanFile, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use crate::spelling::{SpelledColumn, merge_evidence};
 
@@ -126,6 +126,7 @@ pub(super) async fn open(
         }
         Reader::Lines { with_file: true } => text_columns(&["file", "line"]),
         Reader::Lines { with_file: false } => text_columns(&["line"]),
+        Reader::Records(_) => RecordSyntax::schema(),
         // Avro and Arrow files carry their own schemas.
         Reader::Words | Reader::Avro | Reader::Arrow | Reader::Workbook | Reader::Pieces { .. } => {
             text_columns(&["word"])
@@ -227,7 +228,9 @@ impl TableOpener<'_> {
         match self.reader {
             Reader::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
             Reader::Json => json::sample(opened, snapshot, rows, from == 0, &self.told.csv)?,
-            Reader::Lines { .. } => opened.sampled_rows += memchr::memchr_iter(b'\n', rows).count(),
+            Reader::Lines { .. } | Reader::Records(_) => {
+                opened.sampled_rows += memchr::memchr_iter(b'\n', rows).count()
+            }
             // About six bytes to a word and its blank.
             Reader::Words | Reader::Avro | Reader::Arrow | Reader::Workbook | Reader::Pieces { .. } => {
                 opened.sampled_rows += rows.len() / 6
@@ -266,7 +269,7 @@ impl TableOpener<'_> {
                 text.truncate(self.complete(&text, separator));
             }
             // For lines and words, the sample affects only the row estimate.
-            if is_whole || !text.is_empty() || matches!(self.reader, Reader::Lines { .. } | Reader::Words) {
+            if is_whole || !text.is_empty() || self.parses_nothing() {
                 return Ok(Sample { text, is_whole, compression, encoding, separator });
             }
             if wanted >= SAMPLE_BYTES_MAX {
@@ -298,7 +301,7 @@ impl TableOpener<'_> {
             if !is_whole {
                 text.truncate(self.complete(&text, opened.dialect.delimiter));
             }
-            let is_enough = !text.is_empty() || matches!(self.reader, Reader::Lines { .. } | Reader::Words);
+            let is_enough = !text.is_empty() || self.parses_nothing();
             if is_whole || is_enough || wanted >= SAMPLE_BYTES_MAX {
                 return Ok(text);
             }
@@ -307,6 +310,10 @@ impl TableOpener<'_> {
             }
             wanted = (wanted * 4).min(SAMPLE_BYTES_MAX);
         }
+    }
+
+    fn parses_nothing(&self) -> bool {
+        matches!(self.reader, Reader::Lines { .. } | Reader::Words | Reader::Records(_))
     }
 
     /// Returns the end of the last complete record in a sample.
@@ -331,7 +338,11 @@ impl TableOpener<'_> {
         opened: &SampledFile,
     ) -> Result<Vec<Split>> {
         let whole = || vec![Split { file, start: 0, end: snapshot.bytes }];
-        let is_cut_right = self.reader != Reader::Csv || opened.dialect.ends_as_cut(separator);
+        let is_cut_right = match self.reader {
+            Reader::Csv => opened.dialect.ends_as_cut(separator),
+            Reader::Records(syntax) => syntax.end == RecordEnd::Line,
+            _ => true,
+        };
         let can_be_split = opened.compression == Compression::None && opened.encoding.can_be_split() && is_cut_right;
         if snapshot.bytes == 0 || opened.is_one || !can_be_split {
             return Ok(whole());
