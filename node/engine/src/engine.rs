@@ -13,8 +13,8 @@ use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
-    Compute, Cutter, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows, Step, StepIo,
-    Stepped, TableDelivery, TaskIo,
+    Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows,
+    SourceDescription, Step, StepIo, Stepped, TableDelivery, TaskIo,
 };
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
@@ -33,11 +33,14 @@ use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
 use crate::planner::{Fragment, PlanCache, Planner, Sessions, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
-use crate::statements::{plan_delivery, plan_statement};
+use crate::statements::{CatalogChange, plan_delivery, plan_source};
 use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
 const FRAMES_AHEAD: usize = 4;
+
+/// A longer fragment, as one with a client's rows, is decoded for each task and not kept.
+const CACHED_FRAGMENT_BYTES_MAX: usize = 8 << 20;
 
 /// The query engine of one peer.
 ///
@@ -108,6 +111,7 @@ impl Engine {
             front_ends: FrontEnds::new(front_ends),
             corrections: SchemaCorrections::default(),
             plans: PlanCache::default(),
+            answers: Default::default(),
             delta_snapshots: Default::default(),
             iceberg_scans: Default::default(),
             sessions: Sessions::default(),
@@ -142,6 +146,9 @@ impl Engine {
         if fragment.engine != ours {
             let why = format!("its engine is {ours}, the job was planned by {}", fragment.engine);
             return Err(Error::NotReady { peer: self.peer, why });
+        }
+        if bytes.len() > CACHED_FRAGMENT_BYTES_MAX {
+            return Ok(fragment);
         }
         let mut fragments = self.fragments.lock().unwrap_or_else(PoisonError::into_inner);
         fragments.push_back((id, Arc::clone(&fragment)));
@@ -210,7 +217,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 12;
+const PLANS: u32 = 13;
 
 /// Returns the version that peers must share to decode a fragment and compute the same bits.
 fn version() -> String {
@@ -241,12 +248,17 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move {
-            match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
-                true => plan_statement(&worker.planner, source, task_memory_bytes, &planning).await,
-                false => worker.planner.plan_source(source, task_memory_bytes, &planning).await,
-            }
-        })
+        self.spawn(async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await })
+    }
+
+    fn describe_source(
+        &self,
+        source: QuerySource,
+        detail: DescriptionDetail,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<SourceDescription>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { worker.planner.describe_source(&source, detail, &planning).await })
     }
 
     fn plan_delivery(
@@ -281,7 +293,11 @@ impl Compute for Engine {
     }
 
     fn is_write(&self, source: &QuerySource) -> bool {
-        SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) && may_write(source)
+        match source.front_end.as_str() {
+            CatalogChange::FRONT_END => true,
+            name if SqlQuery::FRONT_ENDS.contains(&name) => may_write(source),
+            _ => self.worker.planner.front_ends.parse(source).is_ok_and(|query| query.write().is_some()),
+        }
     }
 
     fn runs_programs(&self) -> bool {

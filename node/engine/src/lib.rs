@@ -58,11 +58,17 @@ mod writer;
 
 pub use config::EngineConfig;
 pub use engine::Engine;
-pub use front_end::{FrontEnd, ParsedQuery, TableRequest};
+pub use front_end::{
+    Codec, Evaluator, FrontEnd, FrontEndFunctions, Listing, ParsedQuery, TableRequest, WriteFormat, WriteMode,
+    WriteRequest, table_files,
+};
 pub use planner::lines_above_rows;
 pub use session::{PlainSession, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
-pub use shoal_sql::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
+pub use shoal_sql::{Copied, Export, Named, NamedQueries, ScriptStatement, TableVersion, is_ended, statements};
 pub use shoal_tables::chunker::{CutLimits, cutter};
+pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax};
+pub use shoal_tables::table::{ReadOptions, partition_pairs};
+pub use statements::{CatalogChange, catalog_folder};
 pub use tpch::{TPCH_TABLES, tpch_query};

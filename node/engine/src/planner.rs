@@ -16,12 +16,15 @@ mod codec;
 mod constant_job;
 mod cut_into_stages;
 pub(crate) mod delta_table;
+mod description;
 mod distributable;
 mod equivalences;
+mod evaluator;
 mod fragment;
 mod iceberg_table;
 mod infer_missing_columns;
 mod logical_plan;
+mod optional_table;
 mod physical_rules;
 mod plan_cache;
 mod prepared_query;
@@ -48,7 +51,7 @@ use shoal_exec::operators::with_rollups;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::SchemaCorrections;
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{Error, JobPlan, Result};
 
 pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled};
 pub(crate) use codec::{ShoalCodec, decode_plan};
@@ -65,9 +68,8 @@ pub use stored_options::lines_above_rows;
 
 use self::reuse_stages::ReusedStages;
 use self::session_pool::Session;
-use crate::catalog::Catalog;
 use crate::config::EngineConfig;
-use crate::front_end::{Derivation, FrontEnds, SqlQuery};
+use crate::front_end::FrontEnds;
 
 /// A shuffle has at most this many partitions.
 const SHUFFLE_PARTITIONS_MAX: u64 = 64;
@@ -77,6 +79,9 @@ const SHUFFLE_PARTITIONS_MIN: u64 = 4;
 
 /// A query over fewer bytes is not shuffled at all.
 const SMALL_BYTES: u64 = 4 << 20;
+
+/// Workers take no longer fragment.
+const FRAGMENT_BYTES_MAX: usize = 128 << 20;
 
 /// A job's title keeps this many characters of its query.
 const TITLE_CHARS_MAX: usize = 200;
@@ -103,6 +108,7 @@ pub(crate) struct Planner {
     /// The corrections that scans have made to inferred schemas.
     pub corrections: SchemaCorrections,
     pub plans: PlanCache,
+    pub answers: evaluator::AnswerCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
     pub iceberg_scans: shoal_iceberg::ScanCache,
     pub sessions: Sessions,
@@ -129,21 +135,6 @@ struct PlanningContext<'a> {
 }
 
 impl Planner {
-    /// Plans a query of any front end.
-    pub(crate) async fn plan_source(
-        &self,
-        source: QuerySource,
-        task_memory_bytes: u64,
-        planning: &Arc<dyn Planning>,
-    ) -> Result<JobPlan> {
-        let catalog = Catalog::new(self, planning);
-        let query = match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
-            true => catalog.prepare_sql(&source, Derivation::default(), None).await?.0,
-            false => catalog.prepare(&source, self.front_ends.parse(&source)?, None).await?,
-        };
-        self.plan_cached(&query, task_memory_bytes, planning).await
-    }
-
     /// Plans a query, or returns its cached plan if its tables have not changed.
     pub(crate) async fn plan_cached(
         &self,
@@ -170,11 +161,16 @@ impl Planner {
         planning: &Arc<dyn Planning>,
         sink: Sink,
     ) -> Result<Planned> {
-        match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &sink)).await {
-            Ok(planned) => Ok(planned),
-            Err(Fallback::Failed(error)) => Err(error),
-            Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink),
+        let planned = match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &sink)).await {
+            Ok(planned) => planned,
+            Err(Fallback::Failed(error)) => return Err(error),
+            Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink)?,
+        };
+        if planned.job.stages.iter().any(|stage| stage.fragment.len() > FRAGMENT_BYTES_MAX) {
+            let what = format!("a stage's plan has more than {} MiB", FRAGMENT_BYTES_MAX >> 20);
+            return Err(Error::invalid(what, "rows that come with a query are part of it: put them into a file"));
         }
+        Ok(planned)
     }
 
     async fn plan_stages(

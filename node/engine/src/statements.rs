@@ -1,6 +1,7 @@
 //! SQL statements: one file for each kind that is more than a plain query.
 
 mod alter;
+mod catalog_change;
 mod change_rows;
 mod copy;
 mod create_live;
@@ -15,6 +16,7 @@ mod insert;
 mod lossless;
 mod optimize;
 mod repeated;
+mod requested_write;
 mod show_create;
 mod show_tables;
 mod summarize;
@@ -29,14 +31,43 @@ use shoal_sql::{Parameters, StatementKind, parse_table_statement};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
-use crate::front_end::Derivation;
+use crate::front_end::{Derivation, SqlQuery};
 use crate::planner::Planner;
 
+pub use catalog_change::{CatalogChange, catalog_folder};
 pub(crate) use delivery::plan_delivery;
+pub(crate) use explain::stage_texts;
 pub(crate) use summarize::summarize;
 
+/// Plans the job of a source of any front end.
+pub(crate) async fn plan_source(
+    planner: &Planner,
+    source: QuerySource,
+    task_memory_bytes: u64,
+    planning: &Arc<dyn Planning>,
+) -> Result<JobPlan> {
+    if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
+        return plan_statement(planner, source, task_memory_bytes, planning).await;
+    }
+    let catalog = Catalog::new(planner, planning);
+    if source.front_end == CatalogChange::FRONT_END {
+        return catalog_change::plan_catalog_change(&catalog, &source).await;
+    }
+    let parsed = planner.front_ends.parse(&source)?;
+    match parsed.write().cloned() {
+        Some(write) => {
+            Box::pin(requested_write::plan_requested_write(&catalog, (&source, parsed), &write, task_memory_bytes))
+                .await
+        }
+        None => {
+            let query = Box::pin(catalog.prepare_settled(&source, parsed)).await?;
+            Box::pin(planner.plan_cached(&query, task_memory_bytes, planning)).await
+        }
+    }
+}
+
 /// Plans the job that answers a statement.
-pub(crate) async fn plan_statement(
+async fn plan_statement(
     planner: &Planner,
     source: QuerySource,
     task_memory_bytes: u64,

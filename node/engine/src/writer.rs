@@ -17,6 +17,8 @@ mod commit;
 mod encoder;
 mod exec;
 mod files;
+mod folder;
+mod lines;
 
 use std::sync::Arc;
 
@@ -36,6 +38,7 @@ pub(crate) use self::assign::{assign, assign_function};
 pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
+pub(crate) use self::folder::FolderMode;
 
 /// The rows of a partitioned table are spread over at most this many tasks.
 const PARTITIONED_WRITERS_MAX: usize = 64;
@@ -72,6 +75,8 @@ pub(crate) enum FileNames {
     Parts,
     /// All rows go into the file of this name.
     One(String),
+    /// Parts whose names hold this id, in folders as Hive spells them. All attempts give them the same names.
+    Hadoop(String),
 }
 
 /// What makes the files visible.
@@ -82,9 +87,13 @@ pub(crate) enum Destination {
         transaction: Box<Transaction>,
         /// To be added to the deleted rows that the tasks count: whole files are dropped unread.
         deleted: i64,
+        /// Whether only those of the removed files go whose partitions get rows.
+        keeps_other_partitions: bool,
     },
     /// Plain files. Unless it `overwrites`, a folder must be empty.
     Files { overwrites: bool },
+    /// Plain files, and the marker of Hadoop's committers.
+    Folder(FolderMode),
 }
 
 impl Write {

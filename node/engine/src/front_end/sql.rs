@@ -141,5 +141,6 @@ fn table_request(table: TableRef, hidden: HiddenColumns) -> Result<TableRequest>
         iceberg,
         is_late: function == "late",
         hidden,
+        optional: None,
     })
 }

@@ -43,6 +43,12 @@ pub(crate) struct LiveRows {
 }
 
 impl LiveRows {
+    /// Stands for a plain view in the same way, where a front end cannot inline its text.
+    pub(crate) fn of_view(plan: LogicalPlan) -> DfResult<Self> {
+        let plan = expand(plan)?;
+        Ok(Self { schema: Arc::clone(plan.schema().inner()), plan, hidden: Vec::new() })
+    }
+
     /// The columns for the binder, which leaves the hidden ones out of `*`.
     pub(crate) fn marked_schema(&self) -> SchemaRef {
         let mark = |field: &FieldRef| match self.hidden.contains(field.name()) {

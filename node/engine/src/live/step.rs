@@ -144,7 +144,8 @@ impl<'a> Stepper<'a> {
         let (source, derivation) = (QuerySource::sql(QUERY), Derivation::default());
         let (parsed, _) = SqlQuery::derive(&source, &derivation)?;
         let live = vec![LiveSnapshot { work, ..snapshot.clone() }];
-        let query = PreparedQuery { source, derivation, parsed, tables: Vec::new(), live, now_us: 0 };
+        let query =
+            PreparedQuery { source, derivation, parsed, tables: Vec::new(), live, views: Vec::new(), now_us: 0 };
         let bytes: u64 = query.snapshots().map(|file| file.bytes).sum();
         let planner = &self.worker.planner;
         if bytes <= IN_PLACE_BYTES_MAX.min(planner.config.shuffle_bytes_target) {

@@ -7,7 +7,7 @@ use arrow::datatypes::Schema;
 use bytes::Bytes;
 use datafusion::common::{Result as DfResult, Statistics, internal_datafusion_err, internal_err};
 use datafusion::execution::TaskContext;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, Volatility, WindowUDF};
 use datafusion::physical_expr::{Partitioning, PhysicalExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::bytes::{
@@ -31,7 +31,9 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, wire};
 
+use super::Planner;
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
+use crate::front_end::FunctionTables;
 use crate::writer::{WriteExec, WriteStep};
 
 /// Encodes Shoal's nodes, and binds decoded ones to a task's store, inputs and seed.
@@ -45,6 +47,7 @@ pub(crate) struct ShoalCodec {
     calls: AtomicU64,
     /// Whether an encoded plan draws random values or has side effects.
     is_once: AtomicBool,
+    functions: Arc<FunctionTables>,
 }
 
 impl ShoalCodec {
@@ -56,6 +59,7 @@ impl ShoalCodec {
             seed: volatile::UNSEEDED,
             calls: AtomicU64::new(0),
             is_once: AtomicBool::new(false),
+            functions: Arc::default(),
         }
     }
 
@@ -67,7 +71,13 @@ impl ShoalCodec {
             seed,
             calls: AtomicU64::new(0),
             is_once: AtomicBool::new(false),
+            functions: Arc::default(),
         }
+    }
+
+    /// Lets plans call the functions of the planner's front ends.
+    pub(crate) fn with_functions_of(self, planner: &Planner) -> Self {
+        Self { functions: Arc::clone(&planner.front_ends.functions), ..self }
     }
 }
 
@@ -216,7 +226,9 @@ impl PhysicalExtensionCodec for ShoalCodec {
     }
 
     fn try_encode_udf(&self, function: &ScalarUDF, buf: &mut Vec<u8>) -> DfResult<()> {
-        if volatile::is_volatile(function.name()) {
+        if self.functions.scalar.encode(function, buf) {
+            self.is_once.fetch_or(function.signature().volatility == Volatility::Volatile, Ordering::Relaxed);
+        } else if volatile::is_volatile(function.name()) {
             // This marker makes the decoder ask the codec instead of its function registry.
             buf.push(1);
             self.is_once.store(true, Ordering::Relaxed);
@@ -224,7 +236,37 @@ impl PhysicalExtensionCodec for ShoalCodec {
         Ok(())
     }
 
-    fn try_decode_udf(&self, name: &str, _: &[u8]) -> DfResult<Arc<ScalarUDF>> {
+    fn try_encode_udaf(&self, function: &AggregateUDF, buf: &mut Vec<u8>) -> DfResult<()> {
+        self.functions.aggregate.encode(function, buf);
+        Ok(())
+    }
+
+    fn try_decode_udaf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<AggregateUDF>> {
+        self.functions.aggregate.decode(name, buf)
+    }
+
+    fn try_encode_udwf(&self, function: &WindowUDF, buf: &mut Vec<u8>) -> DfResult<()> {
+        self.functions.window.encode(function, buf);
+        Ok(())
+    }
+
+    fn try_decode_udwf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<WindowUDF>> {
+        self.functions.window.decode(name, buf)
+    }
+
+    fn try_encode_higher_order_function(&self, function: &HigherOrderUDF, buf: &mut Vec<u8>) -> DfResult<()> {
+        self.functions.higher_order.encode(function, buf);
+        Ok(())
+    }
+
+    fn try_decode_higher_order_function(&self, name: &str, buf: &[u8]) -> DfResult<Arc<HigherOrderUDF>> {
+        self.functions.higher_order.decode(name, buf)
+    }
+
+    fn try_decode_udf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<ScalarUDF>> {
+        if self.functions.scalar.is_reference(buf) {
+            return self.functions.scalar.decode(name, buf);
+        }
         let seed =
             self.seed.wrapping_add(self.calls.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9E37_79B9_7F4A_7C15));
         volatile::function(name, seed).ok_or_else(|| internal_datafusion_err!("there is no function {name}"))

@@ -13,6 +13,7 @@ use shoal_types::{Error, QuerySource, StagePlan, wire};
 
 use super::codec::{ShoalCodec, decode_plan, encode_plan};
 use super::cut_into_stages::StageDraft;
+use super::optional_table::ViewSnapshot;
 use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
 use super::{Fallback, PlanningContext, Sink, distributable};
@@ -64,6 +65,7 @@ pub(crate) struct SingleTaskFragment {
     pub derivation: Derivation,
     pub tables: Vec<TableSnapshot>,
     pub live: Vec<LiveSnapshot>,
+    pub views: Vec<ViewSnapshot>,
     /// The value of `now()`: the time of planning, in µs since the epoch.
     pub now_us: i64,
     pub sink: Sink,
@@ -83,7 +85,7 @@ pub(super) fn stage_plan(
         }
         None => Arc::clone(&draft.plan),
     };
-    let codec = ShoalCodec::for_planning(Arc::clone(&context.store));
+    let codec = ShoalCodec::for_planning(Arc::clone(&context.store)).with_functions_of(context.planner);
     let plan = encode_plan(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     let again = decode_plan(&plan, context.state.task_ctx().as_ref(), &codec)
         .map_err(|error| whole(error.strip_backtrace()))?;

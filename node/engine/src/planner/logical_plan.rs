@@ -19,12 +19,13 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::{MeshTable, OpenTable, StreamFile, TableSnapshot, open_streams, open_table};
 use shoal_types::{Error, Result};
 
+use super::optional_table::ViewSnapshot;
 use super::prepared_query::several_at_once;
 use super::session_pool::Session;
 use super::text_columns::{Findings, TextColumns};
 use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
-use crate::front_end::ParsedQuery;
-use crate::live::{LiveSnapshot, expand, plan_rows};
+use crate::front_end::{ParsedQuery, SqlQuery, TableFiles};
+use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
 use crate::task::TaskMemory;
 
@@ -53,8 +54,9 @@ impl Planner {
         // Columns without any value are tried as text first, then as integers.
         for unseen in [DataType::Utf8View, DataType::Int64] {
             let memory = task.map(|(memory, _)| Arc::clone(memory));
-            let (mut state, store, mut texts, has_unseen) =
-                self.open_session(&query.tables, &query.live, source.clone(), memory, query.now_us, &unseen).await?;
+            let (mut state, store, mut texts, has_unseen) = self
+                .open_session(&query.tables, (&query.live, &query.views), source.clone(), memory, query.now_us, &unseen)
+                .await?;
             if let Some((_, seed)) = task {
                 volatile::register(&mut state, seed);
             }
@@ -85,7 +87,7 @@ impl Planner {
     pub(super) async fn open_session(
         &self,
         tables: &[TableSnapshot],
-        live: &[LiveSnapshot],
+        (live, views): (&[LiveSnapshot], &[ViewSnapshot]),
         source: ByteSource,
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
@@ -93,6 +95,7 @@ impl Planner {
     ) -> Result<(Session, Arc<SnapshotStore>, TextColumns, bool)> {
         let whole = memory.is_some();
         let mut files: Vec<FileSnapshot> = live.iter().flat_map(LiveSnapshot::files).cloned().collect();
+        files.extend(views.iter().flat_map(ViewSnapshot::files).cloned());
         let live_bytes: u64 = files.iter().map(|file| file.bytes).sum();
         files.extend(tables.iter().flat_map(|table| &table.snapshots).cloned());
         let file_bytes = files.iter().map(|file| file.bytes).sum();
@@ -107,7 +110,17 @@ impl Planner {
         let mut state = self.sessions.open(&resources, 1, now).map_err(planning_error)?;
         state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
         let opener = TableOpener { planner: self, store: &store, whole, unseen };
+        state.config_mut().set_extension(Arc::new(TableFiles::of(tables)));
+        let mut planned_views = Vec::with_capacity(views.len());
+        for view in views {
+            let (query, _) = SqlQuery::derive(&view.source, &view.derivation)?;
+            let plan = opener.plan_apart(&mut state, query.as_ref(), &view.tables, &view.live).await?;
+            planned_views.push(LiveRows::of_view(plan).map_err(planning_error)?);
+        }
         let (texts, has_unseen, bytes) = opener.register(&mut state, tables, live).await?;
+        for (view, rows) in views.iter().zip(planned_views) {
+            register(&state, view.reference.table_reference(), Arc::new(rows)).map_err(planning_error)?;
+        }
         if !whole {
             let partitions = shuffle_partitions(bytes + live_bytes, self.config.shuffle_bytes_target);
             state.config_mut().options_mut().execution.target_partitions = partitions;

@@ -43,7 +43,7 @@ impl Default for PlanCache {
 impl PlanCache {
     /// Hashes the inputs of planning: the query, the task memory, and the snapshots of tables and live names.
     pub(super) fn key(query: &PreparedQuery, task_memory_bytes: u64) -> Result<FragmentId> {
-        let of = (&query.source, &query.derivation, task_memory_bytes, &query.tables, &query.live);
+        let of = (&query.source, &query.derivation, task_memory_bytes, &query.tables, &query.live, &query.views);
         Ok(FragmentId::of(&wire::encode(&of)?))
     }
 

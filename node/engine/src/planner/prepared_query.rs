@@ -4,17 +4,21 @@ use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use chrono::Utc;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
 use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
-use shoal_tables::table::{SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path};
+use shoal_tables::table::{
+    Reference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
+};
 use shoal_types::{Error, Format, QuerySource, Result};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::logical_plan::settle_types;
+use super::optional_table::ViewSnapshot;
 use super::stored_options::apply_stored_options;
 use crate::catalog::{Catalog, Entry, Table};
 use crate::front_end::{Derivation, ParsedQuery, SqlQuery, TableRequest};
@@ -32,6 +36,8 @@ pub(crate) struct PreparedQuery {
     pub tables: Vec<TableSnapshot>,
     /// The sources and materialized views among its tables.
     pub live: Vec<LiveSnapshot>,
+    /// The views of SQL among the tables of another front end.
+    pub views: Vec<ViewSnapshot>,
     /// The value of `now()`, in µs since the epoch.
     pub now_us: i64,
 }
@@ -39,7 +45,8 @@ pub(crate) struct PreparedQuery {
 impl PreparedQuery {
     /// Returns the file snapshots of all tables.
     pub(crate) fn snapshots(&self) -> impl Iterator<Item = &FileSnapshot> {
-        self.tables.iter().flat_map(|table| &table.snapshots).chain(self.live.iter().flat_map(LiveSnapshot::files))
+        let (tables, live) = (self.tables.iter().flat_map(|table| &table.snapshots), self.live.iter());
+        tables.chain(live.flat_map(LiveSnapshot::files)).chain(self.views.iter().flat_map(ViewSnapshot::files))
     }
 }
 
@@ -47,6 +54,14 @@ impl PreparedQuery {
 pub(crate) type Target<'a> = (&'a Table, FileSelection<'a>);
 
 impl Catalog<'_> {
+    /// Parses a query of any front end, and takes snapshots of its tables.
+    pub(crate) async fn prepare_source(&self, source: &QuerySource) -> Result<PreparedQuery> {
+        match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
+            true => Ok(self.prepare_sql(source, Derivation::default(), None).await?.0),
+            false => self.prepare_settled(source, self.planner.front_ends.parse(source)?).await,
+        }
+    }
+
     /// Parses a query of an SQL statement, resolves its views, and takes snapshots of its tables.
     pub(crate) async fn prepare_sql(
         &self,
@@ -88,14 +103,26 @@ impl Catalog<'_> {
                 continue;
             }
             let target = target.take_if(|_| request.reference.path == [TARGET_TABLE]);
-            lookups.push(self.table_snapshot(request, target, &lookup.corrections));
+            let corrections = &lookup.corrections;
+            lookups.push(async move {
+                match &request.optional {
+                    Some(wanted) => Box::pin(self.optional_table(request, wanted)).await,
+                    None => self.table_snapshot(request, target, corrections).await.map(Some),
+                }
+            });
         }
-        let tables = several_at_once(lookups).await?;
+        let tables = several_at_once(lookups).await?.into_iter().flatten().collect();
+        let views = self.views_among(parsed.tables()).await?;
         let (source, derivation) = (source.clone(), Derivation::default());
         let (live, now_us) = (live.into_iter().flatten().collect(), Utc::now().timestamp_micros());
-        let mut query = PreparedQuery { source, derivation, parsed, tables, live, now_us };
+        let mut query = PreparedQuery { source, derivation, parsed, tables, live, views, now_us };
         Box::pin(self.planner.skip_remote_partitions(&mut query, self.planning)).await;
         Ok(query)
+    }
+
+    fn views_among<'a>(&'a self, requests: &'a [TableRequest]) -> BoxFuture<'a, Result<Vec<ViewSnapshot>>> {
+        let lookups = requests.iter().map(|request| self.optional_view(request)).collect();
+        async { Ok(several_at_once(lookups).await?.into_iter().flatten().collect()) }.boxed()
     }
 
     pub(crate) async fn table_snapshot(
@@ -140,24 +167,10 @@ impl Catalog<'_> {
 
     /// Returns the Delta table that a request names, in the version that it asks for.
     async fn stored_table(&self, request: &TableRequest) -> Result<Option<Table>> {
-        let mut table = None;
-        if let Some(folder) = self.folder_of(request).filter(|_| request.iceberg.is_none()) {
-            let log = || self.log(&folder);
-            let as_of = request.version.map(|version| match version {
-                TableVersion::Number(number) => AsOf::Version(number),
-                TableVersion::Time(ms) => AsOf::TimestampMs(ms),
-            });
-            table = match as_of {
-                Some(as_of) => {
-                    let log = log()?;
-                    log.as_of(&self.planner.delta_snapshots, as_of).await?.map(|snapshot| Table { log, snapshot })
-                }
-                None => match self.entry(&folder).await? {
-                    Some(Entry::Table(table)) => Some(table),
-                    Some(Entry::View(..) | Entry::Live(_)) | None => None,
-                },
-            };
-        }
+        let table = match self.folder_of(request).filter(|_| request.iceberg.is_none()) {
+            Some(folder) => self.table_in(&folder, request.version).await?,
+            None => None,
+        };
         if table.is_none() && request.is_delta && request.version.is_none() {
             let what = format!("there is no Delta table {}", request.reference.patterns.join(", "));
             return Err(Error::not_found(
@@ -166,6 +179,21 @@ impl Catalog<'_> {
             ));
         }
         Ok(table)
+    }
+
+    pub(super) async fn table_in(&self, folder: &str, version: Option<TableVersion>) -> Result<Option<Table>> {
+        let as_of = match version {
+            Some(TableVersion::Number(number)) => AsOf::Version(number),
+            Some(TableVersion::Time(ms)) => AsOf::TimestampMs(ms),
+            None => {
+                return Ok(match self.entry(folder).await? {
+                    Some(Entry::Table(table)) => Some(table),
+                    Some(Entry::View(..) | Entry::Live(_)) | None => None,
+                });
+            }
+        };
+        let log = self.log(folder)?;
+        Ok(log.as_of(&self.planner.delta_snapshots, as_of).await?.map(|snapshot| Table { log, snapshot }))
     }
 }
 
@@ -214,13 +242,7 @@ async fn snapshot_files(
         members.push((found.len(), wanted));
         files.extend(found);
     }
-    if files.len() > TABLE_FILES_MAX {
-        let (patterns, count) = (reference.patterns.join(", "), files.len());
-        return Err(Error::invalid(
-            format!("'{patterns}' stands for {count} files; a table has at most {TABLE_FILES_MAX}"),
-            "name fewer of them, or put them together into larger ones",
-        ));
-    }
+    check_file_count(&reference, files.len())?;
     apply_stored_options(&mut reference, &files)?;
     let (mut files, mut snapshots) = (files.into_iter(), Vec::new());
     let source = ByteSource::Planning(Arc::clone(planning));
@@ -234,6 +256,17 @@ async fn snapshot_files(
         .cloned()
         .collect();
     Ok(TableSnapshot { reference, snapshots, corrections, delta: None, skipped: Vec::new() })
+}
+
+pub(super) fn check_file_count(reference: &Reference, count: usize) -> Result<()> {
+    if count > TABLE_FILES_MAX {
+        let patterns = reference.patterns.join(", ");
+        return Err(Error::invalid(
+            format!("'{patterns}' stands for {count} files; a table has at most {TABLE_FILES_MAX}"),
+            "name fewer of them, or put them together into larger ones",
+        ));
+    }
+    Ok(())
 }
 
 async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {

@@ -24,8 +24,9 @@ impl Planner {
         chunks.sort_unstable();
         chunks.dedup();
         let (source, derivation, tables) = (query.source.clone(), query.derivation.clone(), query.tables.clone());
-        let (live, now_us) = (query.live.clone(), query.now_us);
-        let part = FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, live, now_us, sink });
+        let (live, views, now_us) = (query.live.clone(), query.views.clone(), query.now_us);
+        let part =
+            FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, live, views, now_us, sink });
         let fragment = Fragment { engine: self.version.clone(), part };
         let stage = StagePlan {
             title: "the whole query".into(),
@@ -47,12 +48,12 @@ impl Planner {
         memory: &Arc<TaskMemory>,
         seed: u64,
     ) -> Result<(Session, Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
-        let SingleTaskFragment { source, derivation, tables, live, now_us, .. } = whole.clone();
+        let SingleTaskFragment { source, derivation, tables, live, views, now_us, .. } = whole.clone();
         let parsed = match derivation == Derivation::default() {
             true => self.front_ends.parse(&source)?,
             false => SqlQuery::derive(&source, &derivation)?.0,
         };
-        let query = PreparedQuery { source, derivation, parsed, tables, live, now_us };
+        let query = PreparedQuery { source, derivation, parsed, tables, live, views, now_us };
         let (state, store, logical) = self.logical_plan(&query, bytes, Some((memory, seed))).await?;
         let plan = plan_with_one_partition(&state, &logical).await?;
         Ok((state, store, plan))

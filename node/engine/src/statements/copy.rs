@@ -28,18 +28,9 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
     }
     let (folder, names) =
         if is_one_file { (parent, FileNames::One(last.to_owned())) } else { (target, FileNames::Parts) };
-    if let Some(entry) = request.catalog.entry(folder).await? {
-        let what = format!("'{folder}' is the folder of a {}, which plain files do not change", entry.kind());
-        return Err(Error::invalid(what, "use INSERT, or name another folder"));
-    }
-    let staging = format!("{folder}/{STAGING_FOLDER}/");
-    let is_output = |stored: &StoredFile| !stored.file.name.starts_with(&staging);
     let replaced = if is_one_file { Vec::new() } else { request.catalog.store()?.list(folder, None).await? };
-    if let Some(table) = replaced.iter().find_map(|stored| table_of(&stored.file.name)) {
-        let what = format!("'{folder}' holds the table or view '{table}', which COPY does not replace");
-        return Err(Error::invalid(what, "name another folder, or remove that first"));
-    }
-    if !overwrites && replaced.iter().any(is_output) {
+    refuse_table_folder(request, folder, &replaced).await?;
+    if !overwrites && has_output(folder, &replaced) {
         let hint = "name another folder, or replace what is there: COPY … (OVERWRITE)";
         return Err(Error::invalid(format!("there is something in '{folder}' already"), hint));
     }
@@ -61,6 +52,25 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
     let files = FileLayout { folder: folder.to_owned(), schema, sources, action, partition_columns, format, names };
     let write = Write { files, destination: Destination::Files { overwrites }, is_gathered: is_one_file };
     request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Refuses plain files for the folder of a table, and for one whose `replaced` files include a table's.
+pub(super) async fn refuse_table_folder(request: &Request<'_>, folder: &str, replaced: &[StoredFile]) -> Result<()> {
+    if let Some(entry) = request.catalog.entry(folder).await? {
+        let what = format!("'{folder}' is the folder of a {}, which plain files do not change", entry.kind());
+        return Err(Error::invalid(what, "use INSERT, or name another folder"));
+    }
+    if let Some(table) = replaced.iter().find_map(|stored| table_of(&stored.file.name)) {
+        let what = format!("'{folder}' holds the table or view '{table}', which COPY does not replace");
+        return Err(Error::invalid(what, "name another folder, or remove that first"));
+    }
+    Ok(())
+}
+
+/// Whether a folder's files are more than what writes have staged there.
+pub(super) fn has_output(folder: &str, files: &[StoredFile]) -> bool {
+    let staging = format!("{folder}/{STAGING_FOLDER}/");
+    files.iter().any(|stored| !stored.file.name.starts_with(&staging))
 }
 
 /// The folder of the Delta table, view or Iceberg table that a file defines.

@@ -89,7 +89,7 @@ pub(super) async fn declared_fields(request: &Request<'_>, columns: &Columns) ->
         .collect()
 }
 
-fn storable_field(field: &Field) -> Result<Field> {
+pub(super) fn storable_field(field: &Field) -> Result<Field> {
     let (name, data_type) = (field.name(), field.data_type());
     storable_type(data_type).map(|stored| Field::new(name, stored, true)).ok_or_else(|| {
         Error::invalid(

@@ -27,13 +27,9 @@ pub(super) async fn plan(
 fn plan_rows(notes: Vec<String>, planned: &Planned) -> Result<RecordBatch> {
     let mut numbers = vec![0; notes.len()];
     let mut lines = notes;
-    for (at, (stage, display)) in planned.job.stages.iter().zip(&planned.displays).enumerate() {
-        let mut line = |text: String| {
-            numbers.push(at as i64);
-            lines.push(text);
-        };
-        line(heading(&planned.job, stage, at + 1 == planned.job.stages.len()));
-        display.lines().for_each(|text| line(format!("  {text}")));
+    for (at, text) in stage_texts(planned).iter().enumerate() {
+        lines.extend(text.lines().map(str::to_owned));
+        numbers.resize(lines.len(), at as i64);
     }
     let schema = Arc::new(Schema::new(vec![
         Field::new("stage", DataType::Int64, false),
@@ -41,6 +37,15 @@ fn plan_rows(notes: Vec<String>, planned: &Planned) -> Result<RecordBatch> {
     ]));
     let columns = vec![Arc::new(Int64Array::from(numbers)) as _, Arc::new(StringArray::from(lines)) as _];
     RecordBatch::try_new(schema, columns).map_err(|error| Error::bug(format!("writing a plan as rows: {error}")))
+}
+
+/// Returns for each stage its heading, and its operators below that.
+pub(crate) fn stage_texts(planned: &Planned) -> Vec<String> {
+    let text = |(at, (stage, display)): (usize, (&StagePlan, &String))| {
+        let heading = heading(&planned.job, stage, at + 1 == planned.job.stages.len());
+        display.lines().fold(heading, |text, line| text + "\n  " + line)
+    };
+    planned.job.stages.iter().zip(&planned.displays).enumerate().map(text).collect()
 }
 
 fn heading(job: &JobPlan, stage: &StagePlan, last: bool) -> String {

@@ -25,7 +25,12 @@ pub(super) fn transaction_id(planning: &Arc<dyn Planning>) -> String {
 
 /// Returns the job that answers with what an earlier plan of the statement has committed, if one has.
 pub(super) async fn earlier_commit(request: &Request<'_>, action: &TableAction) -> Result<Option<JobPlan>> {
-    if !request.is_repeated() || !commits(action) {
+    if commits(action) { own_commit(request).await } else { Ok(None) }
+}
+
+/// Like [`earlier_commit`], for what is known to commit.
+pub(super) async fn own_commit(request: &Request<'_>) -> Result<Option<JobPlan>> {
+    if !request.is_repeated() {
         return Ok(None);
     }
     // The statement goes on from this version. Its commit finds the id in any later one.

@@ -144,8 +144,12 @@ impl Request<'_> {
             format: FileFormat::of_tables(),
             names: FileNames::Unique(transaction.id.replace('-', "")),
         };
-        let destination =
-            Destination::Table { name: self.name.shown.clone(), transaction: transaction.into(), deleted };
+        let destination = Destination::Table {
+            name: self.name.shown.clone(),
+            transaction: transaction.into(),
+            deleted,
+            keeps_other_partitions: false,
+        };
         Ok(Write { files, destination, is_gathered: false })
     }
 

@@ -515,6 +515,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
             derivation: Default::default(),
             sink: crate::planner::Sink::Answer,
             source: shoal_types::QuerySource::sql("SELECT 1"),
+            views: Vec::new(),
             tables: vec![],
             now_us: 0,
         }),

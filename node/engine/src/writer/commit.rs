@@ -1,5 +1,6 @@
 //! Makes the files of all writing tasks visible: by a table's next log entry, or by their names.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringArray};
@@ -15,11 +16,12 @@ use shoal_exec::programs::Runner;
 use shoal_ports::TableStore;
 use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
 
-use super::files::{FileWriter, Written, WrittenFile};
+use super::files::{FileWriter, REST, Written, WrittenFile};
+use super::folder::publish_in_folder;
 use super::{Destination, FileLayout, FileNames, Write};
 
 /// The files that get their names, or lose them, at the same time.
-const FILES_AT_ONCE: usize = 16;
+pub(super) const FILES_AT_ONCE: usize = 16;
 
 /// The rows that a statement has changed.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -52,7 +54,7 @@ fn summary_schema() -> SchemaRef {
 pub(super) fn answer_schema(destination: &Destination) -> SchemaRef {
     match destination {
         Destination::Table { .. } => summary_schema(),
-        Destination::Files { .. } => schema_of("file", &["rows", "bytes"]),
+        Destination::Files { .. } | Destination::Folder(_) => schema_of("file", &["rows", "bytes"]),
     }
 }
 
@@ -67,26 +69,27 @@ pub(super) async fn commit(
     runner: &Runner,
     reports: SendableRecordBatchStream,
 ) -> DfResult<RecordBatch> {
-    let is_plain = matches!(write.destination, Destination::Files { .. });
+    let is_plain = !matches!(write.destination, Destination::Table { .. });
     let (files, mut counts) = collect_files(&write.files, runner, reports, is_plain).await?;
     let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
     let folder = &write.files.folder;
     match &write.destination {
-        Destination::Table { name, transaction, deleted } => {
-            counts.deleted += deleted;
+        Destination::Table { name, transaction, deleted, keeps_other_partitions } => {
+            let narrowed = keeps_other_partitions.then(|| within_partitions(transaction, &files));
+            let removed_rows = |it: &Transaction| it.removed.iter().filter_map(|file| file.live_rows).sum::<u64>();
+            counts.deleted += narrowed.as_ref().map_or(*deleted, |it| removed_rows(it).cast_signed());
+            let transaction = narrowed.as_ref().unwrap_or(transaction);
             let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
             let version = table.commit(runner, files).await.map_err(external)?;
             change_summary(name, Some(version), counts).map_err(external)
         }
         Destination::Files { overwrites } => {
-            let names = StringArray::from_iter_values(files.iter().map(|it| format!("{folder}/{}", it.file.path)));
-            let rows = Int64Array::from_iter_values(files.iter().map(|it| it.rows.cast_signed()));
-            let bytes = Int64Array::from_iter_values(files.iter().map(|it| it.file.bytes.cast_signed()));
+            let answer = file_rows(write, &files)?;
             let job = runner.output.task.job;
             let published = match write.files.names {
                 FileNames::One(_) => publish(&store, job, folder, &files).await,
-                FileNames::Unique(_) | FileNames::Parts => {
-                    let ending = write.files.format.ending().to_owned();
+                FileNames::Unique(_) | FileNames::Parts | FileNames::Hadoop(_) => {
+                    let ending = write.files.format.ending();
                     let output = ProgramOutput { folder: folder.clone(), overwrites: *overwrites, ending };
                     runner
                         .io
@@ -94,11 +97,36 @@ pub(super) async fn commit(
                         .await
                 }
             };
-            published.map_err(external)?;
-            let columns: Vec<ArrayRef> = vec![Arc::new(names), Arc::new(rows), Arc::new(bytes)];
-            Ok(RecordBatch::try_new(answer_schema(&write.destination), columns)?)
+            published.map(|()| answer).map_err(external)
+        }
+        Destination::Folder(mode) => {
+            publish_in_folder(&write.files, *mode, (runner, &store), &files).await.map_err(external)?;
+            file_rows(write, &files)
         }
     }
+}
+
+/// The answer of a write of plain files: a row for each.
+fn file_rows(write: &Write, files: &[WrittenFile]) -> DfResult<RecordBatch> {
+    let names =
+        StringArray::from_iter_values(files.iter().map(|it| format!("{}/{}", write.files.folder, it.file.path)));
+    let rows = Int64Array::from_iter_values(files.iter().map(|it| it.rows.cast_signed()));
+    let bytes = Int64Array::from_iter_values(files.iter().map(|it| it.file.bytes.cast_signed()));
+    let columns: Vec<ArrayRef> = vec![Arc::new(names), Arc::new(rows), Arc::new(bytes)];
+    Ok(RecordBatch::try_new(answer_schema(&write.destination), columns)?)
+}
+
+/// Returns a transaction that removes files only from the partitions of the new ones.
+fn within_partitions(transaction: &Transaction, files: &[WrittenFile]) -> Transaction {
+    let columns: Vec<&String> = files.first().into_iter().flat_map(|it| it.file.partition_values.keys()).collect();
+    let written: BTreeSet<Vec<Option<&str>>> =
+        files.iter().map(|it| it.file.partition_values.values().map(Option::as_deref).collect()).collect();
+    let mut narrowed = transaction.clone();
+    narrowed.removed.retain(|file| {
+        let values = columns.iter().map(|name| file.partition_value(name).filter(|text| !text.is_empty()));
+        written.contains(&values.collect::<Vec<_>>())
+    });
+    narrowed
 }
 
 /// Reads the reports of the writing tasks, and writes the rows that they have left over.
@@ -109,8 +137,7 @@ async fn collect_files(
     needs_file: bool,
 ) -> DfResult<(Vec<WrittenFile>, RowCounts)> {
     let (mut files, mut counts) = (Vec::new(), RowCounts::default());
-    // The label sorts behind those of the tasks.
-    let mut rest = FileWriter::new(layout, runner, "rest".into())?;
+    let mut rest = FileWriter::new(layout, runner, REST.into())?;
     while let Some(batch) = reports.try_next().await? {
         for report in batch.column(0).as_binary::<i32>().iter().flatten() {
             match wire::decode(report).map_err(external)? {
@@ -132,7 +159,12 @@ async fn collect_files(
     Ok((files, counts))
 }
 
-async fn publish(store: &Arc<dyn TableStore>, job: JobId, folder: &str, files: &[WrittenFile]) -> Result<()> {
+pub(super) async fn publish(
+    store: &Arc<dyn TableStore>,
+    job: JobId,
+    folder: &str,
+    files: &[WrittenFile],
+) -> Result<()> {
     let names: Vec<_> = files.iter().map(|it| store.publish(job, folder, &it.file.path, it.content.clone())).collect();
     stream::iter(names).buffer_unordered(FILES_AT_ONCE).try_collect().await
 }

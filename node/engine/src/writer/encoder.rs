@@ -10,6 +10,10 @@ use parquet::basic::Compression;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::WriterProperties;
 use serde::{Deserialize, Serialize};
+use shoal_types::{Error, Result};
+
+use super::lines::LinesEncoder;
+use crate::front_end::Codec;
 
 /// A row group ends at the first of these. It is the unit of a scan, and what a writer holds in memory.
 const ROW_GROUP_ROWS: usize = 256 << 10;
@@ -26,6 +30,15 @@ pub(crate) enum FileFormat {
         has_header: bool,
     },
     Json,
+    /// Parquet whose files have the codec in their names.
+    NamedParquet(Codec),
+    /// See [`WriteFormat::Lines`](crate::WriteFormat::Lines).
+    Lines {
+        ending: String,
+        has_header: bool,
+        separator: String,
+        codec: Codec,
+    },
 }
 
 impl FileFormat {
@@ -34,13 +47,36 @@ impl FileFormat {
         Self::Parquet { compression: "snappy".into() }
     }
 
-    pub(crate) fn ending(&self) -> &'static str {
-        match self {
-            Self::Parquet { .. } => "parquet",
-            Self::Csv { delimiter: b'\t', .. } => "tsv",
-            Self::Csv { .. } => "csv",
-            Self::Json => "jsonl",
+    pub(crate) fn lines(ending: &str, has_header: bool, separator: &str, codec: Codec) -> Result<Self> {
+        if !matches!(codec, Codec::None | Codec::Gzip | Codec::Zstd) {
+            return Err(Error::invalid(format!("text files are not compressed with {codec:?}"), "take gzip or zstd"));
         }
+        Ok(Self::Lines { ending: ending.into(), has_header, separator: separator.into(), codec })
+    }
+
+    pub(crate) fn ending(&self) -> String {
+        match self {
+            Self::Parquet { .. } | Self::NamedParquet(Codec::None) => "parquet".into(),
+            Self::NamedParquet(codec) => format!("{}.parquet", names_of(*codec).0),
+            Self::Csv { delimiter: b'\t', .. } => "tsv".into(),
+            Self::Csv { .. } => "csv".into(),
+            Self::Json => "jsonl".into(),
+            Self::Lines { ending, codec: Codec::Gzip, .. } => format!("{ending}.gz"),
+            Self::Lines { ending, codec: Codec::Zstd, .. } => format!("{ending}.zst"),
+            Self::Lines { ending, .. } => ending.clone(),
+        }
+    }
+}
+
+/// Returns a codec as the name of a Parquet file spells it, and as the `parquet` crate does.
+fn names_of(codec: Codec) -> (&'static str, &'static str) {
+    match codec {
+        Codec::None => ("", "uncompressed"),
+        Codec::Snappy => ("snappy", "snappy"),
+        Codec::Gzip => ("gz", "gzip(6)"),
+        Codec::Zstd => ("zstd", "zstd(3)"),
+        Codec::Lz4 => ("lz4raw", "lz4_raw"),
+        Codec::Brotli => ("br", "brotli(1)"),
     }
 }
 
@@ -48,6 +84,7 @@ pub(super) enum Encoder {
     Parquet(Box<ArrowWriter<Vec<u8>>>),
     Csv { delimiter: u8, is_header_due: bool },
     Json,
+    Lines(Box<LinesEncoder>),
 }
 
 impl Encoder {
@@ -67,6 +104,13 @@ impl Encoder {
                 Self::Csv { delimiter: *delimiter, is_header_due: *has_header }
             }
             FileFormat::Json => Self::Json,
+            FileFormat::NamedParquet(codec) => {
+                Self::new(&FileFormat::Parquet { compression: names_of(*codec).1.into() }, schema)?
+            }
+            FileFormat::Lines { has_header, separator, codec, .. } => {
+                let header = schema.fields().first().filter(|_| *has_header).map(|field| field.name().clone());
+                Self::Lines(Box::new(LinesEncoder::new(header, separator.clone(), *codec)?))
+            }
         })
     }
 
@@ -88,13 +132,18 @@ impl Encoder {
                 writer.write(rows)?;
                 writer.finish()?;
             }
+            Self::Lines(lines) => bytes = lines.write(rows)?,
         }
         Ok(bytes.into())
     }
 
     /// Returns the last bytes, and the footer of a Parquet file.
     pub(super) fn finish(self) -> DfResult<(Bytes, Option<ParquetMetaData>)> {
-        let Self::Parquet(mut writer) = self else { return Ok((Bytes::new(), None)) };
+        let mut writer = match self {
+            Self::Parquet(writer) => writer,
+            Self::Lines(lines) => return Ok((lines.finish()?.into(), None)),
+            Self::Csv { .. } | Self::Json => return Ok((Bytes::new(), None)),
+        };
         let footer = writer.finish()?;
         Ok((std::mem::take(writer.inner_mut()).into(), Some(footer)))
     }

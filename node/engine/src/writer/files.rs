@@ -25,6 +25,7 @@ use shoal_types::{Error, Manifest, Result, is_remote_url};
 use super::assign::assign;
 use super::commit::RowCounts;
 use super::encoder::Encoder;
+use super::folder::hive_folder;
 use super::{FileLayout, FileNames};
 
 /// A file is closed once it has this many bytes.
@@ -33,6 +34,9 @@ const FILE_BYTES_TARGET: u64 = 128 << 20;
 /// A task whose rows take less memory than this hands them to the committing task, which writes those of all
 /// tasks into one file.
 const FEW_ROWS_BYTES: usize = 4 << 20;
+
+/// The label of the committing task's files. It sorts behind those of the writing tasks.
+pub(super) const REST: &str = "rest";
 
 /// What a writing task tells the committing one.
 #[derive(Serialize, Deserialize)]
@@ -203,15 +207,21 @@ impl<'a> FileWriter<'a> {
 
     fn begin(&self, partition_values: Vec<Option<String>>, schema: SchemaRef) -> DfResult<OpenFile> {
         let (output, ending) = (self.runner.output, self.layout.format.ending());
-        let folder = match self.has_log() {
-            true => partition_folder(&self.partition_names(), &partition_values),
-            false => plain_partition_folder(&self.partition_names(), &partition_values).map_err(external)?,
+        let folder = match self.layout.names {
+            FileNames::Unique(_) => partition_folder(&self.partition_names(), &partition_values),
+            FileNames::Hadoop(_) => hive_folder(&self.partition_names(), &partition_values),
+            _ => plain_partition_folder(&self.partition_names(), &partition_values).map_err(external)?,
         };
         let part = format!("{folder}part-{}-{:04}", self.label, self.finished.len());
         let path = match &self.layout.names {
             FileNames::Unique(id) => format!("{part}-{id}-{}.{ending}", output.attempt),
             FileNames::Parts => format!("{part}.{ending}"),
             FileNames::One(name) => name.clone(),
+            // Scripts look for `part-00000` where they expect one file.
+            FileNames::Hadoop(id) if self.label == REST => {
+                format!("{folder}part-00000-{id}-r{:03}.{ending}", self.finished.len())
+            }
+            FileNames::Hadoop(id) => format!("{folder}part-{}-{id}-c{:03}.{ending}", self.label, self.finished.len()),
         };
         let ((body, pieces), (end, last)) = (mpsc::channel(0), oneshot::channel::<Bytes>());
         let last =

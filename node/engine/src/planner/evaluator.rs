@@ -1,0 +1,58 @@
+//! Runs the queries with which a front end settles another, such as those that infer a schema.
+
+use arrow::array::RecordBatch;
+use async_trait::async_trait;
+use bytes::Bytes;
+use quick_cache::sync::Cache;
+use shoal_arrow::answer_reader::read_frames;
+use shoal_types::{FragmentId, Query, QuerySource, Result};
+
+use super::{PlanCache, PreparedQuery, Sink};
+use crate::catalog::Catalog;
+use crate::front_end::{Evaluator, ParsedQuery};
+
+/// So many answers are kept, of at most so many bytes each.
+const ANSWERS_MAX: usize = 256;
+const ANSWER_BYTES_MAX: usize = 256 << 10;
+
+/// Maps a query and its table snapshots to the frames of its answer.
+pub(crate) struct AnswerCache(Cache<FragmentId, Vec<Bytes>>);
+
+impl Default for AnswerCache {
+    fn default() -> Self {
+        Self(Cache::new(ANSWERS_MAX))
+    }
+}
+
+impl Catalog<'_> {
+    /// Lets a query [settle](ParsedQuery::settle), and takes snapshots of its tables.
+    pub(crate) async fn prepare_settled(
+        &self,
+        source: &QuerySource,
+        parsed: Box<dyn ParsedQuery>,
+    ) -> Result<PreparedQuery> {
+        match parsed.settle(self).await? {
+            Some(settled) => self.prepare(&settled, self.planner.front_ends.parse(&settled)?, None).await,
+            None => self.prepare(source, parsed, None).await,
+        }
+    }
+}
+
+#[async_trait]
+impl Evaluator for Catalog<'_> {
+    async fn evaluate(&self, source: QuerySource) -> Result<Vec<RecordBatch>> {
+        let (planner, memory) = (self.planner, Query::TASK_MEMORY_BYTES);
+        // Taking the snapshots checks the caller's rights, so the cache tells nobody more than the files would.
+        let query = self.prepare(&source, planner.front_ends.parse(&source)?, None).await?;
+        let key = PlanCache::key(&query, memory)?;
+        if let Some(frames) = planner.answers.0.get(&key) {
+            return Ok(read_frames(frames)?.1);
+        }
+        let planned = planner.plan_job(&query, memory, self.planning, Sink::Answer).await?;
+        let frames = self.planning.evaluate(planned.job).await?;
+        if planned.is_time_independent && frames.iter().map(Bytes::len).sum::<usize>() <= ANSWER_BYTES_MAX {
+            planner.answers.0.insert(key, frames.clone());
+        }
+        Ok(read_frames(frames)?.1)
+    }
+}

@@ -1,0 +1,103 @@
+//! Finds the tables of other front ends, which word the error for a missing one themselves.
+
+use serde::{Deserialize, Serialize};
+use shoal_ports::TableFile;
+use shoal_tables::snapshot::FileSnapshot;
+use shoal_tables::table::{Reference, TableSnapshot};
+use shoal_types::{Error, QuerySource, Result, is_web_url};
+
+use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
+use super::prepared_query::check_file_count;
+use crate::catalog::{Catalog, Entry, Table};
+use crate::front_end::{Derivation, Listing, OptionalTable, TableRequest};
+use crate::live::LiveSnapshot;
+
+/// A view of SQL as the query of another front end reads it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ViewSnapshot {
+    pub reference: Reference,
+    pub source: QuerySource,
+    pub derivation: Derivation,
+    pub tables: Vec<TableSnapshot>,
+    pub live: Vec<LiveSnapshot>,
+}
+
+impl ViewSnapshot {
+    pub(super) fn files(&self) -> impl Iterator<Item = &FileSnapshot> {
+        self.tables.iter().flat_map(|table| &table.snapshots).chain(self.live.iter().flat_map(LiveSnapshot::files))
+    }
+}
+
+impl Catalog<'_> {
+    pub(super) async fn optional_table(
+        &self,
+        request: &TableRequest,
+        wanted: &OptionalTable,
+    ) -> Result<Option<TableSnapshot>> {
+        let only: Option<&[_]> = match wanted {
+            OptionalTable::Files(listing) => return self.listed_files(&request.reference, listing.as_ref()).await,
+            OptionalTable::Stored => None,
+            OptionalTable::Columns => Some(&[]),
+        };
+        let Some(folder) = &request.folder else { return Ok(None) };
+        let Some(Table { log, snapshot }) = self.table_in(folder, request.version).await? else { return Ok(None) };
+        let files = FileSelection { only, with_row_ids: false };
+        delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await.map(Some)
+    }
+
+    /// Returns what a request reads if it names a view.
+    pub(super) async fn optional_view(&self, request: &TableRequest) -> Result<Option<ViewSnapshot>> {
+        let may_be_view = matches!(request.optional, Some(OptionalTable::Stored)) && !request.is_delta;
+        let Some(folder) = request.folder.as_ref().filter(|_| may_be_view) else { return Ok(None) };
+        let Some(Entry::View(view, _)) = self.entry(folder).await? else { return Ok(None) };
+        let source = QuerySource::sql(&view.statement);
+        let (query, _) = self.prepare_sql(&source, Derivation::rows(), None).await?;
+        let (reference, derivation) = (request.reference.clone(), query.derivation);
+        Ok(Some(ViewSnapshot { reference, source, derivation, tables: query.tables, live: query.live }))
+    }
+
+    async fn listed_files(&self, reference: &Reference, listing: &dyn Listing) -> Result<Option<TableSnapshot>> {
+        let mut files = Vec::new();
+        for pattern in &reference.patterns {
+            let mut found = match self.files_at_or_below(pattern).await {
+                Err(Error::NotFound { .. }) if self.has_hidden_files(pattern).await => Vec::new(),
+                Err(cause @ Error::NotFound { .. }) => return Err(listing.missing(pattern, cause)),
+                found => found?,
+            };
+            found.retain(|file| listing.selects(pattern, &file.name));
+            refuse_lake_folder(pattern, &found, self.planning).await?;
+            files.extend(found);
+            check_file_count(reference, files.len())?;
+        }
+        let snapshots = files.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
+        let (reference, corrections, skipped) = (reference.clone(), Vec::new(), Vec::new());
+        let table = TableSnapshot { reference, snapshots, corrections, delta: None, skipped };
+        Ok(Some(table).filter(|table| !table.snapshots.is_empty()))
+    }
+
+    /// Returns the files that a pattern matches, and those in the folders that it matches.
+    async fn files_at_or_below(&self, pattern: &str) -> Result<Vec<TableFile>> {
+        let matched = self.planning.resolve(pattern.to_owned()).await;
+        let is_glob = pattern.contains(['*', '?', '[', '{']) && !is_web_url(pattern);
+        if !is_glob || matches!(&matched, Ok(files) if files.iter().any(|file| file.name.starts_with(pattern))) {
+            return matched;
+        }
+        let below = self.planning.resolve(format!("{}/**", pattern.trim_end_matches('/'))).await;
+        match (matched, below) {
+            (Ok(mut files), Ok(below)) => {
+                files.extend(below);
+                files.sort_by(|one, other| one.name.cmp(&other.name));
+                files.dedup_by(|one, other| one.name == other.name);
+                Ok(files)
+            }
+            (found, Err(Error::NotFound { .. })) | (Err(Error::NotFound { .. }), found) => found,
+            (Err(error), _) | (_, Err(error)) => Err(error),
+        }
+    }
+
+    /// Whether a folder without rows exists, as one with nothing but `_SUCCESS` does.
+    async fn has_hidden_files(&self, folder: &str) -> bool {
+        let Ok(store) = self.store() else { return false };
+        store.list(folder.trim_end_matches('/'), None).await.is_ok_and(|files| !files.is_empty())
+    }
+}

@@ -1,0 +1,63 @@
+//! Changes of the catalogue that other front ends ask for, without any text of SQL.
+
+use serde::{Deserialize, Serialize};
+use shoal_sql::{DropKind, INFORMATION_SCHEMA, TableAction, TableName, TableStatement, table_folder};
+use shoal_types::{Error, JobPlan, Query, QuerySource, Result, wire};
+
+use super::table_statement;
+use crate::catalog::Catalog;
+
+/// Creates or drops a name, as the statement of SQL does. Names are taken as they are, capitals included.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CatalogChange {
+    CreateSchema { name: String, if_not_exists: bool },
+    DropSchema { name: String, if_exists: bool },
+    DropTable { schema: String, name: String, if_exists: bool },
+    DropView { schema: String, name: String, if_exists: bool },
+}
+
+impl CatalogChange {
+    pub(crate) const FRONT_END: &str = "catalog";
+
+    /// Returns the source of the job that makes the change.
+    pub fn to_source(&self) -> Result<QuerySource> {
+        Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(self)? })
+    }
+}
+
+/// Returns the folder of the table `schema.name`.
+///
+/// # Errors
+/// [`Error::Invalid`] if no table can have that name.
+pub fn catalog_folder(schema: &str, name: &str) -> Result<String> {
+    let is_visible = [schema, name].iter().all(|part| !part.starts_with(['_', '.'])) && schema != INFORMATION_SCHEMA;
+    table_folder(&[schema.to_owned(), name.to_owned()]).filter(|_| is_visible).ok_or_else(|| {
+        let hint = "a name has none of / * ?, does not begin with _ or ., and is not in information_schema";
+        Error::invalid(format!("{schema}.{name} cannot be the name of a table"), hint)
+    })
+}
+
+pub(crate) async fn plan_catalog_change(catalog: &Catalog<'_>, source: &QuerySource) -> Result<JobPlan> {
+    let table = |schema: &str, name: &str| catalog_folder(schema, name).map(|folder| TableName::of_folder(&folder));
+    let schema = |name: String| match catalog_folder(&name, "table") {
+        Ok(_) => Ok(TableName { folder: name.clone(), shown: name }),
+        Err(error) => Err(Error::invalid(format!("{name} cannot be the name of a schema"), error.hint())),
+    };
+    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists };
+    let (words, name, action) = match wire::decode(&source.bytes)? {
+        CatalogChange::CreateSchema { name, if_not_exists } => {
+            ("CREATE SCHEMA", schema(name)?, TableAction::CreateSchema { if_not_exists })
+        }
+        CatalogChange::DropSchema { name, if_exists } => {
+            ("DROP SCHEMA", schema(name)?, drop(DropKind::Schema, if_exists))
+        }
+        CatalogChange::DropTable { schema, name, if_exists } => {
+            ("DROP TABLE", table(&schema, &name)?, drop(DropKind::Table, if_exists))
+        }
+        CatalogChange::DropView { schema, name, if_exists } => {
+            ("DROP VIEW", table(&schema, &name)?, drop(DropKind::View, if_exists))
+        }
+    };
+    let (title, statement) = (format!("{words} {name}"), TableStatement { name, action });
+    Box::pin(table_statement::plan(catalog, source, &title, &statement, Query::TASK_MEMORY_BYTES)).await
+}

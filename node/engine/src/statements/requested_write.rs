@@ -1,0 +1,184 @@
+//! Plans the writes that other front ends ask for: to a Delta table, or to a folder of plain files.
+
+use arrow::datatypes::{DataType, Field, Schema};
+use shoal_arrow::error::planning_error;
+use shoal_arrow::schema_codec::encode_schema;
+use shoal_arrow::type_names::sql_type_name;
+use shoal_delta::{Isolation, Snapshot, TableMetadata};
+use shoal_sql::{TableName, table_folder};
+use shoal_types::{Error, JobPlan, QuerySource, Result, shown_url};
+
+use super::copy::{has_output, refuse_table_folder};
+use super::create_table::{claim_folder, storable_field};
+use super::repeated;
+use super::table_statement::{ColumnMapping, Request, find_column, rows_in};
+use crate::catalog::{Catalog, Entry};
+use crate::front_end::{OptionalTable, ParsedQuery, WriteFormat, WriteMode, WriteRequest};
+use crate::planner::{PreparedQuery, Sink};
+use crate::writer::{Destination, FileFormat, FileLayout, FileNames, FolderMode, Write};
+
+pub(crate) async fn plan_requested_write(
+    catalog: &Catalog<'_>,
+    (source, parsed): (&QuerySource, Box<dyn ParsedQuery>),
+    write: &WriteRequest,
+    task_memory_bytes: u64,
+) -> Result<JobPlan> {
+    let folder = table_folder(std::slice::from_ref(&write.folder)).ok_or_else(|| {
+        let what = format!("'{}' cannot be written", shown_url(&write.folder));
+        Error::invalid(what, "name one folder without * or ?, in the mesh or in a store")
+    })?;
+    catalog.planning.check_write(&folder)?;
+    let query = &Box::pin(catalog.prepare_settled(source, parsed)).await?;
+    let (name, id) = (&TableName::of_folder(&folder), repeated::transaction_id(catalog.planning));
+    let request = &Request { catalog, source, text: query.parsed.text(), name, task_memory_bytes, id, progress: None };
+    let files = match &write.format {
+        WriteFormat::Table { if_missing, adds_columns } => {
+            return Box::pin(plan_table(request, query, write, if_missing.as_ref(), *adds_columns)).await;
+        }
+        WriteFormat::Parquet(codec) => FileFormat::NamedParquet(*codec),
+        WriteFormat::Lines { ending, has_header, separator, codec } => {
+            FileFormat::lines(ending, *has_header, separator, *codec)?
+        }
+    };
+    Box::pin(plan_files(request, query, write, files)).await
+}
+
+async fn plan_files(
+    request: &Request<'_>,
+    query: &PreparedQuery,
+    write: &WriteRequest,
+    format: FileFormat,
+) -> Result<JobPlan> {
+    let (folder, store) = (&request.name.folder, request.catalog.store()?);
+    let is_file = store.find(folder).await?.is_some();
+    let there = if write.mode == WriteMode::Append { Vec::new() } else { store.list(folder, None).await? };
+    let is_taken = is_file || has_output(folder, &there);
+    let mode = match &write.mode {
+        WriteMode::Fail(error) if is_taken => return Err(error.clone()),
+        WriteMode::Skip if is_taken => return request.summary(None),
+        _ if is_file => {
+            let what = format!("'{folder}' is a file, and the rows go into a folder");
+            return Err(Error::invalid(what, "name another folder, or remove the file"));
+        }
+        WriteMode::Fail(_) | WriteMode::Skip => FolderMode::Fill,
+        WriteMode::Append => FolderMode::Append,
+        WriteMode::OverwritePartitions if !write.partition_by.is_empty() => FolderMode::OverwritePartitions,
+        WriteMode::Overwrite | WriteMode::OverwritePartitions | WriteMode::Replace => FolderMode::Overwrite,
+    };
+    refuse_table_folder(request, folder, &there).await?;
+    let given = request.schema_of(query).await?;
+    let fields = given.fields().iter().map(|field| Field::clone(field).with_nullable(true));
+    let schema = encode_schema(&Schema::new(fields.collect::<Vec<_>>())).map_err(planning_error)?;
+    let partition_columns =
+        write.partition_by.iter().map(|name| request.column(&given, name)).collect::<Result<_>>()?;
+    let ColumnMapping { sources, action } = ColumnMapping::in_order(given.fields().len());
+    let (folder, names) = (folder.clone(), FileNames::Hadoop(request.id.clone()));
+    let files = FileLayout { folder, schema, sources, action, partition_columns, format, names };
+    let write = Write { files, destination: Destination::Folder(mode), is_gathered: write.is_gathered };
+    request.job(query, Sink::Write(write.into())).await
+}
+
+async fn plan_table(
+    request: &Request<'_>,
+    query: &PreparedQuery,
+    write: &WriteRequest,
+    if_missing: Option<&Error>,
+    adds_columns: bool,
+) -> Result<JobPlan> {
+    if let Some(answer) = repeated::own_commit(request).await? {
+        return Ok(answer);
+    }
+    let present = match (request.catalog.entry(&request.name.folder).await?, &write.mode, if_missing) {
+        (None, _, Some(error)) | (Some(_), WriteMode::Fail(error), _) => return Err(error.clone()),
+        (None, ..) => claim_folder(request).await.map(|()| None)?,
+        (Some(_), WriteMode::Skip, _) => return request.summary(None),
+        (Some(Entry::Table(table)), ..) => Some(table.snapshot),
+        (Some(entry), ..) => {
+            let what = format!("the {} {} is no table, and cannot be written", entry.kind(), request.name);
+            return Err(Error::invalid(what, "write to another name"));
+        }
+    };
+    let (given, removes) = (request.schema_of(query).await?, write.mode != WriteMode::Append);
+    present.iter().try_for_each(|snapshot| snapshot.check_writable(removes))?;
+    let kept = present.as_deref().filter(|_| write.mode != WriteMode::Replace);
+    let metadata = match kept {
+        Some(snapshot) => kept_metadata(request, snapshot, write, adds_columns.then_some(&given))?,
+        None => new_metadata(request, write, &given)?,
+    };
+    let is_read = |table: &crate::TableRequest| {
+        table.is_latest_of(&request.name.folder) && !matches!(table.optional, Some(OptionalTable::Columns))
+    };
+    let (operation, isolation) = match kept {
+        None if present.is_some() => ("REPLACE TABLE AS SELECT", Isolation::Replaces),
+        None => ("CREATE TABLE AS SELECT", Isolation::Replaces),
+        Some(_) if removes || query.parsed.tables().iter().any(is_read) => ("WRITE", Isolation::ReadsTable),
+        Some(_) => ("WRITE", Isolation::BlindAppend),
+    };
+    let mut transaction = request.begin(operation, present.as_deref(), isolation);
+    if kept.is_some() {
+        transaction.parameters.insert("mode".into(), if removes { "Overwrite" } else { "Append" }.into());
+    }
+    transaction.metadata = Some(metadata.clone()).filter(|new| kept.is_none_or(|old| old.metadata != *new));
+    transaction.removed = present.iter().filter(|_| removes).flat_map(|snapshot| snapshot.files.clone()).collect();
+    let by_partition = write.mode == WriteMode::OverwritePartitions && !metadata.partition_columns.is_empty();
+    let schema = metadata.schema()?;
+    if by_partition && kept.is_some() {
+        check_comparable(request, &metadata, &schema)?;
+    }
+    let mut sources = vec![None; schema.fields().len()];
+    for (at, field) in given.fields().iter().enumerate() {
+        sources[request.column(&schema, field.name())?] = Some(at);
+    }
+    let deleted = rows_in(&transaction.removed);
+    let mut rows = request.table_write(&metadata, ColumnMapping { sources, action: None }, transaction, deleted)?;
+    rows.is_gathered = write.is_gathered;
+    if let Destination::Table { keeps_other_partitions, .. } = &mut rows.destination {
+        *keeps_other_partitions = by_partition;
+    }
+    request.job(query, Sink::Write(rows.into())).await
+}
+
+fn new_metadata(request: &Request<'_>, write: &WriteRequest, given: &Schema) -> Result<TableMetadata> {
+    let schema = Schema::new(given.fields().iter().map(|field| storable_field(field)).collect::<Result<Vec<_>>>()?);
+    let as_declared = |name: &String| Ok(schema.field(request.column(&schema, name)?).name().clone());
+    TableMetadata::new(&request.id, &schema, write.partition_by.iter().map(as_declared).collect::<Result<_>>()?)
+}
+
+/// Returns the definition of a table, with those of `added` that it lacks.
+fn kept_metadata(
+    request: &Request<'_>,
+    snapshot: &Snapshot,
+    write: &WriteRequest,
+    added: Option<&Schema>,
+) -> Result<TableMetadata> {
+    let (metadata, asked) = (&snapshot.metadata, write.partition_by.join(", "));
+    let own = metadata.partition_columns.join(", ");
+    if !asked.is_empty() && asked.to_lowercase() != own.to_lowercase() {
+        let what = format!("the table {} is partitioned by ({own}), and not by ({asked})", request.name);
+        return Err(Error::invalid(what, "leave the partition columns out, or replace the table"));
+    }
+    let schema = metadata.schema()?;
+    let mut fields: Vec<Field> = schema.fields().iter().map(|field| Field::clone(field)).collect();
+    for field in added.iter().flat_map(|added| added.fields()) {
+        if find_column(&schema, field.name()).is_none() {
+            fields.push(storable_field(field)?);
+        }
+    }
+    if fields.len() == schema.fields().len() {
+        Ok(metadata.clone())
+    } else {
+        metadata.with_schema(&Schema::new(fields))
+    }
+}
+
+/// Partitions are told apart by the text of their values, which writers spell alike only for some types.
+fn check_comparable(request: &Request<'_>, metadata: &TableMetadata, schema: &Schema) -> Result<()> {
+    for name in &metadata.partition_columns {
+        let of = schema.field(request.column(schema, name)?).data_type();
+        if !of.is_string() && !of.is_integer() && !matches!(of, DataType::Date32 | DataType::Boolean) {
+            let what = format!("single partitions of {name}, which is {}, cannot be overwritten", sql_type_name(of));
+            return Err(Error::invalid(what, "overwrite the whole table, or partition by text, integers or dates"));
+        }
+    }
+    Ok(())
+}
