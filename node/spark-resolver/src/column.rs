@@ -1,6 +1,9 @@
 //! A column of a resolved relation: its opaque name in the plan, and the names by which Spark finds it.
 
 use datafusion::logical_expr::Expr;
+use shoal_spark_plan::Settings;
+
+use crate::scope::quoted;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Column {
@@ -10,17 +13,29 @@ pub(crate) struct Column {
     /// The alias or the name of its table.
     pub qualifier: Vec<String>,
     /// The DataFrames that have it, from the first to the latest.
-    pub plan_ids: Vec<i64>,
+    pub plan_ids: Vec<Place>,
     /// A JSON object.
     pub metadata: Option<String>,
     pub visibility: Visibility,
+    /// The id of the column that it repeats, as in `select("a", "a")`. A name of both is not ambiguous.
+    pub copy_of: Option<String>,
+}
+
+/// Where a DataFrame has a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Place {
+    pub plan_id: i64,
+    /// Not less than `width`, for a hidden column.
+    pub position: u32,
+    /// The number of the DataFrame's visible columns.
+    pub width: u32,
 }
 
 /// A name finds the columns of the first kind that has any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Visibility {
     Visible,
-    /// Not among the relation's columns, but any expression may name it: each side's key of a `USING` join.
+    /// Not among the relation's columns, but found by qualifier or DataFrame: each side's key of a `USING` join.
     Hidden,
     /// Left out by a projection, and kept for a filter or a sort that names it.
     Dropped,
@@ -40,6 +55,29 @@ impl Column {
 
     pub(crate) fn is_visible(&self) -> bool {
         self.visibility == Visibility::Visible
+    }
+
+    pub(crate) fn original(&self) -> &str {
+        self.copy_of.as_deref().unwrap_or(&self.id)
+    }
+
+    /// Whether its qualifier ends with these parts.
+    pub(crate) fn has_qualifier(&self, parts: &[String], settings: &Settings) -> bool {
+        let mut pairs = self.qualifier.iter().rev().zip(parts.iter().rev());
+        parts.len() <= self.qualifier.len() && pairs.all(|(own, part)| settings.same_name(own, part))
+    }
+
+    pub(crate) fn place_in(&self, plan_id: i64) -> Option<Place> {
+        self.plan_ids.iter().rev().find(|place| place.plan_id == plan_id).copied()
+    }
+
+    /// Whether this DataFrame is the latest that has it.
+    pub(crate) fn is_directly_of(&self, plan_id: i64) -> bool {
+        self.plan_ids.last().is_some_and(|place| place.plan_id == plan_id)
+    }
+
+    pub(crate) fn quoted_name(&self) -> String {
+        quoted(&Vec::from_iter(self.qualifier.iter().chain([&self.name])))
     }
 
     /// Passes the column through a projection, with all its names.

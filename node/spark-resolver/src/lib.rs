@@ -1,6 +1,14 @@
 //! The engine's front end for Spark: resolves plans to logical plans.
 
+mod aggregate;
 mod column;
-mod pending;
+mod expression;
+mod filter;
+mod project;
+mod python;
 mod resolved;
 mod resolver;
+mod scope;
+mod select;
+mod sort;
+mod syntax;

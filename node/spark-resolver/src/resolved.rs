@@ -8,7 +8,7 @@ use shoal_arrow::error::external;
 use shoal_spark_functions::Value;
 use shoal_spark_plan::SparkType;
 
-use crate::column::Column;
+use crate::column::{Column, Place, Visibility};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Resolved {
@@ -26,7 +26,7 @@ impl Resolved {
         Self { plan, columns, order: Vec::new() }
     }
 
-    pub(crate) fn visible(&self) -> impl Iterator<Item = &Column> {
+    pub(crate) fn visible(&self) -> impl Iterator<Item = &Column> + Clone {
         self.columns.iter().filter(|column| column.is_visible())
     }
 
@@ -57,12 +57,16 @@ impl Resolved {
         }
         Ok(Self::new(self.plan, self.columns))
     }
+}
 
-    /// Notes that the visible columns are those of a DataFrame.
-    pub(crate) fn tag(&mut self, plan_id: Option<i64>) {
-        for column in self.columns.iter_mut().filter(|column| column.is_visible()) {
-            column.plan_ids.extend(plan_id);
-        }
+/// Notes that these columns are those of a DataFrame.
+pub(crate) fn tag(columns: &mut [Column], plan_id: i64) {
+    let width = columns.iter().filter(|column| column.is_visible()).count() as u32;
+    let mut visible = 0;
+    for column in columns.iter_mut().filter(|column| column.visibility != Visibility::Dropped) {
+        let position = if column.is_visible() { visible } else { width };
+        visible += u32::from(column.is_visible());
+        column.plan_ids.push(Place { plan_id, position, width });
     }
 }
 

@@ -7,11 +7,15 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_arrow::error::external;
 use shoal_spark_functions::{Context, Value, refusal};
-use shoal_spark_plan::{PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, RelationKind, Settings, with_stack};
+use shoal_spark_plan::{
+    Expression, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, RelationKind, Settings, with_stack,
+};
 use shoal_types::Error;
 
 use crate::column::{Column, Output, Visibility};
-use crate::resolved::Resolved;
+use crate::resolved::{Resolved, tag};
+use crate::scope::OuterScope;
+use crate::syntax::{Mention, mentions};
 
 /// An opaque name begins with at most this much of Spark's name, for the readers of plans.
 const ID_PREFIX_CHARS_MAX: usize = 24;
@@ -22,6 +26,10 @@ pub(crate) struct Resolver<'a> {
     pub settings: &'a Settings,
     /// The plan that relation ids refer to: the query's, or that of the view that is being resolved.
     pub plan: &'a Plan,
+    /// The queries around the subquery that is being resolved, the innermost last.
+    pub outer: Vec<OuterScope>,
+    /// The names in the filters and sorts further up. A projection keeps such columns, also where it drops them.
+    pub wanted: Vec<Mention>,
     ids: Cell<usize>,
     depth: usize,
     /// A relation with several readers is resolved for each, so this may grow faster than the plan.
@@ -30,7 +38,16 @@ pub(crate) struct Resolver<'a> {
 
 impl<'a> Resolver<'a> {
     pub(crate) fn new(session: &'a SessionState, settings: &'a Settings, plan: &'a Plan) -> Self {
-        Self { session, settings, plan, ids: Cell::new(0), depth: 0, relations: 0 }
+        Self {
+            session,
+            settings,
+            plan,
+            outer: Vec::new(),
+            wanted: Vec::new(),
+            ids: Cell::new(0),
+            depth: 0,
+            relations: 0,
+        }
     }
 
     /// Resolves a relation. Each call gives its columns new ids.
@@ -47,8 +64,23 @@ impl<'a> Resolver<'a> {
         let resolved = with_stack(|| self.relation_of_kind(&relation.kind));
         self.depth -= 1;
         let mut resolved = resolved?;
-        resolved.tag(relation.plan_id);
+        if let Some(plan_id) = relation.plan_id {
+            tag(&mut resolved.columns, plan_id);
+        }
         Ok(resolved)
+    }
+
+    /// Resolves the input of a filter or a sort, and keeps the dropped columns that its expressions may name.
+    pub(crate) fn relation_for(
+        &mut self,
+        id: RelationId,
+        users: impl IntoIterator<Item = &'a Expression>,
+    ) -> Result<Resolved> {
+        let further_up = self.wanted.len();
+        self.wanted.extend(mentions(users));
+        let resolved = self.relation(id);
+        self.wanted.truncate(further_up);
+        resolved
     }
 
     fn relation_of_kind(&mut self, kind: &'a RelationKind) -> Result<Resolved> {
@@ -59,8 +91,17 @@ impl<'a> Resolver<'a> {
             Parse { .. } => Err(refusal("parsing", "")),
 
             View { name, plan, root } => self.view(name, plan, *root),
-            Project { .. } | WithColumns { .. } | Filter { .. } | Having { .. } => Err(refusal("this", "")),
-            Aggregate(_) | Sort { .. } | LateralView { .. } => Err(refusal("this", "")),
+            Project { input, expressions } => self.relation(*input).and_then(|input| self.select(input, expressions)),
+            WithColumns { input, aliases } => self.relation(*input).and_then(|input| self.with_columns(input, aliases)),
+            Filter { input, condition } => self.filter_relation(*input, condition, false),
+            Having { input, condition } => self.filter_relation(*input, condition, true),
+            Aggregate(aggregate) => self.aggregate_relation(aggregate),
+            // An order of all rows is also one of each partition.
+            Sort { input, order, is_global: _ } => self.sort_relation(*input, order),
+            LateralView { input, generator, is_outer, alias, columns } => {
+                let input = self.relation(*input)?;
+                self.lateral_view(input, generator, *is_outer, alias, columns)
+            }
 
             Local { .. } | Uploaded { .. } | Checkpointed { .. } | OneRow | Values(_) => Err(refusal("this", "")),
             Range { .. } | TableFunction { .. } | Join(_) | SetOperation(_) => Err(refusal("this", "")),
@@ -75,13 +116,14 @@ impl<'a> Resolver<'a> {
     }
 
     fn view(&mut self, name: &[String], plan: &'a Plan, root: RelationId) -> Result<Resolved> {
-        let around = std::mem::replace(&mut self.plan, plan);
+        let around = (std::mem::replace(&mut self.plan, plan), std::mem::take(&mut self.outer));
         let view = self.relation(root);
-        self.plan = around;
+        (self.plan, self.outer) = around;
         let mut view = view?;
         view.columns.retain(Column::is_visible);
         for column in &mut view.columns {
             column.qualifier = name.to_vec();
+            column.plan_ids.clear();
         }
         Ok(view)
     }
@@ -103,7 +145,8 @@ impl<'a> Resolver<'a> {
     /// Returns a visible column that has no qualifier and belongs to no DataFrame yet.
     pub(crate) fn new_column(&self, name: impl Into<String>) -> Column {
         let (name, visibility) = (name.into(), Visibility::Visible);
-        Column { id: self.new_id(&name), name, qualifier: Vec::new(), plan_ids: Vec::new(), metadata: None, visibility }
+        let (qualifier, plan_ids, metadata, copy_of) = Default::default();
+        Column { id: self.new_id(&name), name, qualifier, plan_ids, metadata, visibility, copy_of }
     }
 
     /// Makes a new column of a value, under the value's name.

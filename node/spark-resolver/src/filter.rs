@@ -1,0 +1,52 @@
+//! Filters.
+
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
+use shoal_spark_functions::error;
+use shoal_spark_plan::{Expression, RelationId};
+
+use crate::expression::{check_is_plain, has_aggregate, has_window, predicate};
+use crate::resolved::Resolved;
+use crate::resolver::Resolver;
+use crate::scope::Scope;
+use crate::syntax::calls_aggregate;
+
+impl<'a> Resolver<'a> {
+    /// Resolves `filter`, `WHERE` or `HAVING`. Like `HAVING`, a filter just above a grouping may have aggregates.
+    pub(crate) fn filter_relation(
+        &mut self,
+        input: RelationId,
+        condition: &'a Expression,
+        is_having: bool,
+    ) -> Result<Resolved> {
+        if let Some((mut select, input)) = self.as_select(input)
+            && select.having.is_none()
+            && (is_having || (select.is_grouped() && calls_aggregate(condition)))
+        {
+            select.having = Some(condition);
+            let input = self.relation_for(input, [condition])?;
+            return self.select_with(input, &select);
+        }
+        let input = self.relation_for(input, [condition])?;
+        let mut scope = Scope::new(&[&input])?;
+        scope.reveal_dropped(&input);
+        let value = self.expression(condition, &mut scope)?;
+        if has_window(&value.expr) {
+            let what = "It is not allowed to use window functions inside WHERE clause. Make it a column first.";
+            return Err(error("WINDOW_FUNCTION_NOT_ALLOWED_IN_CLAUSE", what));
+        }
+        if has_aggregate(&value.expr) {
+            let what = format!("The WHERE condition \"{}\" has an aggregate. Make it a column first.", value.name);
+            return Err(error("INVALID_WHERE_CONDITION", what));
+        }
+        check_is_plain(&value.expr, &value.name, &scope)?;
+        self.filter(input, predicate(value)?)
+    }
+
+    pub(crate) fn filter(&mut self, input: Resolved, mut condition: Expr) -> Result<Resolved> {
+        let input = self.compute_below(input, std::slice::from_mut(&mut condition))?;
+        Ok(Resolved { plan: LogicalPlan::Filter(Filter::try_new(condition, Arc::new(input.plan))?), ..input })
+    }
+}
