@@ -176,8 +176,7 @@ impl TaskRunner {
         let unplannable = |error| execution_error(error, "a stage's plan");
         let env = runtime_env(&resources).map_err(unplannable)?;
         let context = worker.context(env)?;
-        let seed = volatile::seed(self.task.output.task);
-        let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), seed);
+        let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), self.task.output.task);
         let codec = codec.with_functions_of(&worker.planner);
         let root = decode_plan(&stage.plan, &context, &codec).map_err(unplannable)?;
         let root = with_cached_columns(root, &worker.columns, &store).map_err(unplannable)?;

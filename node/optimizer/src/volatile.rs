@@ -8,9 +8,9 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use arrow::array::{ArrayRef, Float64Array, StringArray};
+use arrow::array::{ArrayRef, Float64Array, Int64Array, StringArray};
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
@@ -25,6 +25,12 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128_with_seed};
 pub const UNSEEDED: u64 = 0;
 
 const NAMES: [&str; 2] = ["random", "uuid"];
+
+/// The function that numbers rows. It is for front ends: SQL cannot call it.
+const ROW_POSITION: &str = "row_position";
+
+/// The number of low bits of a [`row_position`] that count the rows of a partition.
+pub const ROW_BITS: u32 = 33;
 
 /// Returns a task's seed, which is the same for all its attempts.
 pub fn seed(task: TaskId) -> u64 {
@@ -54,9 +60,38 @@ pub fn draw_once(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     if draws { hoist_calls::hoist_calls(plan) } else { Ok(plan) }
 }
 
+/// Like [`draw_once`], for a plan whose calls were made without `state`. They get its seed.
+pub fn seed_calls(plan: LogicalPlan, state: &SessionState) -> DfResult<LogicalPlan> {
+    let seed = |expr: Expr| match seeded_call(&expr).filter(|function| NAMES.contains(&function.name)) {
+        Some(function) => Ok(Transformed::yes(state.udf(function.name)?.call(Vec::new()))),
+        None => Ok(Transformed::no(expr)),
+    };
+    let seed_node = |node: LogicalPlan| node.map_expressions(|expr| expr.transform_up(seed));
+    draw_once(plan.transform_up_with_subqueries(seed_node).data()?)
+}
+
+/// Returns a call that numbers the rows of a task from 0, with the task's partition above [`ROW_BITS`].
+pub fn row_position() -> Expr {
+    ScalarUDF::from(SeededFunction::new(ROW_POSITION, UNSEEDED)).call(Vec::new())
+}
+
+/// Returns a call of `random()`. [`seed_calls`] seeds it.
+pub fn random() -> Expr {
+    ScalarUDF::from(SeededFunction::new("random", UNSEEDED)).call(Vec::new())
+}
+
 /// Whether a function needs a seed at run time.
 pub fn is_volatile(name: &str) -> bool {
-    NAMES.contains(&name)
+    NAMES.contains(&name) || name == ROW_POSITION
+}
+
+/// Like [`function`], for a task of this partition.
+pub fn function_of_task(name: &str, seed: u64, partition: u32) -> Option<Arc<ScalarUDF>> {
+    if name != ROW_POSITION {
+        return function(name, seed);
+    }
+    let drawn = AtomicU64::new(u64::from(partition) << ROW_BITS);
+    Some(Arc::new(ScalarUDF::from(SeededFunction { drawn, ..SeededFunction::new(ROW_POSITION, seed) })))
 }
 
 /// Returns the seeded function of this name.
@@ -133,7 +168,11 @@ impl ScalarUDFImpl for SeededFunction {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
-        Ok(if self.name == "random" { DataType::Float64 } else { DataType::Utf8 })
+        Ok(match self.name {
+            "random" => DataType::Float64,
+            ROW_POSITION => DataType::Int64,
+            _ => DataType::Utf8,
+        })
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
@@ -150,6 +189,7 @@ impl ScalarUDFImpl for SeededFunction {
                 let texts = numbers.map(|at| uuid(xxh3_128_with_seed(&at, self.seed)));
                 Arc::new(StringArray::from_iter_values(texts))
             }
+            ROW_POSITION => Arc::new(Int64Array::from_iter_values(numbers.map(i64::from_le_bytes))),
             name => return Err(DataFusionError::Internal(format!("{name} is not seeded"))),
         };
         Ok(ColumnarValue::Array(values))

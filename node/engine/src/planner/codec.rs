@@ -29,7 +29,7 @@ use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
 use shoal_tables::scan::{RecordScan, RecordScanExec};
 use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
-use shoal_types::{StageId, wire};
+use shoal_types::{StageId, TaskId, wire};
 
 use super::Planner;
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
@@ -43,6 +43,7 @@ pub(crate) struct ShoalCodec {
     inputs: Option<Arc<TaskInputs>>,
     runner: Option<Arc<Runner>>,
     seed: u64,
+    partition: u32,
     /// The number of volatile function calls decoded so far. Each gets its own seed.
     calls: AtomicU64,
     /// Whether an encoded plan draws random values or has side effects.
@@ -57,18 +58,25 @@ impl ShoalCodec {
             inputs: None,
             runner: None,
             seed: volatile::UNSEEDED,
+            partition: 0,
             calls: AtomicU64::new(0),
             is_once: AtomicBool::new(false),
             functions: Arc::default(),
         }
     }
 
-    pub(crate) fn for_task(store: Arc<SnapshotStore>, inputs: Arc<TaskInputs>, runner: Arc<Runner>, seed: u64) -> Self {
+    pub(crate) fn for_task(
+        store: Arc<SnapshotStore>,
+        inputs: Arc<TaskInputs>,
+        runner: Arc<Runner>,
+        task: TaskId,
+    ) -> Self {
         Self {
             store,
             inputs: Some(inputs),
             runner: Some(runner),
-            seed,
+            seed: volatile::seed(task),
+            partition: task.partition,
             calls: AtomicU64::new(0),
             is_once: AtomicBool::new(false),
             functions: Arc::default(),
@@ -269,7 +277,8 @@ impl PhysicalExtensionCodec for ShoalCodec {
         }
         let seed =
             self.seed.wrapping_add(self.calls.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9E37_79B9_7F4A_7C15));
-        volatile::function(name, seed).ok_or_else(|| internal_datafusion_err!("there is no function {name}"))
+        volatile::function_of_task(name, seed, self.partition)
+            .ok_or_else(|| internal_datafusion_err!("there is no function {name}"))
     }
 }
 
