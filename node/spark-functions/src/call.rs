@@ -2,11 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
 use shoal_spark_plan::{Literal, SparkType};
 
-use crate::{CastMode, Context, Value, cast, coercion, error, literal};
+use crate::{CastMode, Context, Value, cast, coercion, error, literal, refusal};
 
 pub struct Call<'a> {
     /// The name by which it was called, in lower case.
@@ -81,6 +82,32 @@ impl<'a> Call<'a> {
             return Err(self.mismatch(index, &format!("\"{}\"", wanted.sql())));
         }
         Ok(cast(given.clone(), wanted, CastMode::Ansi, self.context)?.expr)
+    }
+
+    /// Returns a numeric argument as it is. Text and NULL become doubles.
+    pub fn number(&self, index: usize) -> Result<Value> {
+        self.expect(index + 1..=usize::MAX)?;
+        let given = self.arguments[index].clone();
+        match given.data_type {
+            SparkType::Null | SparkType::String => cast(given, &SparkType::Double, CastMode::Ansi, self.context),
+            _ if given.data_type.is_numeric() => Ok(given),
+            _ => Err(self.mismatch(index, "\"NUMERIC\"")),
+        }
+    }
+
+    /// Checks that an argument may stand twice in a plan. Without a bound, nested calls would double it again and again.
+    pub fn check_can_repeat(&self, index: usize) -> Result<()> {
+        const NODES_MAX: usize = 2_000;
+        let mut nodes = 0;
+        let count = |_: &Expr| {
+            nodes += 1;
+            Ok(nodes > NODES_MAX)
+        };
+        if self.arguments.get(index).map_or(Ok(false), |given| given.expr.exists(count))? {
+            let what = format!("an argument of `{}` with more than {NODES_MAX} parts", self.name);
+            return Err(refusal(what, "compute it as a column first"));
+        }
+        Ok(())
     }
 
     /// Checks that there is one argument for each type, and returns them as those types.

@@ -1,8 +1,53 @@
-//! cast
+//! Spark's casts, as expressions.
+//!
+//! A cast that cannot fail and gives Spark's value is DataFusion's own, so that the optimizer sees through it. Any
+//! other calls the kernel of `arrays`.
 
-use crate::function::Family;
+mod arrays;
+mod numbers;
+mod parse;
+mod print;
+mod rules;
 
-pub(crate) const FAMILIES: &[Family] = &[];
+use arrow::array::ArrayRef;
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{Expr, ExprSchemable, cast as native_cast, lit};
+use shoal_spark_plan::SparkType;
+
+pub use arrays::cast_array;
+pub(crate) use numbers::{decimal_of_double, double_of_decimal, out_of_range, power_of_ten, rescale};
+pub(crate) use parse::{parse_boolean, parse_decimal, parse_double, parse_long};
+pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
+pub(crate) use rules::decimal_shape;
+
+use crate::datetime::Zone;
+use crate::function::{Family, Function};
+use crate::{Arguments, Call, Context, Kernel, Value};
+
+pub(crate) const FAMILIES: &[Family] = &[Family {
+    functions: &[
+        Function::scalar(&["boolean"], |call| cast_argument(call, SparkType::Boolean)),
+        Function::scalar(&["tinyint"], |call| cast_argument(call, SparkType::Byte)),
+        Function::scalar(&["smallint"], |call| cast_argument(call, SparkType::Short)),
+        Function::scalar(&["int"], |call| cast_argument(call, SparkType::Integer)),
+        Function::scalar(&["bigint"], |call| cast_argument(call, SparkType::Long)),
+        Function::scalar(&["float"], |call| cast_argument(call, SparkType::Float)),
+        Function::scalar(&["double"], |call| cast_argument(call, SparkType::Double)),
+        Function::scalar(&["decimal"], |call| cast_argument(call, SparkType::Decimal { precision: 10, scale: 0 })),
+        Function::scalar(&["string"], |call| cast_argument(call, SparkType::String)),
+        Function::scalar(&["binary"], |call| cast_argument(call, SparkType::Binary)),
+        Function::scalar(&["date"], |call| cast_argument(call, SparkType::Date)),
+        Function::scalar(&["timestamp"], |call| cast_argument(call, SparkType::Timestamp)),
+    ],
+    kernels: &[CAST, TRY_CAST, SHOW],
+}];
+
+pub(crate) const CAST: Kernel = Kernel { name: "spark_ansi_cast", run: |arguments| run(arguments, CastMode::Ansi) };
+const TRY_CAST: Kernel = Kernel { name: "spark_try_cast", run: |arguments| run(arguments, CastMode::Try) };
+const SHOW: Kernel = Kernel {
+    name: "spark_show",
+    run: |arguments| print::shown(&arguments.array(0)?, Zone::named(arguments.constant_text(1)?)?),
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CastMode {
@@ -12,17 +57,41 @@ pub enum CastMode {
     Try,
 }
 
-/// Casts as Spark does. The name stays, and a literal gives a literal.
-pub fn cast(
-    _value: crate::Value,
-    _to: &shoal_spark_plan::SparkType,
-    _: CastMode,
-    _: crate::Context<'_>,
-) -> datafusion::common::Result<crate::Value> {
-    Err(crate::refusal("this", ""))
+/// Casts as Spark does, to the layout of [`SparkType::to_arrow`]. The name stays, and a literal gives a literal.
+pub fn cast(value: Value, to: &SparkType, mode: CastMode, context: Context<'_>) -> Result<Value> {
+    rules::check(&value, to)?;
+    let (from, zone) = (&value.data_type, context.settings.time_zone.as_str());
+    let to = &if mode == CastMode::Try { rules::with_nulls(from, to) } else { to.clone() };
+    let target = to.to_arrow();
+    if from == to && value.expr.get_type(context.schema)? == target {
+        return Ok(value);
+    }
+    // A literal that does not fit stays a call: it may be in a branch that no row takes.
+    let fold = |constant: &ScalarValue| {
+        ScalarValue::try_from_array(&cast_array(&constant.to_array()?, &target, mode, zone)?, 0)
+    };
+    let expr = match value.constant().map(fold) {
+        Some(Ok(constant)) => lit(constant),
+        None if rules::is_native(from, to) => native_cast(value.expr, target),
+        _ if mode == CastMode::Try => TRY_CAST.call(vec![value.expr, lit(zone)], to),
+        _ if rules::is_nullable(from, to) => CAST.call(vec![value.expr, lit(zone)], to),
+        _ => CAST.call_strict(vec![value.expr, lit(zone)], to),
+    };
+    context.value(expr, value.name)
 }
 
 /// Returns the text that `show` prints for a value. It is never NULL.
-pub fn shown_text(_value: crate::Value, _: crate::Context<'_>) -> datafusion::common::Result<crate::Value> {
-    Err(crate::refusal("this", ""))
+pub fn shown_text(value: Value, context: Context<'_>) -> Result<Value> {
+    let arguments = vec![value.expr, lit(context.settings.time_zone.as_str())];
+    context.value(SHOW.call_not_null(arguments, &SparkType::String), value.name)
+}
+
+fn cast_argument(call: &mut Call<'_>, to: SparkType) -> Result<Expr> {
+    call.expect(1..=1)?;
+    call.shown = Some(call.arguments[0].name.clone());
+    Ok(cast(call.arguments[0].clone(), &to, CastMode::Ansi, call.context)?.expr)
+}
+
+fn run(arguments: &Arguments<'_>, mode: CastMode) -> Result<ArrayRef> {
+    cast_array(&arguments.array(0)?, arguments.returns, mode, arguments.constant_text(1)?)
 }

@@ -1,5 +1,211 @@
-//! conditionals
+//! Functions that choose among values, test them, or fail; and those that describe the session.
 
-use crate::function::Family;
+mod session;
 
-pub(crate) const FAMILIES: &[Family] = &[];
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, NullArray};
+use arrow::compute::kernels::zip::zip;
+use arrow::compute::{is_not_null, nullif};
+use arrow::datatypes::Float64Type;
+use datafusion::common::{Result, ScalarValue};
+use datafusion::functions::core;
+use datafusion::logical_expr::{Case, Expr, ScalarUDF, lit};
+use datafusion::physical_expr_common::datum::compare_with_eq;
+use shoal_spark_plan::{Literal, SparkType};
+
+use crate::cast::cast_array;
+use crate::function::{Family, Function};
+use crate::operators::{check_is_ordered, comparable};
+use crate::{Arguments, Call, CastMode, Kernel, Value, coerce_all, coercion, error};
+
+pub(crate) const FAMILIES: &[Family] = &[FAMILY, session::FAMILY];
+
+const FAMILY: Family = Family {
+    functions: &[
+        Function::scalar(&["when"], when),
+        Function::scalar(&["if"], if_else),
+        Function::scalar(&["coalesce"], |call| call.expect(1..=usize::MAX).and_then(|()| coalesce(call))),
+        Function::scalar(&["nvl", "ifnull"], |call| call.expect(2..=2).and_then(|()| coalesce(call))),
+        Function::scalar(&["nvl2"], nvl2),
+        Function::scalar(&["nullif"], |call| call.expect(2..=2).and_then(|()| null_if(call))),
+        Function::scalar(&["nullifzero"], |call| null_if(with_zero(call)?)),
+        Function::scalar(&["zeroifnull"], |call| coalesce(with_zero(call)?)),
+        Function::scalar(&["nanvl"], nanvl),
+        Function::scalar(&["isnan"], |call| call.expect(1..=1).and_then(|()| is_nan(call))),
+        Function::scalar(&["isnull"], |call| Ok(tested(call, "IS NULL")?.is_null())),
+        Function::scalar(&["isnotnull"], |call| Ok(tested(call, "IS NOT NULL")?.is_not_null())),
+        Function::scalar(&["greatest"], |call| extreme(call, &core::greatest())),
+        Function::scalar(&["least"], |call| extreme(call, &core::least())),
+        Function::scalar(&["assert_true"], assert_true),
+        Function::scalar(&["raise_error"], raise_error),
+    ],
+    kernels: &[COALESCE, NULL_IF, IS_NAN, RAISE],
+};
+
+const COALESCE: Kernel = Kernel { name: "spark_coalesce", run: run_coalesce };
+const NULL_IF: Kernel = Kernel { name: "spark_null_if", run: run_null_if };
+const IS_NAN: Kernel = Kernel {
+    name: "spark_is_nan",
+    run: |arguments| {
+        let values = arguments.primitive::<Float64Type>(0)?;
+        Ok(Arc::new(values.iter().map(|value| Some(value.is_some_and(f64::is_nan))).collect::<BooleanArray>()))
+    },
+};
+const RAISE: Kernel = Kernel {
+    name: "spark_raise_error",
+    run: |arguments| match arguments.text(0)?.iter().next() {
+        Some(message) => Err(error("USER_RAISED_EXCEPTION", message.unwrap_or("null"))),
+        None => Ok(Arc::new(NullArray::new(0))),
+    },
+};
+
+fn when(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(2..=usize::MAX)?;
+    let part = |branch: &[Value]| match branch {
+        [condition, value] => format!(" WHEN {} THEN {}", condition.name, value.name),
+        _ => format!(" ELSE {}", branch[0].name),
+    };
+    call.shown = Some(format!("CASE{} END", call.arguments.chunks(2).map(part).collect::<String>()));
+    branches(call)
+}
+
+fn if_else(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(3..=3)?;
+    let [condition, one, other] = [0, 1, 2].map(|index| &call.arguments[index].name);
+    call.shown = Some(format!("(IF({condition}, {one}, {other}))"));
+    branches(call)
+}
+
+/// Builds a `CASE` of the arguments `condition, value, …, otherwise`.
+fn branches(call: &Call<'_>) -> Result<Expr> {
+    let condition = |branch: usize| match call.arguments[2 * branch].data_type {
+        SparkType::Boolean | SparkType::Null => call.argument(2 * branch, &SparkType::Boolean),
+        _ => Err(call.mismatch(2 * branch, "\"BOOLEAN\"")),
+    };
+    let conditions = (0..call.arguments.len() / 2).map(condition).collect::<Result<_>>()?;
+    let values = call.arguments.chunks(2).filter_map(|branch| branch.last().cloned()).collect();
+    Ok(case(conditions, coerced(values, call)?))
+}
+
+/// A value beyond the last condition is for the remaining rows.
+fn case(conditions: Vec<Expr>, values: Vec<Expr>) -> Expr {
+    let mut values = values.into_iter().map(Box::new);
+    let branches = conditions.into_iter().map(Box::new).zip(values.by_ref()).collect();
+    Expr::Case(Case::new(None, branches, values.next()))
+}
+
+fn coerced(values: Vec<Value>, call: &Call<'_>) -> Result<Vec<Expr>> {
+    Ok(coerce_all(values, &call.column_name(), call.context)?.into_iter().map(|value| value.expr).collect())
+}
+
+fn nvl2(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(3..=3)?;
+    Ok(case(vec![call.arguments[0].expr.clone().is_not_null()], coerced(call.arguments[1..].to_vec(), call)?))
+}
+
+fn coalesce(call: &Call<'_>) -> Result<Expr> {
+    let values = coerce_all(call.arguments.clone(), &call.column_name(), call.context)?;
+    let (of, is_nullable) = (values[0].data_type.clone(), values.iter().all(|value| value.is_nullable));
+    let exprs: Vec<Expr> = values.into_iter().map(|value| value.expr).collect();
+    // The kernel computes all arguments, each once. DataFusion computes only those that it needs, but twice.
+    if exprs[1..].iter().all(is_plain) {
+        return Ok(if is_nullable { COALESCE.call(exprs, &of) } else { COALESCE.call_not_null(exprs, &of) });
+    }
+    (0..exprs.len() - 1).try_for_each(|index| call.check_can_repeat(index))?;
+    Ok(case(exprs[..exprs.len() - 1].iter().cloned().map(Expr::is_not_null).collect(), exprs))
+}
+
+/// Whether an expression costs next to nothing, and cannot fail.
+fn is_plain(expr: &Expr) -> bool {
+    match expr {
+        Expr::Cast(cast) => is_plain(&cast.expr),
+        _ => matches!(expr, Expr::Column(_) | Expr::Literal(..)),
+    }
+}
+
+fn run_coalesce(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let mut result = arguments.array(0)?;
+    for index in 1..arguments.values.len() {
+        if result.logical_null_count() > 0 {
+            result = zip(&is_not_null(&result)?, &result, &arguments.array(index)?)?;
+        }
+    }
+    Ok(result)
+}
+
+/// Adds a zero as the second argument. It does not show in the name.
+fn with_zero<'a, 'b>(call: &'a mut Call<'b>) -> Result<&'a Call<'b>> {
+    call.expect(1..=1)?;
+    call.shown = Some(call.column_name());
+    call.default(1, Literal::Integer(0))?;
+    Ok(call)
+}
+
+fn null_if(call: &Call<'_>) -> Result<Expr> {
+    let Some(mut operands) = comparable(call.arguments.clone(), call)? else {
+        let what = format!("Cannot resolve \"{}\": its arguments cannot be compared.", call.column_name());
+        return Err(error("DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", what));
+    };
+    let value = &call.arguments[0];
+    Ok(NULL_IF.call(vec![value.expr.clone(), operands.remove(1), call.time_zone()], &value.data_type))
+}
+
+fn run_null_if(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (values, others) = (arguments.array(0)?, arguments.array(1)?);
+    let alike = cast_array(&values, others.data_type(), CastMode::Ansi, arguments.constant_text(2)?)?;
+    let is_equal = if others.data_type().is_floating() {
+        let doubles = |array| cast_array(array, &SparkType::Double.to_arrow(), CastMode::Ansi, "UTC");
+        let (alike, others) = (doubles(&alike)?, doubles(&others)?);
+        let (alike, others) = (alike.as_primitive::<Float64Type>(), others.as_primitive::<Float64Type>());
+        BooleanArray::from_binary(alike, others, |one, other| one == other || (one.is_nan() && other.is_nan()))
+    } else {
+        compare_with_eq(&alike, &others, others.data_type().is_nested())?
+    };
+    Ok(nullif(&values, &is_equal)?)
+}
+
+fn is_nan(call: &Call<'_>) -> Result<Expr> {
+    Ok(IS_NAN.call_not_null(vec![call.argument(0, &SparkType::Double)?], &SparkType::Boolean))
+}
+
+fn nanvl(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(2..=2)?;
+    call.check_can_repeat(0)?;
+    let are_floats = call.arguments.iter().all(|argument| argument.data_type == SparkType::Float);
+    let of = if are_floats { SparkType::Float } else { SparkType::Double };
+    Ok(case(vec![is_nan(call)?], vec![call.argument(1, &of)?, call.argument(0, &of)?]))
+}
+
+fn tested(call: &mut Call<'_>, test: &str) -> Result<Expr> {
+    call.expect(1..=1)?;
+    call.shown = Some(format!("({} {test})", call.arguments[0].name));
+    Ok(call.arguments[0].expr.clone())
+}
+
+fn extreme(call: &Call<'_>, function: &ScalarUDF) -> Result<Expr> {
+    call.expect(2..=usize::MAX)?;
+    let values = coerce_all(call.arguments.clone(), &call.column_name(), call.context)?;
+    let of = &values[0].data_type;
+    // Here text is not parsed.
+    if *of != SparkType::String && call.arguments.iter().any(|argument| argument.data_type == SparkType::String) {
+        return Err(coercion::different_types(&call.arguments, &call.column_name()));
+    }
+    check_is_ordered(of, call)?;
+    if *of == SparkType::Null {
+        return Ok(lit(ScalarValue::Null));
+    }
+    Ok(function.call(values.into_iter().map(|value| value.expr).collect()))
+}
+
+fn assert_true(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(1..=2)?;
+    let message = Literal::String(format!("'{}' is not true!", call.arguments[0].name));
+    call.default(1, message)?;
+    let [condition, message] = call.arguments_as([SparkType::Boolean, SparkType::String])?;
+    Ok(case(vec![condition], vec![lit(ScalarValue::Null), RAISE.call(vec![message], &SparkType::Null)]))
+}
+
+fn raise_error(call: &mut Call<'_>) -> Result<Expr> {
+    Ok(RAISE.call(call.arguments_as([SparkType::String])?.into(), &SparkType::Null))
+}

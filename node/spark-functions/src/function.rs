@@ -47,10 +47,12 @@ impl Function {
         Self::new(names, Kind::Scalar, build)
     }
 
-    /// Builds the expression of a call.
+    /// Builds the expression of a call. One of literals is a literal, where that keeps its type.
     pub fn call(&self, mut call: Call<'_>) -> Result<Value> {
         let expr = (self.build)(&mut call)?;
-        call.context.value(expr, call.column_name())
+        let value = call.context.value(expr, call.column_name())?;
+        let is_constant = self.kind == Kind::Scalar && call.arguments.iter().all(|given| given.constant().is_some());
+        Ok(if is_constant { value.folded() } else { value })
     }
 }
 

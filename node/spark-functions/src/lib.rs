@@ -26,7 +26,7 @@ mod value;
 
 pub use aggregates::depends_on_order;
 pub use call::{Call, Lambdas, Modifiers};
-pub use cast::{CastMode, cast, shown_text};
+pub use cast::{CastMode, cast, cast_array, shown_text};
 pub use coercion::{coerce_all, common_type};
 pub use collections::{extract, update_field};
 pub use datetime::{Pattern, Zone};

@@ -1,9 +1,15 @@
 //! A resolved expression, and what is needed to build one.
 
 use std::fmt::Display;
+use std::sync::Arc;
 
+use arrow::array::{RecordBatch, RecordBatchOptions};
+use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DFSchema, DataFusionError, Result, ScalarValue};
-use datafusion::logical_expr::{Expr, ExprSchemable};
+use datafusion::execution::context::ExecutionProps;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{Expr, ExprSchemable, Volatility, lit};
+use datafusion::physical_expr::create_physical_expr;
 use shoal_arrow::error::external;
 use shoal_spark_plan::{Settings, SparkType, spark_error, unsupported};
 
@@ -44,6 +50,36 @@ impl Value {
     /// Returns its value, if it is a literal. Casts of literals are literals.
     pub fn constant(&self) -> Option<&ScalarValue> {
         self.expr.as_literal()
+    }
+
+    /// Computes its value, if that needs no row, no clock and no random draw, and does not fail.
+    pub fn evaluate(&self) -> Option<ScalarValue> {
+        let is_unfit = |expr: &Expr| {
+            Ok(match expr {
+                Expr::ScalarFunction(call) => call.func.signature().volatility != Volatility::Immutable,
+                // Here they would wrap on overflow.
+                Expr::BinaryExpr(binary) => binary.op.is_numerical_operators(),
+                _ => !matches!(expr, Expr::Literal(..) | Expr::Cast(_) | Expr::Case(_) | Expr::Not(_)),
+            })
+        };
+        if self.expr.exists(is_unfit).ok()? {
+            return None;
+        }
+        let (schema, planning) = (DFSchema::empty(), PhysicalPlanningContext::default());
+        let expr = create_physical_expr(&self.expr, &schema, &ExecutionProps::new(), &planning).ok()?;
+        let options = RecordBatchOptions::new().with_row_count(Some(1));
+        let row = RecordBatch::try_new_with_options(Arc::clone(schema.inner()), Vec::new(), &options).ok()?;
+        let result = expr.evaluate(&row).ok()?.into_array(1).ok()?;
+        (SparkType::of(result.data_type()).ok()? == self.data_type)
+            .then(|| ScalarValue::try_from_array(&result, 0).ok())?
+    }
+
+    /// Replaces a constant by a literal. One that may be NULL stays, since a literal would not say so.
+    pub(crate) fn folded(self) -> Self {
+        match (!self.is_nullable && self.constant().is_none()).then(|| self.evaluate()).flatten() {
+            Some(constant) => Self { expr: lit(constant), ..self },
+            None => self,
+        }
     }
 }
 

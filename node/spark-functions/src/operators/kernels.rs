@@ -1,0 +1,196 @@
+//! Computes the arithmetic that DataFusion's operators would get wrong.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, ArrowNativeTypeOp, AsArray, PrimitiveArray};
+use arrow::buffer::NullBuffer;
+use arrow::compute::cast;
+use arrow::datatypes::*;
+use datafusion::common::{DataFusionError, Result, internal_datafusion_err, internal_err};
+
+use super::decimals::Scales;
+use crate::cast::{decimal_text, out_of_range, power_of_ten};
+use crate::{Arguments, CastMode, Kernel, error};
+
+/// Takes two operands and the symbol of an [`Operation`].
+pub(super) const ARITHMETIC: Kernel =
+    Kernel { name: "spark_arithmetic", run: |arguments| run(arguments, CastMode::Ansi) };
+/// The same, where the divisor may be zero.
+pub(super) const DIVISION: Kernel = Kernel { name: "spark_division", ..ARITHMETIC };
+pub(super) const TRY_ARITHMETIC: Kernel =
+    Kernel { name: "spark_try_arithmetic", run: |arguments| run(arguments, CastMode::Try) };
+pub(super) const NEGATIVE: Kernel = Kernel { name: "spark_negate", run: |arguments| change_signs(arguments, false) };
+pub(super) const ABSOLUTE: Kernel = Kernel { name: "spark_absolute", run: |arguments| change_signs(arguments, true) };
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Operation {
+    Add,
+    Subtract,
+    Multiply,
+    Divide,
+    /// Has the sign of the dividend.
+    Remainder,
+    /// Is not negative, if the divisor is not.
+    Modulus,
+    /// The whole part of a division.
+    Quotient,
+}
+
+impl Operation {
+    const ALL: [Self; 7] =
+        [Self::Add, Self::Subtract, Self::Multiply, Self::Divide, Self::Remainder, Self::Modulus, Self::Quotient];
+
+    pub(super) fn symbol(self) -> &'static str {
+        match self {
+            Self::Add => "+",
+            Self::Subtract => "-",
+            Self::Multiply => "*",
+            Self::Divide => "/",
+            Self::Remainder => "%",
+            Self::Modulus => "pmod",
+            Self::Quotient => "div",
+        }
+    }
+
+    /// Returns `None` on overflow or for a zero divisor.
+    fn compute<T: ArrowNativeTypeOp>(self, left: T, right: T) -> Option<T> {
+        match self {
+            Self::Add => left.add_checked(right).ok(),
+            Self::Subtract => left.sub_checked(right).ok(),
+            Self::Multiply => left.mul_checked(right).ok(),
+            _ if right.is_zero() => None,
+            Self::Divide | Self::Quotient => left.div_checked(right).ok(),
+            Self::Remainder => Some(left.mod_wrapping(right)),
+            Self::Modulus => match left.mod_wrapping(right) {
+                rest if rest < T::ZERO => Some(rest.add_wrapping(right).mod_wrapping(right)),
+                rest => Some(rest),
+            },
+        }
+    }
+
+    /// Returns the error of a division by zero, if this is one.
+    fn zero_divisor(self, right: impl ArrowNativeTypeOp) -> Option<DataFusionError> {
+        let (class, what) = match self {
+            Self::Divide | Self::Quotient => ("DIVIDE_BY_ZERO", "Division by zero. Use `try_divide`"),
+            Self::Remainder | Self::Modulus => ("REMAINDER_BY_ZERO", "Remainder by zero. Use `try_mod`"),
+            _ => return None,
+        };
+        right.is_zero().then(|| error(class, format!("{what} to get NULL instead.")))
+    }
+}
+
+fn run(arguments: &Arguments<'_>, mode: CastMode) -> Result<ArrayRef> {
+    let symbol = arguments.constant_text(2)?;
+    let operation = Operation::ALL.into_iter().find(|operation| operation.symbol() == symbol);
+    let operation = operation.ok_or_else(|| internal_datafusion_err!("there is no operator {symbol}"))?;
+    let operands = Operands { left: arguments.array(0)?, right: arguments.array(1)?, operation, mode };
+    match (operands.left.data_type(), operands.right.data_type()) {
+        (DataType::Int8, DataType::Int8) => operands.plain::<Int8Type>(),
+        (DataType::Int16, DataType::Int16) => operands.plain::<Int16Type>(),
+        (DataType::Int32, DataType::Int32) => operands.plain::<Int32Type>(),
+        (DataType::Int64, DataType::Int64) => operands.plain::<Int64Type>(),
+        (DataType::Float32, DataType::Float32) => operands.plain::<Float32Type>(),
+        (DataType::Float64, DataType::Float64) => operands.plain::<Float64Type>(),
+        (DataType::Decimal128(_, left), DataType::Decimal128(_, right)) => {
+            operands.decimal(*left, *right, arguments.returns)
+        }
+        _ => {
+            let (left, right) = (ticks(&operands.left)?, ticks(&operands.right)?);
+            Operands { left, right, ..operands }.plain::<Int64Type>()
+        }
+    }
+}
+
+/// Returns intervals as months or microseconds.
+fn ticks(intervals: &ArrayRef) -> Result<ArrayRef> {
+    match intervals.as_primitive_opt::<IntervalYearMonthType>() {
+        Some(months) => Ok(Arc::new(months.unary::<_, Int64Type>(i64::from))),
+        None => Ok(cast(intervals, &DataType::Int64)?),
+    }
+}
+
+struct Operands {
+    left: ArrayRef,
+    right: ArrayRef,
+    operation: Operation,
+    mode: CastMode,
+}
+
+impl Operands {
+    fn plain<T: ArrowPrimitiveType>(&self) -> Result<ArrayRef> {
+        let failure = |left, right| overflow::<T>(format!("{left:?} {} {right:?}", self.operation.symbol()));
+        Ok(Arc::new(self.each::<T, T>(|left, right| self.operation.compute(left, right), failure)?))
+    }
+
+    fn decimal(&self, left: i8, right: i8, returns: &DataType) -> Result<ArrayRef> {
+        let text = |a, b| format!("{} {} {}", decimal_text(a, left), self.operation.symbol(), decimal_text(b, right));
+        let DataType::Decimal128(precision, result) = *returns else {
+            let compute = |a, b| Scales { left, right, result: 0 }.compute(self.operation, a, b)?.try_into().ok();
+            let failure = |a, b| overflow::<Int64Type>(text(a, b));
+            return Ok(Arc::new(self.each::<Decimal128Type, Int64Type>(compute, failure)?));
+        };
+        let (scales, bound) = (Scales { left, right, result }, power_of_ten(precision.into()).unwrap_or(i128::MAX));
+        let compute = |a, b| scales.compute(self.operation, a, b).filter(|value| -bound < *value && *value < bound);
+        let values =
+            self.each::<Decimal128Type, Decimal128Type>(compute, |a, b| out_of_range(&text(a, b), precision, result))?;
+        Ok(Arc::new(values.with_data_type(returns.clone())))
+    }
+
+    fn each<T: ArrowPrimitiveType, Out: ArrowPrimitiveType>(
+        &self,
+        compute: impl Fn(T::Native, T::Native) -> Option<Out::Native>,
+        overflow: impl Fn(T::Native, T::Native) -> DataFusionError,
+    ) -> Result<PrimitiveArray<Out>> {
+        let (left, right) = (self.left.as_primitive::<T>(), self.right.as_primitive::<T>());
+        let mut nulls = NullBuffer::union(left.nulls(), right.nulls());
+        // Rows that are NULL are computed too, which keeps the loop short. Only a failure looks at them.
+        let mut failed = Vec::new();
+        let one = |(row, (left, right)): (usize, (&T::Native, &T::Native))| {
+            compute(*left, *right).unwrap_or_else(|| {
+                failed.push(row);
+                Out::Native::default()
+            })
+        };
+        let values: Vec<_> = left.values().iter().zip(right.values()).enumerate().map(one).collect();
+        if let Some(&row) = failed.iter().find(|row| nulls.as_ref().is_none_or(|nulls| nulls.is_valid(**row))) {
+            if self.mode == CastMode::Ansi {
+                let (left, right) = (left.value(row), right.value(row));
+                return Err(self.operation.zero_divisor(right).unwrap_or_else(|| overflow(left, right)));
+            }
+            let mut is_valid = vec![true; values.len()];
+            failed.into_iter().for_each(|row| is_valid[row] = false);
+            nulls = NullBuffer::union(nulls.as_ref(), Some(&is_valid.into()));
+        }
+        Ok(PrimitiveArray::new(values.into(), nulls))
+    }
+}
+
+fn overflow<T: ArrowPrimitiveType>(what: String) -> DataFusionError {
+    let is_short = matches!(T::DATA_TYPE, DataType::Int8 | DataType::Int16);
+    let class = if is_short { "BINARY_ARITHMETIC_OVERFLOW" } else { "ARITHMETIC_OVERFLOW" };
+    error(class, format!("{what} causes an overflow. Cast to a wider type first."))
+}
+
+fn change_signs(arguments: &Arguments<'_>, keeps_positive: bool) -> Result<ArrayRef> {
+    fn change<T: ArrowPrimitiveType>(array: &ArrayRef, keeps_positive: bool) -> Result<ArrayRef> {
+        // In this order -0.0 is below zero.
+        let one = |value: T::Native| match keeps_positive && value.is_ge(T::Native::ZERO) {
+            true => Ok(value),
+            false => value
+                .neg_checked()
+                .map_err(|_| error("ARITHMETIC_OVERFLOW", format!("-({value:?}) causes an overflow."))),
+        };
+        Ok(Arc::new(array.as_primitive::<T>().try_unary::<_, T, _>(one)?.with_data_type(array.data_type().clone())))
+    }
+    let array = arguments.array(0)?;
+    match array.data_type() {
+        DataType::Int8 => change::<Int8Type>(&array, keeps_positive),
+        DataType::Int16 => change::<Int16Type>(&array, keeps_positive),
+        DataType::Int32 => change::<Int32Type>(&array, keeps_positive),
+        DataType::Int64 => change::<Int64Type>(&array, keeps_positive),
+        DataType::Float32 => change::<Float32Type>(&array, keeps_positive),
+        DataType::Float64 => change::<Float64Type>(&array, keeps_positive),
+        DataType::Decimal128(..) => change::<Decimal128Type>(&array, keeps_positive),
+        other => internal_err!("{other} has no sign"),
+    }
+}
