@@ -15,7 +15,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, cast as native_cast, lit};
 use shoal_spark_plan::SparkType;
 
 pub use arrays::cast_array;
-pub(crate) use numbers::{decimal_of_double, double_of_decimal, out_of_range, power_of_ten, rescale};
+pub(crate) use numbers::{out_of_range, power_of_ten, rescale};
 pub(crate) use parse::{parse_boolean, parse_decimal, parse_double, parse_long};
 pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
 pub(crate) use rules::decimal_shape;

@@ -136,7 +136,7 @@ pub(super) fn within(value: i128, precision: u8) -> Option<i128> {
 }
 
 /// Returns the nearest double.
-pub(crate) fn double_of_decimal(value: i128, scale: i8) -> f64 {
+fn double_of_decimal(value: i128, scale: i8) -> f64 {
     match power_of_ten(scale.into()) {
         Some(1) => value as f64,
         // Both are exact as doubles.
@@ -146,7 +146,7 @@ pub(crate) fn double_of_decimal(value: i128, scale: i8) -> f64 {
 }
 
 /// Rounds the digits that a double is printed with, as Spark does: 1.005 becomes 1.01.
-pub(crate) fn decimal_of_double(value: f64, scale: i8) -> Option<i128> {
+fn decimal_of_double(value: f64, scale: i8) -> Option<i128> {
     parse_decimal(&format!("{value:e}"), scale)
 }
 

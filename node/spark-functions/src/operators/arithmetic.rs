@@ -50,6 +50,14 @@ fn binary(call: &mut Call<'_>, operation: Operation, mode: CastMode) -> Result<E
     }
     let common = operand_type(call, operation)?;
     let (left, right) = (call.arguments[0].clone(), call.arguments[1].clone());
+    // Beside an integer, text must be an integer, even in a division.
+    let parsed = |operand: Value, other: usize| match operand.data_type {
+        SparkType::String if call.arguments[other].data_type.is_integral() => {
+            cast(operand, &SparkType::Long, mode, call.context)
+        }
+        _ => Ok(operand),
+    };
+    let (left, right) = (parsed(left, 1)?, parsed(right, 0)?);
     let (operands, returns, is_native) = if let SparkType::Decimal { .. } = common {
         let [left, right] = [left, right].map(|operand| decimals::operand(operand, &common, call.context));
         let (left, right) = (left?, right?);
@@ -91,7 +99,6 @@ fn operand_type(call: &Call<'_>, operation: Operation) -> Result<SparkType> {
         (Operation::Quotient, _) if common.is_integral() || common == SparkType::Null => SparkType::Long,
         (Operation::Quotient, _) => return Err(wrong_operands(call, "BIGINT\" or \"DECIMAL", &common)),
         (_, SparkType::Null) => SparkType::Double,
-        (_, SparkType::String) if left != right => SparkType::Double,
         _ if !common.is_numeric() => return Err(wrong_operands(call, "NUMERIC", &common)),
         (Operation::Divide, _) => SparkType::Double,
         _ => common,
