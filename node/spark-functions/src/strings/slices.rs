@@ -1,0 +1,126 @@
+//! Functions that return a part of a text: `substring`, `trim`, `split_part` and their kin.
+
+use arrow::array::ArrayRef;
+use datafusion::common::Result;
+use datafusion::logical_expr::{Expr, lit};
+use shoal_spark_plan::Literal;
+use shoal_spark_plan::SparkType::Integer;
+
+use super::{TEXT, Unit, apply, text_or_binary};
+use crate::function::Family;
+use crate::{Arguments, Call, Function, Kernel, error};
+
+pub(super) const FAMILY: Family = Family {
+    functions: &[
+        Function::scalar(&["substring", "substr"], |call| {
+            call.default(2, Literal::Integer(i32::MAX))?;
+            let kind = text_or_binary(call, [0]);
+            apply(call, &SUBSTRING, [kind.clone(), Integer, Integer], kind)
+        }),
+        Function::scalar(&["left"], |call| {
+            let kind = text_or_binary(call, [0]);
+            let [value, length] = call.arguments_as([kind.clone(), Integer])?;
+            Ok(SUBSTRING.call_strict(vec![value, lit(1), length], &kind))
+        }),
+        Function::scalar(&["right"], |call| apply(call, &RIGHT, [TEXT, Integer], TEXT)),
+        Function::scalar(&["trim", "btrim", "ltrim", "rtrim"], trim),
+        Function::scalar(&["substring_index"], |call| apply(call, &SUBSTRING_INDEX, [TEXT, TEXT, Integer], TEXT)),
+        Function::scalar(&["split_part"], |call| apply(call, &SPLIT_PART, [TEXT, TEXT, Integer], TEXT)),
+    ],
+    kernels: &[SUBSTRING, RIGHT, TRIM, SUBSTRING_INDEX, SPLIT_PART],
+};
+
+const SUBSTRING: Kernel = Kernel { name: "spark_substring", run: substring };
+const RIGHT: Kernel = Kernel {
+    name: "spark_right",
+    run: |arguments| {
+        let lengths = arguments.counts(1)?;
+        slice(arguments, |row, text| {
+            Ok(&text[Unit::Character.range(text.as_bytes(), -lengths.value(row), lengths.value(row))])
+        })
+    },
+};
+const TRIM: Kernel = Kernel { name: "spark_trim", run: trim_ends };
+const SUBSTRING_INDEX: Kernel = Kernel { name: "spark_substring_index", run: substring_index };
+const SPLIT_PART: Kernel = Kernel { name: "spark_split_part", run: split_part };
+
+fn slice(arguments: &Arguments<'_>, part: impl Fn(usize, &str) -> Result<&str>) -> Result<ArrayRef> {
+    let texts = arguments.text(0)?;
+    arguments.text_by_row(|row, out| {
+        out.push_str(part(row, texts.value(row))?);
+        Ok(true)
+    })
+}
+
+fn substring(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (positions, lengths, unit) = (arguments.counts(1)?, arguments.counts(2)?, Unit::of(arguments.returns));
+    let range = |row, value: &[u8]| unit.range(value, positions.value(row), lengths.value(row));
+    if unit == Unit::Character {
+        return slice(arguments, |row, text| Ok(&text[range(row, text.as_bytes())]));
+    }
+    let values = arguments.byte_views(0)?;
+    arguments.bytes_by_row(|row, out| {
+        out.extend(&values.value(row)[range(row, values.value(row))]);
+        Ok(true)
+    })
+}
+
+/// Only `btrim` has the characters to remove after the text.
+fn trim(call: &mut Call<'_>) -> Result<Expr> {
+    call.expect(1..=2)?;
+    let ends = match call.name {
+        "ltrim" => "LEADING",
+        "rtrim" => "TRAILING",
+        _ => "BOTH",
+    };
+    let (text, letters) = match &call.arguments[..] {
+        [_] => (call.argument(0, &TEXT)?, lit(" ")),
+        [letters, text] if call.name != "btrim" => {
+            call.shown = Some(format!("TRIM({ends} {} FROM {})", letters.name, text.name));
+            (call.argument(1, &TEXT)?, call.argument(0, &TEXT)?)
+        }
+        _ => call.arguments_as([TEXT; 2])?.into(),
+    };
+    Ok(TRIM.call_strict(vec![text, letters, lit(ends)], &TEXT))
+}
+
+fn trim_ends(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (letters, ends) = (arguments.text(1)?, arguments.constant_text(2)?);
+    let (trims_start, trims_end) = (ends != "TRAILING", ends != "LEADING");
+    slice(arguments, |row, text| {
+        let is_trimmed = |letter| letters.value(row).chars().any(|other| other == letter);
+        let text = if trims_start { text.trim_start_matches(is_trimmed) } else { text };
+        Ok(if trims_end { text.trim_end_matches(is_trimmed) } else { text })
+    })
+}
+
+/// Unlike in `split_part`, delimiters may overlap.
+fn substring_index(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (delimiters, counts) = (arguments.text(1)?, arguments.counts(2)?);
+    slice(arguments, |row, text| {
+        let (delimiter, count) = (delimiters.value(row), counts.value(row));
+        if count == 0 || delimiter.is_empty() {
+            return Ok("");
+        }
+        let windows = text.as_bytes().windows(delimiter.len()).enumerate();
+        let mut found = windows.filter(|(_, window)| *window == delimiter.as_bytes()).map(|(at, _)| at);
+        Ok(match count.unsigned_abs() as usize - 1 {
+            skipped if count > 0 => found.nth(skipped).map_or(text, |at| &text[..at]),
+            skipped => found.nth_back(skipped).map_or(text, |at| &text[at + delimiter.len()..]),
+        })
+    })
+}
+
+fn split_part(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (delimiters, positions) = (arguments.text(1)?, arguments.counts(2)?);
+    slice(arguments, |row, text| {
+        let (delimiter, position) = (delimiters.value(row), positions.value(row));
+        let index = match position {
+            0 => return Err(error("INVALID_INDEX_OF_ZERO", "The index 0 is invalid. The first part has the index 1.")),
+            _ if delimiter.is_empty() => return Ok(if position.abs() == 1 { text } else { "" }),
+            1.. => position - 1,
+            _ => text.split(delimiter).count() as i64 + position,
+        };
+        Ok(usize::try_from(index).ok().and_then(|index| text.split(delimiter).nth(index)).unwrap_or(""))
+    })
+}
