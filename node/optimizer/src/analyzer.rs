@@ -20,6 +20,7 @@ mod overflow;
 mod range_frames;
 mod rewrite_expressions;
 mod round_casts;
+mod short_circuit;
 mod time_units;
 
 pub use checked_arithmetic::check_arithmetic;

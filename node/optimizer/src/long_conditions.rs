@@ -72,7 +72,8 @@ fn balance(condition: Expr) -> Expr {
     }
 }
 
-fn join(mut terms: Vec<Expr>, op: Operator) -> Expr {
+/// Joins terms to a balanced chain.
+pub(crate) fn join(mut terms: Vec<Expr>, op: Operator) -> Expr {
     if terms.len() < 2 {
         return terms.pop().unwrap_or_default();
     }

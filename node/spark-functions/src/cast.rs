@@ -39,10 +39,11 @@ pub(crate) const FAMILIES: &[Family] = &[Family {
         Function::scalar(&["date"], |call| cast_argument(call, SparkType::Date)),
         Function::scalar(&["timestamp"], |call| cast_argument(call, SparkType::Timestamp)),
     ],
-    kernels: &[CAST, TRY_CAST, SHOW],
+    kernels: &[CAST, CAST_OR_FAIL, TRY_CAST, SHOW],
 }];
 
-pub(crate) const CAST: Kernel = Kernel { name: "spark_ansi_cast", run: |arguments| run(arguments, CastMode::Ansi) };
+const CAST: Kernel = Kernel { name: "spark_ansi_cast", run: |arguments| run(arguments, CastMode::Ansi) };
+const CAST_OR_FAIL: Kernel = Kernel { name: "spark_cast_or_fail", ..CAST };
 const TRY_CAST: Kernel = Kernel { name: "spark_try_cast", run: |arguments| run(arguments, CastMode::Try) };
 const SHOW: Kernel = Kernel {
     name: "spark_show",
@@ -70,12 +71,14 @@ pub fn cast(value: Value, to: &SparkType, mode: CastMode, context: Context<'_>) 
     let fold = |constant: &ScalarValue| {
         ScalarValue::try_from_array(&cast_array(&constant.to_array()?, &target, mode, zone)?, 0)
     };
+    let can_fail = *from == SparkType::String || decimal_shape(to).is_some();
+    let kernel = if can_fail { CAST_OR_FAIL } else { CAST };
     let expr = match value.constant().map(fold) {
         Some(Ok(constant)) => lit(constant),
         None if rules::is_native(from, to) => native_cast(value.expr, target),
         _ if mode == CastMode::Try => TRY_CAST.call(vec![value.expr, lit(zone)], to),
-        _ if rules::is_nullable(from, to) => CAST.call(vec![value.expr, lit(zone)], to),
-        _ => CAST.call_strict(vec![value.expr, lit(zone)], to),
+        _ if rules::is_nullable(from, to) => kernel.call(vec![value.expr, lit(zone)], to),
+        _ => kernel.call_strict(vec![value.expr, lit(zone)], to),
     };
     context.value(expr, value.name)
 }

@@ -53,7 +53,7 @@ const IS_NAN: Kernel = Kernel {
     },
 };
 const RAISE: Kernel = Kernel {
-    name: "spark_raise_error",
+    name: "spark_raise_or_fail",
     run: |arguments| match arguments.text(0)?.iter().next() {
         Some(message) => Err(error("USER_RAISED_EXCEPTION", message.unwrap_or("null"))),
         None => Ok(Arc::new(NullArray::new(0))),

@@ -19,7 +19,7 @@ use shoal_spark_plan::SparkType;
 /// casts the arguments and says the type of the result.
 #[derive(Debug, Clone, Copy)]
 pub struct Kernel {
-    /// Begins with `spark_`.
+    /// Begins with `spark_`. If it ends in `_or_fail`, the other terms of an `AND` or `OR` keep their rows from it.
     pub name: &'static str,
     /// Returns one value for each row. The result is cast if its layout is not that of [`Arguments::returns`].
     pub run: fn(&Arguments<'_>) -> Result<ArrayRef>,

@@ -23,6 +23,7 @@ use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 
 use super::operands::{Operand, compared, join_keys, keys, node_keys};
 use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
+use super::short_circuit::guard_node;
 use crate::functions::{normalize, normalize_nan};
 
 /// The scalar functions that compare their arguments, or the elements of lists.
@@ -38,7 +39,7 @@ const COMPARING: [&str; 9] = [
     "array_position",
 ];
 
-/// DataFusion's physical planner, after normalizing the floats that a plan compares.
+/// DataFusion's physical planner, after normalizing the floats that a plan compares and guarding calls that can fail.
 #[derive(Debug)]
 pub struct CompareFloats;
 
@@ -50,6 +51,7 @@ impl QueryPlanner for CompareFloats {
         session: &dyn Session,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let plan = plan.clone().transform_up_with_subqueries(normalize_node).data()?;
+        let plan = plan.transform_up_with_subqueries(guard_node).data()?;
         DefaultPhysicalPlanner::default().create_physical_plan(&plan, session).await
     }
 }

@@ -35,7 +35,7 @@ pub(super) const FIELDS: Kernel = Kernel {
 };
 
 const ITEM: Kernel = Kernel {
-    name: "spark_array_item",
+    name: "spark_array_item_or_fail",
     run: |arguments| {
         index(arguments, |index, length| {
             from_zero(index, length).map(Some).ok_or_else(|| outside("INVALID_ARRAY_INDEX", index, length, "get"))
@@ -47,7 +47,7 @@ const GET: Kernel =
     Kernel { name: "spark_get", run: |arguments| index(arguments, |index, length| Ok(from_zero(index, length))) };
 
 const ELEMENT_AT: Kernel = Kernel {
-    name: "spark_element_at",
+    name: "spark_element_at_or_fail",
     run: |arguments| {
         index(arguments, |index, length| {
             let outside = || outside("INVALID_ARRAY_INDEX_IN_ELEMENT_AT", index, length, "try_element_at");

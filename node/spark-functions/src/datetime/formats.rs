@@ -43,7 +43,7 @@ pub(super) const FAMILY: Family = Family {
 };
 
 const PRINT: Kernel = Kernel { name: "spark_date_format", run: print };
-const PARSE: Kernel = Kernel { name: "spark_parse_time", run: parse };
+const PARSE: Kernel = Kernel { name: "spark_parse_time_or_fail", run: parse };
 
 const DEFAULT_PATTERN: &str = "yyyy-MM-dd HH:mm:ss";
 

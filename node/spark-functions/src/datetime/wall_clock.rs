@@ -44,7 +44,7 @@ pub(super) const FAMILY: Family = Family {
 };
 
 const MAKE_DATE: Kernel = Kernel {
-    name: "spark_make_date",
+    name: "spark_make_date_or_fail",
     run: |arguments| {
         let days = days(arguments)?;
         temporal_by_row(arguments, false, |row| days(row).map(Some))

@@ -16,7 +16,7 @@ use crate::{Arguments, CastMode, Kernel, error};
 pub(super) const ARITHMETIC: Kernel =
     Kernel { name: "spark_arithmetic", run: |arguments| run(arguments, CastMode::Ansi) };
 /// The same, where the divisor may be zero.
-pub(super) const DIVISION: Kernel = Kernel { name: "spark_division", ..ARITHMETIC };
+pub(super) const DIVISION: Kernel = Kernel { name: "spark_divide_or_fail", ..ARITHMETIC };
 pub(super) const TRY_ARITHMETIC: Kernel =
     Kernel { name: "spark_try_arithmetic", run: |arguments| run(arguments, CastMode::Try) };
 pub(super) const NEGATIVE: Kernel = Kernel { name: "spark_negate", run: |arguments| change_signs(arguments, false) };
