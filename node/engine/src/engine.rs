@@ -300,6 +300,11 @@ impl Compute for Engine {
         }
     }
 
+    fn calls_programs(&self, source: &QuerySource) -> bool {
+        !SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str())
+            && self.worker.planner.front_ends.parse(source).is_ok_and(|query| query.calls_programs())
+    }
+
     fn runs_programs(&self) -> bool {
         self.worker.planner.config.programs.is_some()
     }

@@ -60,6 +60,11 @@ pub trait ParsedQuery: Send + Sync {
     /// Returns the tables that the query reads.
     fn tables(&self) -> &[TableRequest];
 
+    /// Whether its plan has [`pipe_through`](crate::pipe_through). Its tasks then go only to peers that run programs.
+    fn calls_programs(&self) -> bool {
+        false
+    }
+
     /// Builds the logical plan in a session that has these tables. It may be called several times.
     ///
     /// The front end applies its own analyzer rules, since languages differ in

@@ -62,10 +62,11 @@ pub use front_end::{
     Codec, Evaluator, FrontEnd, FrontEndFunctions, Listing, ParsedQuery, TableRequest, WriteFormat, WriteMode,
     WriteRequest, table_files,
 };
-pub use planner::lines_above_rows;
+pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
+pub use shoal_exec::programs::{Pipe, PipeMode};
 pub use shoal_sql::{Copied, Export, Named, NamedQueries, ScriptStatement, TableVersion, is_ended, statements};
 pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax};

@@ -26,6 +26,7 @@ mod infer_missing_columns;
 mod logical_plan;
 mod optional_table;
 mod physical_rules;
+mod pipe;
 mod plan_cache;
 mod prepared_query;
 mod program;
@@ -58,6 +59,8 @@ pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
 pub(crate) use logical_plan::{TableOpener, settle_types};
+pub(crate) use pipe::PipePlanner;
+pub use pipe::pipe_through;
 pub(crate) use plan_cache::PlanCache;
 pub(crate) use prepared_query::{PreparedQuery, Target};
 pub(crate) use program::Works;
@@ -183,10 +186,15 @@ impl Planner {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (state, store, logical) = self.logical_plan(query, source, None).await?;
         check_cancelled()?;
+        let has_pipes = pipe::has_pipes(&logical).map_err(planning_error)?;
+        if has_pipes {
+            // Describing a query submits no job, and may yet run a part of it.
+            planning.caller().check_exec()?;
+        }
         let snapshots = query.snapshots().cloned().collect();
         let (planning, title) = (Arc::clone(planning), title_of(query.parsed.text()));
         let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
-        let is_time_independent = plan_cache::is_time_independent(&logical).map_err(planning_error)?;
+        let is_time_independent = !has_pipes && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let plan = context.physical_plan(logical).await?;
         let by_ranges = match matches!(sink, Sink::Answer) {
             true => Box::pin(range_sort::plan_range_sort(&context, &plan, task_memory_bytes)).await?,

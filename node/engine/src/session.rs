@@ -22,7 +22,7 @@ use shoal_optimizer::{JoinOrder, volatile};
 use shoal_tables::snapshot::STORE_URL;
 
 use crate::config::EngineConfig;
-use crate::planner::CancellableRule;
+use crate::planner::{CancellableRule, PipePlanner};
 use crate::task::TaskMemory;
 use crate::writer::assign_function;
 
@@ -130,7 +130,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
         .with_expr_planners(vec![Arc::new(shoal_optimizer::FieldAccessPlanner)])
         .with_default_features()
         .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))
-        .with_query_planner(Arc::new(shoal_optimizer::CompareFloats))
+        .with_query_planner(Arc::new(PipePlanner))
         .with_optimizer_rules(logical_rules.into_iter().map(CancellableRule::logical).collect())
         .with_physical_optimizer_rules(rules.into_iter().map(CancellableRule::physical).collect())
         .build();

@@ -31,7 +31,7 @@ use shoal_exec::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
 use shoal_exec::operators::{
     Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_stable_sorts,
 };
-use shoal_exec::programs::{ProgramExec, Runner};
+use shoal_exec::programs::{PipeExec, ProgramExec, Runner};
 use shoal_optimizer::volatile;
 use shoal_ports::{Planning, TaskIo};
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
@@ -129,7 +129,8 @@ impl TaskRunner {
         let budget = &self.worker.budget;
         let bound = self.bind(part).await?;
         // A program may run for hours, so it must not block a task that needs to run alone.
-        let has_program = bound.plan.exists(|node| Ok(node.downcast_ref::<ProgramExec>().is_some())).unwrap_or(false);
+        let has_program =
+            bound.plan.exists(|node| Ok(node.is::<ProgramExec>() || node.is::<PipeExec>())).unwrap_or(false);
         let turn = if has_program { None } else { Some(budget.turn.read().await) };
         let beside_others = self.within_budget(bound).await?;
         drop(turn);
@@ -209,6 +210,7 @@ impl TaskRunner {
         let (memory, account) = self.memory();
         let (state, store, plan) = planner.plan_in_task(whole, source, &memory, seed).await?;
         let plan = with_cached_columns(plan, &self.worker.columns, &store)
+            .and_then(|plan| PipeExec::bind_all(plan, &self.runner()))
             .map_err(|error| execution_error(error, "a plan"))?;
         let plan = whole.sink.over(plan, Some(&self.runner())).map_err(|error| execution_error(error, "a plan"))?;
         let snapshots: Vec<_> = whole.tables.iter().flat_map(|table| table.snapshots.iter().cloned()).collect();

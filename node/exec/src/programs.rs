@@ -16,6 +16,7 @@ mod exec;
 mod line_end;
 mod output;
 mod pieces;
+mod pipe;
 mod placeholders;
 mod records;
 mod rows;
@@ -26,6 +27,7 @@ mod text;
 
 pub use arguments::{ArgumentList, ArgumentsExec};
 pub use exec::ProgramExec;
+pub use pipe::{Pipe, PipeExec, PipeMode};
 pub use placeholders::Template;
 pub use records::records_schema;
 pub use runner::Runner;

@@ -33,8 +33,8 @@ pub use at_time_zone::UTC;
 pub(crate) use clock::TIMESTAMP;
 pub(crate) use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub(crate) use min_max::{max, min};
-pub use normalize::comparable_values;
-pub(crate) use normalize::{normalize, normalize_nan};
+pub(crate) use normalize::normalize_nan;
+pub use normalize::{comparable_values, normalize};
 pub(crate) use only_value::only_value;
 pub use only_value::several_rows_error;
 pub(crate) use timestamp_casts::{

@@ -34,7 +34,7 @@ pub use analyzer::{
 };
 pub use field_access::FieldAccessPlanner;
 pub use functions::{
-    UTC, aggregate_function, comparable_values, register, register_exact_division, several_rows_error,
+    UTC, aggregate_function, comparable_values, normalize, register, register_exact_division, several_rows_error,
 };
 pub use join_order::JoinOrder;
 pub use long_conditions::ReshapeLongConditions;

@@ -23,7 +23,7 @@ use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
 use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
 use shoal_exec::operators::{ClearEquivalencesExec, RollupExec};
-use shoal_exec::programs::{ArgumentList, ArgumentsExec, ProgramExec, Runner, Work};
+use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, Runner, Work};
 use shoal_optimizer::{fail_on_overflow, volatile};
 use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
 use shoal_tables::scan::{RecordScan, RecordScanExec};
@@ -148,6 +148,7 @@ enum Node {
     Rollup,
     DeltaScan(DeltaScan),
     Write(Box<WriteStep>),
+    Pipe { pipe: Pipe, answer: Vec<u8> },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -189,6 +190,9 @@ impl PhysicalExtensionCodec for ShoalCodec {
         } else if let Some(exec) = node.downcast_ref::<WriteExec>() {
             self.is_once.store(true, Ordering::Relaxed);
             Node::Write(Box::new(WriteStep::clone(&exec.step)))
+        } else if let Some(exec) = node.downcast_ref::<PipeExec>() {
+            self.is_once.store(true, Ordering::Relaxed);
+            Node::Pipe { pipe: Pipe::clone(&exec.pipe), answer: encode_schema(&exec.answer)? }
         } else if let Some(exec) = node.downcast_ref::<ArgumentsExec>() {
             Node::Arguments(exec.list.clone())
         } else {
@@ -225,6 +229,15 @@ impl PhysicalExtensionCodec for ShoalCodec {
             Node::Write(step) => match inputs {
                 [input] => Ok(Arc::new(WriteExec::new(step.into(), Arc::clone(input), self.runner.clone()))),
                 _ => internal_err!("a write has one input"),
+            },
+            Node::Pipe { pipe, answer } => match inputs {
+                [input] => Ok(Arc::new(PipeExec::try_new(
+                    pipe.into(),
+                    decode_schema(&answer)?,
+                    Arc::clone(input),
+                    self.runner.clone(),
+                )?)),
+                _ => internal_err!("a pipe has one input"),
             },
             Node::Work(work) => match inputs {
                 [input] => Ok(Arc::new(ProgramExec::new(Arc::new(work), Arc::clone(input), self.runner.clone()))),

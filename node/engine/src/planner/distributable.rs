@@ -35,6 +35,7 @@ const KNOWN: &[(&str, &str)] = &[
     ("LazyMemoryExec", "series"),
     ("LocalLimitExec", "limit"),
     ("NestedLoopJoinExec", "join"),
+    ("PipeExec", "program"),
     ("PlaceholderRowExec", "one row"),
     ("ProgramExec(combine)", "combine"),
     ("ProgramExec(map)", "map"),

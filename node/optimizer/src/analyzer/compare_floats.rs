@@ -43,6 +43,14 @@ const COMPARING: [&str; 9] = [
 #[derive(Debug)]
 pub struct CompareFloats;
 
+impl CompareFloats {
+    /// Does to an optimized plan what this planner does before DataFusion's, for another physical planner.
+    pub fn rewrite(plan: &LogicalPlan) -> DfResult<LogicalPlan> {
+        let plan = plan.clone().transform_up_with_subqueries(normalize_node).data()?;
+        plan.transform_up_with_subqueries(guard_node).data()
+    }
+}
+
 #[async_trait]
 impl QueryPlanner for CompareFloats {
     async fn create_physical_plan(
@@ -50,9 +58,7 @@ impl QueryPlanner for CompareFloats {
         plan: &LogicalPlan,
         session: &dyn Session,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let plan = plan.clone().transform_up_with_subqueries(normalize_node).data()?;
-        let plan = plan.transform_up_with_subqueries(guard_node).data()?;
-        DefaultPhysicalPlanner::default().create_physical_plan(&plan, session).await
+        DefaultPhysicalPlanner::default().create_physical_plan(&Self::rewrite(plan)?, session).await
     }
 }
 

@@ -19,7 +19,7 @@ use super::intervals::{INTERVAL, in_days, length_ns};
 use super::kernel::over_arrays;
 
 /// Normalizes intervals, and floats at any depth. It copies floats only if one of them changes.
-pub(crate) fn normalize() -> Arc<ScalarUDF> {
+pub fn normalize() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(Normalize { keeps_zeros: false, signature: Signature::any(1, Volatility::Immutable) }))
 }
 

@@ -1,0 +1,136 @@
+//! The logical node that sends rows through a program, and its planning.
+
+use std::cmp::Ordering;
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use async_trait::async_trait;
+use datafusion::catalog::Session;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{DFSchema, DFSchemaRef, Result as DfResult, internal_err};
+use datafusion::execution::context::QueryPlanner;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNode, UserDefinedLogicalNodeCore};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
+use shoal_optimizer::CompareFloats;
+
+/// Returns a plan that sends the rows of `input` through a program, which answers with the columns `answer`.
+///
+/// Its query must say so: see [`ParsedQuery::calls_programs`](crate::ParsedQuery::calls_programs).
+pub fn pipe_through(input: LogicalPlan, pipe: Pipe, answer: SchemaRef) -> DfResult<LogicalPlan> {
+    Ok(LogicalPlan::Extension(Extension { node: Arc::new(PipeNode::try_new(input, Arc::new(pipe), answer)?) }))
+}
+
+/// Whether a plan sends rows through a program.
+pub(super) fn has_pipes(plan: &LogicalPlan) -> DfResult<bool> {
+    let search = plan.apply_with_subqueries(|node| match node {
+        LogicalPlan::Extension(Extension { node }) if node.as_any().is::<PipeNode>() => Ok(TreeNodeRecursion::Stop),
+        _ => Ok(TreeNodeRecursion::Continue),
+    });
+    Ok(search? == TreeNodeRecursion::Stop)
+}
+
+/// DataFusion's physical planner, for plans whose floats compare as SQL's and that may have pipes.
+#[derive(Debug)]
+pub(crate) struct PipePlanner;
+
+#[async_trait]
+impl QueryPlanner for PipePlanner {
+    async fn create_physical_plan(
+        &self,
+        plan: &LogicalPlan,
+        session: &dyn Session,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Self)]);
+        planner.create_physical_plan(&CompareFloats::rewrite(plan)?, session).await
+    }
+}
+
+#[async_trait]
+impl ExtensionPlanner for PipePlanner {
+    async fn plan_extension(
+        &self,
+        _: &dyn PhysicalPlanner,
+        node: &dyn UserDefinedLogicalNode,
+        _: &[&LogicalPlan],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        _: &dyn Session,
+        _: &PhysicalPlanningContext,
+    ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
+        let (Some(PipeNode { pipe, answer, .. }), [input]) = (node.as_any().downcast_ref(), inputs) else {
+            return Ok(None);
+        };
+        Ok(Some(Arc::new(PipeExec::try_new(Arc::clone(pipe), Arc::clone(answer), Arc::clone(input), None)?)))
+    }
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct PipeNode {
+    input: LogicalPlan,
+    pipe: Arc<Pipe>,
+    answer: SchemaRef,
+    schema: DFSchemaRef,
+}
+
+impl PipeNode {
+    fn try_new(input: LogicalPlan, pipe: Arc<Pipe>, answer: SchemaRef) -> DfResult<Self> {
+        let added = DFSchema::try_from(Arc::clone(&answer))?;
+        let schema = if pipe.mode == PipeMode::Columns { input.schema().join(&added)? } else { added };
+        Ok(Self { input, pipe, answer, schema: Arc::new(schema) })
+    }
+}
+
+impl PartialOrd for PipeNode {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        let order = (&self.pipe, &self.input).partial_cmp(&(&other.pipe, &other.input));
+        order.filter(|order| order.is_ne() || self == other)
+    }
+}
+
+impl UserDefinedLogicalNodeCore for PipeNode {
+    fn name(&self) -> &str {
+        "Pipe"
+    }
+
+    fn inputs(&self) -> Vec<&LogicalPlan> {
+        vec![&self.input]
+    }
+
+    fn schema(&self) -> &DFSchemaRef {
+        &self.schema
+    }
+
+    fn expressions(&self) -> Vec<Expr> {
+        Vec::new()
+    }
+
+    fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
+        self.answer.fields().iter().map(|field| field.name().clone()).collect()
+    }
+
+    fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Pipe: {}, over {}", self.pipe.title, self.pipe.sent.join(", "))
+    }
+
+    fn with_exprs_and_inputs(&self, _: Vec<Expr>, mut inputs: Vec<LogicalPlan>) -> DfResult<Self> {
+        match inputs.pop() {
+            Some(input) => Self::try_new(input, Arc::clone(&self.pipe), Arc::clone(&self.answer)),
+            None => internal_err!("a pipe has one input"),
+        }
+    }
+
+    fn necessary_children_exprs(&self, outputs: &[usize]) -> Option<Vec<Vec<usize>>> {
+        let is_passed = |at| self.pipe.mode == PipeMode::Columns && outputs.contains(&at);
+        let fields = self.input.schema().fields().iter().enumerate();
+        let needed = fields.filter(|(at, field)| is_passed(*at) || self.pipe.sent.contains(field.name()));
+        Some(vec![needed.map(|(at, _)| at).collect()])
+    }
+
+    fn supports_limit_pushdown(&self) -> bool {
+        self.pipe.mode == PipeMode::Columns
+    }
+}
