@@ -6,9 +6,6 @@ use shoal_types::{Result, wire};
 use crate::parser::{Parser, is_clause_word};
 use crate::token::{Kind, Token};
 
-/// Functions that need no brackets.
-const NILADIC: [&str; 5] = ["current_date", "current_time", "current_timestamp", "current_user", "session_user"];
-
 impl Parser<'_> {
     /// Parses an operand with the fields, subscripts and casts behind it.
     pub(crate) fn postfix(&mut self) -> Result<Expression> {
@@ -69,7 +66,6 @@ impl Parser<'_> {
 
     /// Parses a column, a star with a qualifier, or a call.
     fn named_operand(&mut self) -> Result<Expression> {
-        let is_word = self.peek(0).kind == Kind::Word;
         let name = self.name()?;
         if self.sees("(") {
             return self.call(&name.join(".").to_lowercase());
@@ -77,12 +73,7 @@ impl Parser<'_> {
         if self.eat(". *") {
             return self.star(name);
         }
-        Ok(match name.as_slice() {
-            [word] if is_word && NILADIC.iter().any(|function| word.eq_ignore_ascii_case(function)) => {
-                Expression::call(&word.to_lowercase(), Vec::new())
-            }
-            _ => Expression::Attribute { name, plan_id: None },
-        })
+        Ok(Expression::Attribute { name, plan_id: None })
     }
 
     fn star(&mut self, target: Vec<String>) -> Result<Expression> {
