@@ -17,6 +17,7 @@ mod literal;
 mod plan;
 mod query;
 mod relation;
+mod walk;
 
 pub use command::{CatalogOperation, Command, CreateTable, CreateView, SaveMode, Statement, Write, WriteTarget};
 pub use data_type::{SparkType, StructField};

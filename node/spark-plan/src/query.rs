@@ -1,9 +1,11 @@
 //! What a job of the front end for Spark carries.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use shoal_types::{QuerySource, Result, wire};
 
-use crate::{Plan, RelationId, Write};
+use crate::{Plan, PythonFunction, RelationId, Write};
 
 /// Encoding recurses through expressions and views. Only the pages that it touches take memory.
 const STACK_BYTES: usize = 64 << 20;
@@ -36,6 +38,8 @@ pub struct Settings {
     pub overwrites_partitions: bool,
     /// The name that `current_user()` gives.
     pub user: String,
+    /// The functions of `spark.udf.register` that the plan calls, by their names in lower case.
+    pub functions: BTreeMap<String, PythonFunction>,
 }
 
 impl Default for Settings {
@@ -47,6 +51,7 @@ impl Default for Settings {
             default_format: "parquet".into(),
             overwrites_partitions: false,
             user: "shoal".into(),
+            functions: BTreeMap::new(),
         }
     }
 }

@@ -77,6 +77,10 @@ impl Resolver<'_> {
             Literal(value) => literal(value, self.context(&scope.schema)),
             TypedLiteral { data_type, text } => typed_literal(data_type, text, self.context(&scope.schema)),
             Attribute { name, plan_id } => self.attribute(name, *plan_id, scope),
+            Function { name, arguments, is_distinct: false } if self.settings.functions.contains_key(name) => {
+                let settings = self.settings;
+                self.python_expression(&settings.functions[name], arguments, scope)
+            }
             Function { .. } | Filtered { .. } | WithinGroup { .. } | IgnoreNulls(_) => self.call(expression, scope),
             Window(window) => self.window_call(window, scope),
             Subquery { relation, kind } => self.subquery(*relation, kind, scope),

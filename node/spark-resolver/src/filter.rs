@@ -7,6 +7,7 @@ use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Expression, RelationId};
 
+use crate::column::reference;
 use crate::expression::{check_is_plain, has_aggregate, has_window, predicate};
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
@@ -45,7 +46,12 @@ impl<'a> Resolver<'a> {
         self.filter(input, predicate(value)?)
     }
 
-    pub(crate) fn filter(&mut self, input: Resolved, mut condition: Expr) -> Result<Resolved> {
+    pub(crate) fn filter(&mut self, mut input: Resolved, mut condition: Expr) -> Result<Resolved> {
+        // The optimizer moves a condition without columns below anything, even below a Python function of groups.
+        if condition.is_volatile() && !condition.any_column_refs() {
+            let id = self.new_id("drawn");
+            input = self.extend(input, vec![(id.clone(), std::mem::replace(&mut condition, reference(&id)))])?;
+        }
         let input = self.compute_below(input, std::slice::from_mut(&mut condition))?;
         Ok(Resolved { plan: LogicalPlan::Filter(Filter::try_new(condition, Arc::new(input.plan))?), ..input })
     }

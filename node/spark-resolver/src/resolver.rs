@@ -111,7 +111,8 @@ impl<'a> Resolver<'a> {
             FillNa { .. } | DropNa { .. } | Replace { .. } | Statistic { .. } => Err(refusal("this", "")),
             AsText { .. } | Show { .. } => Err(refusal("this", "")),
 
-            MapPartitions { .. } | MapGroups { .. } => Err(refusal("Python functions", "")),
+            MapPartitions { input, function } => self.map_partitions(*input, function),
+            MapGroups { inputs, function } => self.map_groups(inputs, function),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Looks into expressions before they are resolved.
 
 use shoal_spark_functions::{Kind, function};
-use shoal_spark_plan::{Expression, Literal, SubqueryKind};
+use shoal_spark_plan::{Expression, Literal};
 
 /// One part of the name of an attribute.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ pub(crate) fn mentions<'e>(expressions: impl IntoIterator<Item = &'e Expression>
                 |(at, part): (usize, &String)| Mention { name: part.clone(), plan_id: *plan_id, is_qualified: at > 0 };
             found.extend(name.iter().enumerate().map(mention));
         }
-        push_children(expression, &mut pending);
+        expression.push_children(&mut pending);
     }
     found
 }
@@ -34,7 +34,7 @@ pub(crate) fn calls_aggregate(expression: &Expression) -> bool {
         {
             return true;
         }
-        push_children(expression, &mut pending);
+        expression.push_children(&mut pending);
     }
     false
 }
@@ -63,27 +63,4 @@ pub(crate) fn ordinal(expression: &Expression) -> Option<i32> {
 /// Returns the element at a position that is counted from 1.
 pub(crate) fn at_ordinal<T>(mut elements: impl Iterator<Item = T>, position: i32) -> Option<T> {
     elements.nth(usize::try_from(position).ok()?.checked_sub(1)?)
-}
-
-fn push_children<'e>(expression: &'e Expression, pending: &mut Vec<&'e Expression>) {
-    use Expression::*;
-    match expression {
-        Literal(_) | TypedLiteral { .. } | Attribute { .. } | Star { .. } | Regex { .. } => {}
-        Subquery { kind: SubqueryKind::Scalar | SubqueryKind::Exists, .. } => {}
-        Subquery { kind: SubqueryKind::In(arguments), .. } | Function { arguments, .. } | Python { arguments, .. } => {
-            pending.extend(arguments);
-        }
-        Filtered { call: one, condition: other } | Extract { child: one, key: other } => {
-            pending.extend([&**one, other])
-        }
-        WithinGroup { call, order } => pending.extend(order.iter().map(|key| &key.child).chain([&**call])),
-        IgnoreNulls(child) | NamedArgument { value: child, .. } | Lambda { body: child, .. } => pending.push(child),
-        Alias { child, .. } | Cast { child, .. } => pending.push(child),
-        SortOrder(key) => pending.push(&key.child),
-        Window(window) => {
-            pending.push(&window.function);
-            pending.extend(window.partition.iter().chain(window.order.iter().map(|key| &key.child)));
-        }
-        UpdateField { child, value, .. } => pending.extend(value.as_deref().into_iter().chain([&**child])),
-    }
 }

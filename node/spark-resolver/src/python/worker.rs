@@ -1,0 +1,48 @@
+//! Describes the process that runs Python functions, and what it is asked.
+
+use serde_json::{Value as Json, json};
+use shoal_engine::{Pipe, PipeMode};
+use shoal_spark_plan::{PythonFunction, Settings};
+
+/// The class of the errors that `worker.py` reports.
+const ERROR_MARK: &str = "[PYTHON_EXCEPTION] ";
+
+/// Starts the worker. A program has a home of its own, so Python is told where its user's packages are.
+const START: &str = r#"
+python=${PEER_PYSPARK_PYTHON:-python3}
+if ! command -v "$python" >/dev/null; then
+    echo "[PYTHON_EXCEPTION] A peer has no $python. Start it with PYSPARK_PYTHON set to a Python with pyspark-client." >&2
+    exit 1
+fi
+export PYTHONPATH="$PEER_PYTHONPATH" PYTHONUSERBASE="${PEER_PYTHONUSERBASE:-$PEER_HOME/.local}" PYTHONHASHSEED=0
+exec "$python" -u -c 'import os; exec(compile(os.environ.pop("WORKER"), "<worker>", "exec"))'
+"#;
+
+/// Returns the pipe that runs functions over the columns `sent`. Each function comes with where its inputs are.
+///
+/// The request is a line of JSON, and then the pickle of each function.
+pub(super) fn pipe(
+    calls: Vec<(&PythonFunction, Json)>,
+    sent: Vec<String>,
+    mode: PipeMode,
+    settings: &Settings,
+) -> Pipe {
+    let describe = |(function, inputs): &(&PythonFunction, Json)| {
+        let PythonFunction { eval_type, python_version, command, .. } = function;
+        json!({ "kind": eval_type, "python": python_version, "bytes": command.len(), "inputs": inputs })
+    };
+    let functions: Vec<_> = calls.iter().map(describe).collect();
+    let mut request = format!("{}\n", json!({ "time_zone": settings.time_zone, "functions": functions })).into_bytes();
+    calls.iter().for_each(|(function, _)| request.extend_from_slice(&function.command));
+    let names: Vec<_> = calls.iter().map(|(function, _)| function.name.as_str()).collect();
+    Pipe {
+        title: format!("the Python function {}", names.join(", ")),
+        command: r#"eval "$SPARK_WORKER""#.into(),
+        environment: vec![("SPARK_WORKER".into(), START.into()), ("WORKER".into(), include_str!("worker.py").into())],
+        inherited: ["PYSPARK_PYTHON", "PYTHONPATH", "PYTHONUSERBASE", "HOME"].map(Into::into).into(),
+        error_mark: ERROR_MARK.into(),
+        request: request.into(),
+        sent,
+        mode,
+    }
+}
