@@ -1,4 +1,4 @@
-//! Arrays, maps and structs, with generators, lambdas, JSON, CSV and hashes.
+//! Arrays, maps and structs, with generators, lambdas, JSON and hashes.
 //!
 //! The kernels do not look at the types of elements. They read arrays and maps as ranges of one Arrow array
 //! (`lists`), compare elements by their `keys`, and pick the positions of the result's elements.
@@ -8,6 +8,7 @@ mod editing;
 mod extract;
 mod generators;
 mod hash;
+pub(crate) mod json;
 mod keys;
 mod lambdas;
 mod layout;
@@ -15,8 +16,10 @@ mod limit;
 mod lists;
 mod maps;
 mod search;
+mod sequence;
 mod sets;
 mod structs;
+mod text_maps;
 mod typing;
 
 pub(crate) use arrays::concat_arrays;
@@ -33,9 +36,12 @@ pub(crate) const FAMILIES: &[Family] = &[
     extract::FAMILY,
     generators::FAMILY,
     hash::FAMILY,
+    json::FAMILY,
     lambdas::FAMILY,
     maps::FAMILY,
     search::FAMILY,
+    sequence::FAMILY,
     sets::FAMILY,
     structs::FAMILY,
+    text_maps::FAMILY,
 ];

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use datafusion::common::Result;
+use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{AggregateUDF, Expr, HigherOrderUDF, ScalarUDF, WindowUDF};
 
 use crate::{Call, Kernel, Value, aggregates, cast, collections, conditionals, datetime, math, operators, strings};
+
+/// A call of literals becomes a literal unless that is this much larger, as a long `sequence` would be.
+const FOLDED_GROWTH_BYTES_MAX: usize = 32 << 10;
 
 /// A function or an operator of Spark.
 pub struct Function {
@@ -52,7 +55,12 @@ impl Function {
         let expr = (self.build)(&mut call)?;
         let value = call.context.value(expr, call.column_name())?;
         let is_constant = self.kind == Kind::Scalar && call.arguments.iter().all(|given| given.constant().is_some());
-        Ok(if is_constant { value.folded() } else { value })
+        if !is_constant {
+            return Ok(value);
+        }
+        let size = |value: &Value| value.constant().map_or(0, ScalarValue::size);
+        let size_max = FOLDED_GROWTH_BYTES_MAX + call.arguments.iter().map(size).sum::<usize>();
+        Ok(Some(value.clone().folded()).filter(|folded| size(folded) <= size_max).unwrap_or(value))
     }
 }
 

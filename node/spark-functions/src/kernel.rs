@@ -152,6 +152,11 @@ impl ScalarUDFImpl for TypedKernel {
         Ok(Arc::new(Field::new(self.kernel.name, self.returns.clone(), is_nullable)))
     }
 
+    /// An array may be large. As a literal it would be part of the plan, and be copied for each row unchecked.
+    fn should_evaluate_const(&self, _: &[&ScalarValue]) -> bool {
+        !matches!(self.returns, DataType::List(_))
+    }
+
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let returns = call.return_field.data_type();
         let mut result = (self.kernel.run)(&Arguments { values: &call.args, rows: call.number_rows, returns })?;

@@ -102,7 +102,7 @@ fn name_literal(call: &mut Call<'_>) -> Result<Expr> {
 
 /// An interval, in the parts that are added one after the other.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Step {
+pub(crate) struct Step {
     pub months: i64,
     pub days: i64,
     pub micros: i64,
@@ -110,7 +110,7 @@ pub(super) struct Step {
 
 impl Step {
     /// Months and days move the clocks of the zone, and microseconds move the instant.
-    pub(super) fn after(self, mut instant: i64, zone: Zone) -> Option<i64> {
+    pub(crate) fn after(self, mut instant: i64, zone: Zone) -> Option<i64> {
         for (months, days) in [(self.months, 0), (0, self.days)].into_iter().filter(|part| *part != (0, 0)) {
             instant = zone.adjust(instant, |local| {
                 let (day, time) = split(local);
@@ -125,7 +125,7 @@ impl Step {
         day.checked_add(self.days)
     }
 
-    pub(super) fn of_micros(micros: i64) -> Self {
+    pub(crate) fn of_micros(micros: i64) -> Self {
         Self { months: 0, days: micros / MICROS_PER_DAY, micros: micros % MICROS_PER_DAY }
     }
 }
