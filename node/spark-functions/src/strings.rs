@@ -8,6 +8,7 @@ mod letters;
 mod like;
 mod number_template;
 mod printf;
+mod regex;
 mod search;
 mod slices;
 mod urls;
@@ -28,6 +29,7 @@ pub(crate) const FAMILIES: &[Family] = &[
     like::FAMILY,
     number_template::FAMILY,
     printf::FAMILY,
+    regex::FAMILY,
     search::FAMILY,
     slices::FAMILY,
     urls::FAMILY,
