@@ -37,7 +37,7 @@ pub(super) fn is_interval(data_type: &SparkType) -> bool {
 }
 
 /// Builds `+`, `-`, `*`, `/`, `negative` or `abs`.
-pub(crate) fn arithmetic(call: &Call<'_>, operator: &str, mode: CastMode) -> Result<Expr> {
+pub(crate) fn arithmetic(call: &mut Call<'_>, operator: &str, mode: CastMode) -> Result<Expr> {
     use SparkType::{Byte, CalendarInterval, Date, DayTimeInterval, Integer, Null, Short, String, Time};
     let is_try = lit(mode == CastMode::Try);
     if call.arguments.iter().any(|operand| operand.data_type == Time) {
@@ -51,8 +51,8 @@ pub(crate) fn arithmetic(call: &Call<'_>, operator: &str, mode: CastMode) -> Res
     let is_time = |operand: &Value| is_point(&operand.data_type) || matches!(operand.data_type, String | Null);
     match operator {
         "*" | "/" => intervals::scale(call, operator == "/", is_try),
-        _ if is_shifted(left, right) => shift(call, left, right, operator == "-", mode),
-        "+" if is_shifted(right, left) => shift(call, right, left, false, mode),
+        _ if is_shifted(left, right) => shift(call, 0, operator == "-", mode),
+        "+" if is_shifted(right, left) => shift(call, 1, false, mode),
         "-" if is_time(left) && is_time(right) => {
             let has = |wanted: &SparkType| left.data_type == *wanted || right.data_type == *wanted;
             let common = [SparkType::Timestamp, SparkType::TimestampNtz].into_iter().find(has).unwrap_or(Date);
@@ -65,11 +65,25 @@ pub(crate) fn arithmetic(call: &Call<'_>, operator: &str, mode: CastMode) -> Res
     }
 }
 
-fn shift(call: &Call<'_>, point: &Value, step: &Value, subtracts: bool, mode: CastMode) -> Result<Expr> {
+/// Moves the operand at `index` by the other one.
+fn shift(call: &mut Call<'_>, index: usize, subtracts: bool, mode: CastMode) -> Result<Expr> {
     use SparkType::{Date, DayTimeInterval, Null, String, Timestamp};
+    let (point, step) = (&call.arguments[index], &call.arguments[1 - index]);
     // Types of intervals have no fields here, so only a literal's name tells INTERVAL DAY.
-    let is_days = step.name.starts_with("INTERVAL '") && step.name.ends_with("' DAY") && step.constant().is_some();
-    let is_days = is_days || step.name.starts_with("(- INTERVAL '") && step.name.ends_with("' DAY)");
+    let literal = step.name.trim_start_matches("(- ").trim_end_matches(')').strip_prefix("INTERVAL '");
+    let days = literal.and_then(|literal| literal.strip_suffix("' DAY"));
+    let is_days = point.data_type == Date && days.is_some_and(|days| days.parse::<i64>().is_ok());
+    if mode == CastMode::Ansi {
+        let (from, by) = (&point.name, &step.name);
+        call.shown = Some(match (is_days, subtracts) {
+            (true, false) => format!("date_add({from}, extractansiintervaldays({by}))"),
+            (true, true) => format!("date_add({from}, (- extractansiintervaldays({by})))"),
+            _ if step.data_type.is_integral() => {
+                format!("date_{}({from}, {by})", if subtracts { "sub" } else { "add" })
+            }
+            _ => format!("{from} {} {by}", if subtracts { '-' } else { '+' }),
+        });
+    }
     let returns = match (&point.data_type, &step.data_type) {
         (Date, DayTimeInterval | Null) if !is_days => Timestamp,
         (String, _) => Timestamp,

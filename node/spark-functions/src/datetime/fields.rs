@@ -5,6 +5,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, Int32Array, Int64Array};
 use arrow::datatypes::{DataType, Date32Type, Decimal128Type, Int64Type, IntervalMonthDayNanoType, IntervalUnit};
 use datafusion::common::{Result, ScalarValue, internal_err};
+use datafusion::functions::datetime::expr_fn::date_part;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
@@ -67,7 +68,10 @@ fn of_only_argument(call: &Call<'_>, field: &str) -> Result<Expr> {
 
 fn of_argument(call: &Call<'_>, index: usize, field: &str) -> Result<Expr> {
     let returns = if field == "second" { SECONDS } else { SparkType::Integer };
-    if !matches!(field, "hour" | "minute" | "second" | "whole second") {
+    if field == "year" {
+        // The optimizer turns a comparison of its result into a range of dates, by which scans skip data.
+        return Ok(date_part(lit(field), call.argument(index, &SparkType::Date)?));
+    } else if !matches!(field, "hour" | "minute" | "second" | "whole second") {
         return Ok(DATE_FIELD.call_strict(vec![call.argument(index, &SparkType::Date)?, lit(field)], &returns));
     }
     let moment = Moment::of(call, index)?;
@@ -78,8 +82,8 @@ fn extract(call: &mut Call<'_>) -> Result<Expr> {
     use SparkType::{Byte, CalendarInterval, DayTimeInterval, Integer, YearMonthInterval};
     call.expect(2..=2)?;
     let (name, source) = (&call.arguments[0].name, &call.arguments[1]);
-    if call.name == "extract" {
-        call.shown = Some(format!("extract({name} FROM {})", source.name));
+    if call.name != "date_part" {
+        call.shown = Some(format!("{}({name} FROM {})", call.name, source.name));
     }
     if call.arguments[0].constant().is_some_and(ScalarValue::is_null) {
         return Ok(lit(ScalarValue::Float64(None)));
@@ -104,7 +108,6 @@ fn date_field(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     // The week belongs to the year of its Thursday.
     let thursday = |day| Date::of(day - weekday(day) + 3);
     let fields: Int32Array = match arguments.constant_text(1)? {
-        "year" => dates.unary(|day| Date::of(day.into()).year as i32),
         "quarter" => dates.unary(|day| Date::of(day.into()).quarter() as i32),
         "month" => dates.unary(|day| Date::of(day.into()).month as i32),
         "day" => dates.unary(|day| Date::of(day.into()).day as i32),

@@ -139,6 +139,9 @@ fn add_days(call: &mut Call<'_>) -> Result<Expr> {
         return add_units(call);
     }
     call.expect(2..=2)?;
+    if call.name == "dateadd" {
+        call.name = "date_add";
+    }
     let days = exactly(call, 1, &[SparkType::Byte, SparkType::Short, Integer, TEXT], &Integer)?;
     Ok(SHIFT_DATE.call_strict(vec![call.argument(0, &DATE)?, days, lit(call.name == "date_sub"), lit(false)], &DATE))
 }

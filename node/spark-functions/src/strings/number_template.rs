@@ -4,12 +4,12 @@ use arrow::array::ArrayRef;
 use arrow::datatypes::Decimal128Type;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
-use shoal_spark_plan::{Literal, SparkType};
+use shoal_spark_plan::SparkType;
 
 use super::TEXT;
 use super::digits::Digits;
 use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error, literal};
+use crate::{Arguments, Call, Function, Kernel, error};
 
 pub(super) const FAMILY: Family = Family {
     functions: &[
@@ -49,10 +49,7 @@ fn to_char(call: &mut Call<'_>) -> Result<Expr> {
     let other = match &arguments[0].data_type {
         SparkType::Date | SparkType::Timestamp | SparkType::TimestampNtz => "date_format",
         SparkType::Binary => match call.constant_text(1)?.to_lowercase().as_str() {
-            "utf-8" => {
-                arguments[1] = literal(&Literal::String("UTF-8".into()), call.context)?;
-                "decode"
-            }
+            "utf-8" => "decode",
             format => {
                 arguments.truncate(1);
                 let invalid =
@@ -179,18 +176,6 @@ impl Template {
         let fill = |filler, digits: &str, size: usize| std::iter::repeat_n(filler, size - digits.len());
         let (whole, fraction) = if fits { (number.whole.as_str(), number.fraction.as_str()) } else { ("", "") };
         let mut digits = fill(if fits { ' ' } else { '#' }, whole, size).chain(whole.chars());
-        let mut body = String::new();
-        for (at, &(count, is_exact)) in self.groups.iter().enumerate() {
-            body.extend((at > 0).then(|| if body.ends_with(|last: char| last.is_ascii_digit()) { ',' } else { ' ' }));
-            body.extend(digits.by_ref().take(count).map(|digit| if digit == ' ' && is_exact { '0' } else { digit }));
-        }
-        if self.places.is_some() {
-            if body.ends_with(' ') {
-                body.replace_range(body.len() - 1.., "0");
-            }
-            body.push(if places == 0 { ' ' } else { '.' });
-            body.extend(fraction.chars().chain(fill(if fits { '0' } else { '#' }, fraction, places)));
-        }
         let marks = |marks: &[char]| {
             let text = |mark: &char| match (mark, number.is_negative) {
                 ('$', _) => "$",
@@ -204,8 +189,20 @@ impl Template {
             };
             marks.iter().map(text).collect::<String>()
         };
-        // A sign moves up to the digits, unless a dollar is between them.
         let (before, after) = (marks(&self.before), marks(&self.after));
+        let mut body = String::new();
+        for (at, &(count, is_exact)) in self.groups.iter().enumerate() {
+            body.extend((at > 0).then(|| if body.ends_with(|last: char| last.is_ascii_digit()) { ',' } else { ' ' }));
+            body.extend(digits.by_ref().take(count).map(|digit| if digit == ' ' && is_exact { '0' } else { digit }));
+        }
+        if self.places.is_some() {
+            if body.ends_with(' ') && !(before.ends_with(['+', '-', '<']) && body.trim().is_empty()) {
+                body.replace_range(body.len() - 1.., "0");
+            }
+            body.push(if places == 0 { ' ' } else { '.' });
+            body.extend(fraction.chars().chain(fill(if fits { '0' } else { '#' }, fraction, places)));
+        }
+        // A sign moves up to the digits, unless a dollar is between them.
         let (spaces, body) =
             body.split_at(if before.ends_with('$') { 0 } else { body.len() - body.trim_start().len() });
         let (body, last) = body.split_at(if after.starts_with('$') { body.len() } else { body.trim_end().len() });
