@@ -67,7 +67,8 @@ impl Jobs {
         detail: DescriptionDetail,
     ) -> Result<SourceDescription> {
         self.check_caller(&caller)?;
-        let planned = PlannedJob { id: self.new_job_id(None), priority: 0, is_repeated: false, caller, is_step: false };
+        let (id, runs_programs) = (self.new_job_id(None), self.ports.compute.calls_programs(&source));
+        let planned = PlannedJob { id, priority: 0, is_repeated: false, caller, is_step: false, runs_programs };
         let query = Query::new(format!("a subquery of the front end {}", source.front_end));
         self.ports.compute.describe_source(source, detail, Arc::new(Tables::of(self, query, planned))).await
     }

@@ -56,6 +56,10 @@ impl Peer {
 
     /// Describes a query of any front end, with the caller's rights and without a job.
     pub async fn describe_source(&self, source: QuerySource, detail: DescriptionDetail) -> Result<SourceDescription> {
+        // Planning its stages runs its scalar subqueries.
+        if self.services.ports.compute.calls_programs(&source) {
+            self.check_exec()?;
+        }
         self.services.require_layout()?;
         self.services.jobs.describe(self.caller.clone(), source, detail).await
     }
