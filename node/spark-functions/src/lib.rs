@@ -9,6 +9,7 @@
 //! ```
 
 mod aggregates;
+mod barrier;
 mod by_row;
 mod call;
 mod cast;
@@ -25,6 +26,7 @@ mod strings;
 mod value;
 
 pub use aggregates::depends_on_order;
+pub use barrier::barrier;
 pub use call::{Call, Lambdas, Modifiers};
 pub use cast::{CastMode, cast, cast_array, shown_text};
 pub use coercion::{coerce_all, common_type};

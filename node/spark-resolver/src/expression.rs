@@ -68,6 +68,7 @@ impl Resolver<'_> {
 
     /// Resolves any expression. The value's name is the text that stands for it inside a larger one.
     pub(crate) fn expression(&mut self, expression: &Expression, scope: &mut Scope<'_>) -> Result<Value> {
+        self.growth.count_expression()?;
         with_stack(|| self.expression_of_kind(expression, scope))
     }
 

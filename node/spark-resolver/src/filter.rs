@@ -52,6 +52,7 @@ impl<'a> Resolver<'a> {
             let id = self.new_id("drawn");
             input = self.extend(input, vec![(id.clone(), std::mem::replace(&mut condition, reference(&id)))])?;
         }
+        self.growth.count_filter(&condition)?;
         let input = self.compute_below(input, std::slice::from_mut(&mut condition))?;
         Ok(Resolved { plan: LogicalPlan::Filter(Filter::try_new(condition, Arc::new(input.plan))?), ..input })
     }

@@ -4,6 +4,7 @@ mod aggregate;
 mod column;
 mod expression;
 mod filter;
+mod growth;
 mod project;
 mod python;
 mod resolved;

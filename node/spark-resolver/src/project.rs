@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{
-    Expr, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition,
+    Expr, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition, cast, lit,
 };
 use shoal_spark_functions::depends_on_order;
 
@@ -47,6 +49,7 @@ impl Resolver<'_> {
                 fields.push((id.clone(), std::mem::replace(&mut key.expr, reference(&id))));
             }
         }
+        self.growth.bound(&mut fields)?;
         Ok(Resolved { plan: projection(input.plan, fields)?, columns, order })
     }
 
@@ -85,12 +88,16 @@ impl Resolver<'_> {
         let (ids, mut exprs): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let present = input.plan.schema().columns().into_iter().map(|field| (field.name.clone(), Expr::Column(field)));
         let input = self.compute_below(input, &mut exprs)?;
-        let plan = projection(input.plan, present.chain(ids.into_iter().zip(exprs)).collect())?;
-        Ok(Resolved { plan, ..input })
+        let mut fields: Vec<Computed> = present.chain(ids.into_iter().zip(exprs)).collect();
+        self.growth.bound(&mut fields)?;
+        Ok(Resolved { plan: projection(input.plan, fields)?, ..input })
     }
 
     /// Computes the parts of expressions that need operators of their own, and leaves references in their place.
     pub(crate) fn compute_below(&mut self, mut input: Resolved, exprs: &mut [Expr]) -> Result<Resolved> {
+        if !input.order.is_empty() {
+            exprs.iter_mut().try_for_each(number_rows_in_order)?;
+        }
         while exprs.iter().any(has_window) {
             input = self.compute_innermost_windows(input, exprs)?;
         }
@@ -136,6 +143,19 @@ impl Resolver<'_> {
         let calls = calls.into_iter().zip(ids).map(|(call, id)| call.alias(id));
         Ok(Resolved { plan: LogicalPlanBuilder::window_plan(plan, calls)?, ..input })
     }
+}
+
+/// Makes `monotonically_increasing_id()` follow the order of the rows, and not their place in a partition.
+fn number_rows_in_order(expr: &mut Expr) -> Result<()> {
+    let is_row_id = |part: &Expr| matches!(part, Expr::ScalarFunction(call) if call.name() == "spark_row_id");
+    let replace = |part| match is_row_id(&part) {
+        true => Ok(Transformed::yes(cast(row_number(), DataType::Int64) - lit(1_i64))),
+        false => Ok(Transformed::no(part)),
+    };
+    if has(expr, is_row_id) {
+        *expr = std::mem::take(expr).transform_up(replace).data()?;
+    }
+    Ok(())
 }
 
 /// Whether a window function without an order of its own depends on that of its input.

@@ -13,6 +13,7 @@ use shoal_spark_plan::{
 use shoal_types::Error;
 
 use crate::column::{Column, Output, Visibility};
+use crate::growth::Growth;
 use crate::resolved::{Resolved, tag};
 use crate::scope::OuterScope;
 use crate::syntax::{Mention, mentions};
@@ -30,6 +31,7 @@ pub(crate) struct Resolver<'a> {
     pub outer: Vec<OuterScope>,
     /// The names in the filters and sorts further up. A projection keeps such columns, also where it drops them.
     pub wanted: Vec<Mention>,
+    pub growth: Growth,
     ids: Cell<usize>,
     depth: usize,
     /// A relation with several readers is resolved for each, so this may grow faster than the plan.
@@ -44,6 +46,7 @@ impl<'a> Resolver<'a> {
             plan,
             outer: Vec::new(),
             wanted: Vec::new(),
+            growth: Growth::default(),
             ids: Cell::new(0),
             depth: 0,
             relations: 0,
@@ -164,7 +167,7 @@ impl<'a> Resolver<'a> {
     }
 }
 
-fn too_large(what: String) -> datafusion::common::DataFusionError {
+pub(crate) fn too_large(what: String) -> datafusion::common::DataFusionError {
     let remedy = "write an intermediate result to a table, and go on from there";
     external(Error::invalid(format!("[PLAN_TOO_LARGE] The plan {what}."), remedy))
 }

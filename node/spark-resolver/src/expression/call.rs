@@ -7,7 +7,6 @@ use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::functions_aggregate::grouping::grouping_udaf;
-use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{Expr, cast, lit};
 use shoal_spark_functions::{Call, Kind, Lambdas, Modifiers, Value, error, function};
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType};
@@ -88,7 +87,7 @@ impl Resolver<'_> {
         }
         let Some(function) = function(syntax.name) else {
             syntax.check_clauses(Kind::Scalar)?;
-            return Ok((self.call_about_rows(syntax.name, arguments, scope)?, Kind::Scalar));
+            return Ok((self.grouping_call(syntax.name, arguments, scope)?, Kind::Scalar));
         };
         syntax.check_clauses(function.kind)?;
         let within_group = syntax.within_group.iter().map(|key| Ok(self.sort_key(key, scope)?.0));
@@ -115,8 +114,8 @@ impl Resolver<'_> {
         Ok((value, function.kind))
     }
 
-    /// Resolves the functions whose value comes from a row's place in the relation.
-    fn call_about_rows(&self, name: &str, arguments: Vec<Value>, scope: &Scope<'_>) -> Result<Value> {
+    /// Resolves `grouping` and `grouping_id`, which the table of functions lacks, since they need the keys.
+    fn grouping_call(&self, name: &str, arguments: Vec<Value>, scope: &Scope<'_>) -> Result<Value> {
         let call = Call::new(name, arguments, self.context(&scope.schema));
         let keys = || call.arguments.iter().map(|key| key.expr.clone()).collect();
         let expr = match name {
@@ -126,9 +125,6 @@ impl Resolver<'_> {
                 cast(grouping_udaf().call(vec![lit(ScalarValue::Null)]), DataType::Int64)
             }
             "grouping_id" => cast(grouping_udaf().call(keys()), DataType::Int64),
-            "monotonically_increasing_id" => {
-                call.expect(0..=0).map(|()| cast(row_number(), DataType::Int64) - lit(1_i64))?
-            }
             _ => {
                 let what = format!("Cannot resolve routine `{name}`: Shoal has no function of this name.");
                 return Err(error("UNRESOLVED_ROUTINE", what));

@@ -25,8 +25,10 @@ impl Resolver<'_> {
     pub(crate) fn generator_table(&mut self, name: &str, arguments: &[Expression]) -> Result<Resolved> {
         let call = Expression::call(name, arguments.to_vec());
         if !matches!(kind_of(&call), Some(Kind::Generator { .. })) {
+            let class =
+                if kind_of(&call).is_some() { "NOT_A_TABLE_FUNCTION" } else { "UNRESOLVABLE_TABLE_VALUED_FUNCTION" };
             let what = format!("Could not resolve `{name}` to a table-valued function.");
-            return Err(error("UNRESOLVABLE_TABLE_VALUED_FUNCTION", what));
+            return Err(error(class, what));
         }
         self.select(Resolved::new(LogicalPlanBuilder::empty(true).build()?, Vec::new()), &[call])
     }
