@@ -14,6 +14,8 @@ mod slices;
 mod urls;
 mod words;
 
+pub(crate) use self::regex::{Matcher, split};
+
 use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;

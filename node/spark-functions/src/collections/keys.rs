@@ -33,7 +33,7 @@ pub(super) fn find(lists: &Lists, haystack: &ArrayRef, needles: &ArrayRef) -> Re
 }
 
 /// Gives one pattern of bits to the zeros, and one to the NaNs.
-fn normalize(values: &ArrayRef) -> Result<ArrayRef> {
+pub(super) fn normalize(values: &ArrayRef) -> Result<ArrayRef> {
     Ok(match values.data_type() {
         DataType::Float32 => {
             let floats = values.as_primitive::<Float32Type>();

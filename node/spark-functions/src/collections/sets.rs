@@ -8,7 +8,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
-use super::keys::keys;
+use super::keys::{keys, normalize};
 use super::layout::pool;
 use super::lists::{Lists, null_test};
 use super::search::ordered_elements;
@@ -34,7 +34,7 @@ const DISTINCT: Kernel = Kernel {
     run: |arguments| {
         let lists = Lists::argument(arguments, 0)?;
         let keys = keys(&lists.values)?;
-        let distinct = lists.pick(arguments.rows, &lists.values, |_, range, picks| {
+        let distinct = lists.pick(arguments.rows, &normalize(&lists.values)?, |_, range, picks| {
             let mut seen = HashSet::with_capacity(range.len());
             picks.all(range.filter(|at| seen.insert(keys.row(*at))))
         });
@@ -95,7 +95,7 @@ fn keep(arguments: &Arguments<'_>, is_in_right: bool) -> Result<ArrayRef> {
     let (left, right) = (Lists::argument(arguments, 0)?, Lists::argument(arguments, 1)?);
     let keys = keys(&pool(&[&left.values, &right.values])?.0)?;
     let mut others: Option<HashSet<_>> = None;
-    let kept = left.pick(arguments.rows, &left.values, |row, range, picks| {
+    let kept = left.pick(arguments.rows, &normalize(&left.values)?, |row, range, picks| {
         if !right.is_constant || others.is_none() {
             others = right.range_from(left.values.len(), row).map(|range| range.map(|at| keys.row(at)).collect());
         }

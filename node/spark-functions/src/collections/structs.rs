@@ -11,7 +11,7 @@ use super::layout::{relayout, structs, structs_as};
 use super::lists::column;
 use super::typing::{Element, call_kernel, null, type_error};
 use crate::function::Family;
-use crate::{Arguments, Call, Context, Function, Kernel, Value, error};
+use crate::{Arguments, Call, Context, Function, Kernel, Value, error, refusal};
 
 pub(super) const FAMILY: Family = Family {
     functions: &[Function::scalar(&["struct"], unnamed), Function::scalar(&["named_struct"], named)],
@@ -32,17 +32,22 @@ const UPDATE: Kernel = Kernel { name: "spark_update_struct", run: update };
 /// The source of a field that gets the new value. Other sources are positions of old fields.
 const NEW_VALUE: i32 = -1;
 
+const PATH_NAMES_MAX: usize = 100;
+
 /// `withField`, or `dropFields` if there is no value.
 pub fn update_field(child: Value, path: &[String], value: Option<Value>, context: Context<'_>) -> Result<Value> {
-    let change = value.as_ref().map_or("dropfield()".into(), |value| format!("WithField({})", value.name));
-    let name = format!("update_fields({}, {change})", child.name);
     let (last, parents) = path.split_last().ok_or_else(|| error("FIELD_NOT_FOUND", "The field has no name."))?;
+    if path.len() > PATH_NAMES_MAX {
+        return Err(refusal(format!("paths of more than {PATH_NAMES_MAX} fields"), ""));
+    }
+    let name = update_name(&child.name, parents, value.as_ref());
 
     let (mut returns, mut numbers) = (child.data_type.clone(), vec![parents.len() as i32]);
     let mut fields = fields_of(&mut returns, &name)?;
     for parent in parents {
         let position = find_field(fields, parent, context)?;
         numbers.push(position as i32);
+        fields[position].name.clone_from(parent);
         fields = fields_of(&mut fields[position].data_type, &name)?;
     }
 
@@ -61,6 +66,20 @@ pub fn update_field(child: Value, path: &[String], value: Option<Value>, context
     let values = [child.expr, value.map_or_else(null, |value| value.expr)];
     let arguments = values.into_iter().chain(numbers.into_iter().chain(sources).map(lit)).collect();
     context.value(call_kernel(&UPDATE, arguments, &returns, child.is_nullable), name)
+}
+
+/// Spark's name repeats the struct's for each parent. A long one is cut there, or a chain would double it each time.
+fn update_name(child: &str, parents: &[String], value: Option<&Value>) -> String {
+    const REPEATED_BYTES_MAX: usize = 200;
+    let repeated = if child.len() > REPEATED_BYTES_MAX { "..." } else { child };
+    let mut change = value.map_or("dropfield()".into(), |value| format!("WithField({})", value.name));
+    for depth in (1..=parents.len()).rev() {
+        change = format!("WithField(update_fields({repeated}.{}, {change}))", parents[..depth].join("."));
+    }
+    match child.strip_suffix(')').filter(|_| child.starts_with("update_fields(")) {
+        Some(earlier) => format!("{earlier}, {change})"),
+        None => format!("update_fields({child}, {change})"),
+    }
 }
 
 fn fields_of<'a>(data_type: &'a mut SparkType, call: &str) -> Result<&'a mut Vec<StructField>> {

@@ -16,7 +16,8 @@ use super::{TEXT, Unit, apply};
 use crate::by_row::{Compiled, add_to_batch};
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, error};
-use matcher::{Groups, Matcher};
+use matcher::Groups;
+pub(crate) use matcher::Matcher;
 
 pub(super) const FAMILY: Family = Family {
     functions: &[
@@ -157,7 +158,7 @@ fn group<'a>(groups: &Groups<'a>, index: i64) -> Result<&'a str> {
     Ok(groups.get(index).map_or("", |found| found.as_str()))
 }
 
-fn split(matcher: &Matcher, text: &str, limit: i64, push: Push<'_>) -> Result<()> {
+pub(crate) fn split(matcher: &Matcher, text: &str, limit: i64, push: Push<'_>) -> Result<()> {
     let cuts = matcher.matches(text).filter(|found| match found {
         Ok(found) => found.end > 0 && !(matcher.is_empty() && found.start == text.len()),
         Err(_) => true,

@@ -16,7 +16,7 @@ const BACKTRACKS_MAX: usize = 10_000_000;
 pub(super) type Groups<'a> = Captures<'a, str>;
 
 /// A compiled regular expression of Java.
-pub(super) struct Matcher {
+pub(crate) struct Matcher {
     pattern: String,
     /// The name of each group, if it has one.
     names: Vec<Option<String>>,
@@ -26,7 +26,7 @@ pub(super) struct Matcher {
 }
 
 impl Matcher {
-    pub(super) fn new(pattern: &str) -> Result<Self> {
+    pub(crate) fn new(pattern: &str) -> Result<Self> {
         let (plain, names) = compile(pattern, Ends::WithoutLineBreak)?;
         Ok(Self { pattern: pattern.into(), names, plain, for_line_break: OnceCell::new() })
     }
