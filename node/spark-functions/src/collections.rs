@@ -26,6 +26,7 @@ pub(crate) use arrays::concat_arrays;
 pub(crate) use editing::reverse_array;
 pub use extract::extract;
 pub(crate) use lambdas::higher_order_implementations;
+pub use layout::nullable;
 pub use structs::update_field;
 
 use crate::function::Family;

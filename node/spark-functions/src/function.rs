@@ -6,7 +6,9 @@ use std::sync::{Arc, LazyLock};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{AggregateUDF, Expr, HigherOrderUDF, ScalarUDF, WindowUDF};
 
-use crate::{Call, Kernel, Value, aggregates, cast, collections, conditionals, datetime, math, operators, strings};
+use crate::{
+    Call, Kernel, Value, aggregates, cast, collections, conditionals, datetime, math, operators, records, strings,
+};
 
 /// A call of literals becomes a literal unless that is this much larger, as a long `sequence` would be.
 const FOLDED_GROWTH_BYTES_MAX: usize = 32 << 10;
@@ -73,6 +75,7 @@ fn families() -> impl Iterator<Item = &'static Family> {
         datetime::FAMILIES,
         math::FAMILIES,
         operators::FAMILIES,
+        records::FAMILIES,
         strings::FAMILIES,
     ]
     .into_iter()
@@ -109,7 +112,7 @@ pub fn scalar_functions() -> Vec<Arc<ScalarUDF>> {
 
 /// Like [`scalar_functions`].
 pub fn aggregate_functions() -> Vec<Arc<AggregateUDF>> {
-    aggregates::implementations()
+    aggregates::implementations().into_iter().chain([records::implementation()]).collect()
 }
 
 /// Like [`scalar_functions`].

@@ -58,7 +58,7 @@ pub(super) fn pool(parts: &[&ArrayRef]) -> Result<(ArrayRef, Vec<usize>)> {
 }
 
 /// Returns the type with NULL allowed at all depths.
-pub(super) fn nullable(data_type: &SparkType) -> SparkType {
+pub fn nullable(data_type: &SparkType) -> SparkType {
     match data_type {
         SparkType::Array { element, .. } => SparkType::array(nullable(element)),
         SparkType::Map { key, value, .. } => SparkType::map(nullable(key), nullable(value)),

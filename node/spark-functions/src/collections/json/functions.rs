@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, Int32Array, StringViewArray};
-use arrow::datatypes::DataType;
-use datafusion::common::{Result, internal_datafusion_err};
-use datafusion::logical_expr::{Expr, lit};
+use arrow::array::{ArrayRef, Int32Array, StringViewArray};
+use datafusion::common::Result;
+use datafusion::logical_expr::Expr;
 use shoal_arrow::error::external;
-use shoal_spark_plan::{Literal, Options, SparkType, StructField};
+use shoal_spark_plan::{Literal, SparkType, StructField};
 
 use super::parse::Syntax;
 use super::path::{follow, parse_path};
@@ -15,11 +14,11 @@ use super::read::malformed_record;
 use super::write::to_json;
 use super::{Json, JsonOptions, Mode, Parser, infer, read_records, settle};
 use crate::collections::generators::{INNER, table};
-use crate::collections::layout::{nullable, relayout, structs};
+use crate::collections::layout::{nullable, structs};
 use crate::collections::lists::{Lists, column};
 use crate::collections::typing::{exprs, type_error};
 use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error, literal};
+use crate::{Arguments, Call, Function, Kernel, error, literal, records};
 
 pub(in crate::collections) const FAMILY: Family = Family {
     functions: &[
@@ -44,7 +43,7 @@ pub(in crate::collections) const FAMILY: Family = Family {
 const FROM: Kernel = Kernel { name: "spark_from_json", run: parse_texts };
 
 /// Takes the values, the options as JSON and the session's time zone.
-const TO: Kernel = Kernel {
+pub(crate) const TO: Kernel = Kernel {
     name: "spark_to_json",
     run: |arguments| {
         let (values, options) = (column(arguments, 0)?, kernel_options(arguments)?);
@@ -219,29 +218,11 @@ fn has_text_keys(data_type: &SparkType) -> bool {
 
 /// Reads the options in an argument, if it is there. Also returns the two literals that bring them to a kernel.
 fn options_at(call: &Call<'_>, index: usize) -> Result<(JsonOptions, [Expr; 2])> {
-    let mut options = Options::new();
-    if let Some(given) = call.arguments.get(index) {
-        let map = given.evaluate().filter(|_| matches!(given.data_type, SparkType::Map { .. }));
-        let map =
-            map.ok_or_else(|| error("INVALID_OPTIONS.NON_MAP_FUNCTION", "The options must be a constant `map()`."))?;
-        let map = Lists::of(&map.to_array()?)?;
-        if !map.values.is_empty() && nullable(&given.data_type) != SparkType::map(SparkType::String, SparkType::String)
-        {
-            return Err(error("INVALID_OPTIONS.NON_STRING_TYPE", "The names and values of options must be strings."));
-        }
-        let texts = |side| relayout(&map.field(side)?, &DataType::Utf8View);
-        let (names, values) = (texts(0)?, texts(1)?);
-        let entries = names.as_string_view().iter().zip(values.as_string_view());
-        options.extend(entries.filter_map(|(name, value)| Some((name?.to_lowercase(), value?.to_owned()))));
-    }
-    let encoded = lit(serde_json::Value::from_iter(options.clone()).to_string());
+    let options = records::options_at(call, index)?;
+    let encoded = records::encode_options(&options);
     Ok((JsonOptions::new(&options, &call.context.settings.time_zone)?, [encoded, call.time_zone()]))
 }
 
 fn kernel_options(arguments: &Arguments<'_>) -> Result<JsonOptions> {
-    let options = serde_json::from_str(arguments.constant_text(1)?);
-    JsonOptions::new(
-        &options.map_err(|error| internal_datafusion_err!("options of JSON: {error}"))?,
-        arguments.constant_text(2)?,
-    )
+    JsonOptions::new(&records::decode_options(arguments.constant_text(1)?)?, arguments.constant_text(2)?)
 }

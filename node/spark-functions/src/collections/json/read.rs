@@ -80,7 +80,7 @@ pub(crate) fn read_records(records: &[Option<Record<'_>>], to: &SparkType, optio
     Ok((values, malformed))
 }
 
-pub(super) fn malformed_record(text: &str) -> DataFusionError {
+pub(crate) fn malformed_record(text: &str) -> DataFusionError {
     let start: String = text.chars().take(200).collect();
     let what = format!("A record of JSON is malformed: {start}. The mode PERMISSIVE gives NULL for such records.");
     error("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", what)
