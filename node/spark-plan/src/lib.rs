@@ -13,6 +13,7 @@ mod command;
 mod data_type;
 mod error;
 mod expression;
+mod inference;
 mod literal;
 mod plan;
 mod query;
@@ -23,6 +24,7 @@ pub use command::{CatalogOperation, Command, CreateTable, CreateView, SaveMode, 
 pub use data_type::{SparkType, StructField};
 pub use error::{error_class, spark_error, unsupported};
 pub use expression::{Expression, Frame, FrameBound, PythonFunction, SortOrder, SubqueryKind, Window};
+pub use inference::{Inference, Question};
 pub use literal::Literal;
 pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
 pub use query::{Query, Settings};

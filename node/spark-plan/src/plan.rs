@@ -5,7 +5,7 @@ use std::ops::Index;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use crate::{Relation, RelationKind};
+use crate::{Inference, Relation, RelationKind};
 
 /// A plan has at most this many relations, with those of its views.
 pub const RELATIONS_MAX: usize = 20_000;
@@ -26,6 +26,7 @@ pub struct RelationId(u32);
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Plan {
     relations: Vec<Relation>,
+    pub inference: Inference,
 }
 
 impl Plan {

@@ -102,7 +102,12 @@ impl Decoder<'_> {
         })?;
         let target = WriteTarget::Table { name: parse_name(&it.table_name)?, must_exist };
         let format = it.provider.map(|format| format.to_lowercase());
-        let write = Write { target, format, mode, partition_by, options: options(it.options)? };
+        let mut options = options(it.options)?;
+        if it.mode == 2 {
+            // Unlike `replace`, `overwrite` keeps the table's definition.
+            options.entry("overwriteschema".into()).or_insert_with(|| "false".into());
+        }
+        let write = Write { target, format, mode, partition_by, options };
         Ok(Command::Write { input: self.relation(it.input)?, write })
     }
 }

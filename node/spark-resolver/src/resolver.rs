@@ -14,6 +14,7 @@ use shoal_types::Error;
 
 use crate::column::{Column, Output, Visibility};
 use crate::growth::Growth;
+use crate::read::Tables;
 use crate::resolved::{Resolved, tag};
 use crate::scope::OuterScope;
 use crate::syntax::{Mention, mentions};
@@ -32,6 +33,7 @@ pub(crate) struct Resolver<'a> {
     /// The names in the filters and sorts further up. A projection keeps such columns, also where it drops them.
     pub wanted: Vec<Mention>,
     pub growth: Growth,
+    pub tables: Tables,
     ids: Cell<usize>,
     depth: usize,
     /// A relation with several readers is resolved for each, so this may grow faster than the plan.
@@ -47,6 +49,7 @@ impl<'a> Resolver<'a> {
             outer: Vec::new(),
             wanted: Vec::new(),
             growth: Growth::default(),
+            tables: Tables::default(),
             ids: Cell::new(0),
             depth: 0,
             relations: 0,
@@ -89,9 +92,7 @@ impl<'a> Resolver<'a> {
     fn relation_of_kind(&mut self, kind: &'a RelationKind) -> Result<Resolved> {
         use RelationKind::*;
         match kind {
-            Table { .. } => Err(refusal("tables", "")),
-            Read(_) => Err(refusal("reading", "")),
-            Parse { .. } => Err(refusal("parsing", "")),
+            Table { .. } | Read(_) | Parse { .. } => self.read(kind),
 
             View { name, plan, root } => self.view(name, plan, *root),
             Project { input, expressions } => self.relation(*input).and_then(|input| self.select(input, expressions)),

@@ -1,0 +1,147 @@
+//! Gives the columns of scans Spark's types.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, FieldRef, Schema};
+use datafusion::common::{DFSchema, DataFusionError, Result, ScalarValue};
+use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, lit};
+use shoal_arrow::error::external;
+use shoal_engine::ReadOptions;
+use shoal_spark_functions::{error, nullable};
+use shoal_spark_plan::{Settings, SparkType, StructField};
+
+use super::Table;
+use super::source::{Files, Format};
+use crate::column::{Column, Output, reference};
+use crate::resolved::Resolved;
+use crate::resolver::Resolver;
+
+impl Resolver<'_> {
+    /// Returns the rows of a table with a schema, if there is one.
+    pub(crate) fn stored(&mut self, table: &Table) -> Result<Option<Resolved>> {
+        let Some(scan) = table.scan()? else { return Ok(None) };
+        let column = |field: &FieldRef| {
+            let column = StructField::of(field).map_err(external)?;
+            let value = as_type(field, &column.data_type);
+            Ok((column, value))
+        };
+        let columns = scan.schema().fields().iter().map(column).collect::<Result<_>>()?;
+        self.with_columns_of(scan, columns).map(Some)
+    }
+
+    /// Returns the columns of files that have a schema: all of them, or those of `given` by name.
+    pub(super) fn typed_columns(
+        &self,
+        scan: &LogicalPlan,
+        given: Option<&[StructField]>,
+    ) -> Result<Vec<(StructField, Expr)>> {
+        let fields = scan.schema().fields().iter().filter(|field| !field.name().starts_with(ReadOptions::PATH_PREFIX));
+        let own = |field: &FieldRef| {
+            let column = StructField::new(field.name(), nullable(&SparkType::of(field.data_type()).map_err(external)?));
+            let value = as_type(field, &column.data_type);
+            Ok((column, value))
+        };
+        let wanted = |column: &StructField| {
+            let to = nullable(&column.data_type);
+            let Some(field) = fields.clone().find(|field| self.settings.same_name(field.name(), &column.name)) else {
+                return Ok((column.clone(), lit(ScalarValue::try_from(to.to_arrow())?)));
+            };
+            let from = SparkType::of(field.data_type()).map_err(external)?;
+            if !is_readable_as(&from, &to) {
+                let what = format!(
+                    "The column `{}` is {} in the files, and cannot be read as {}.",
+                    column.name,
+                    from.sql(),
+                    to.sql()
+                );
+                return Err(error("FAILED_READ_FILE.PARQUET_COLUMN_DATA_TYPE_MISMATCH", what));
+            }
+            Ok((column.clone(), as_type(field, &to)))
+        };
+        match given {
+            None => fields.clone().map(own).collect(),
+            Some(given) => given.iter().map(wanted).collect(),
+        }
+    }
+
+    /// Returns no rows. Only a given schema, or that of text, tells their columns.
+    pub(super) fn no_files(&mut self, files: &Files<'_>) -> Result<Resolved> {
+        let columns = match (files.schema, &files.format) {
+            (Some(schema), _) => schema.to_vec(),
+            (None, Format::Text) => vec![StructField::new("value", SparkType::String)],
+            (None, _) => {
+                return Err(error("UNABLE_TO_INFER_SCHEMA", "There is no file to infer a schema from: give one."));
+            }
+        };
+        let field = |(at, column): (usize, &StructField)| {
+            Field::new(at.to_string(), nullable(&column.data_type).to_arrow(), true)
+        };
+        let schema = DFSchema::try_from(Schema::new(columns.iter().enumerate().map(field).collect::<Vec<_>>()))?;
+        let values = schema.columns().into_iter().map(Expr::Column);
+        let plan = LogicalPlan::EmptyRelation(EmptyRelation { produce_one_row: false, schema: Arc::new(schema) });
+        self.with_columns_of(plan, columns.into_iter().zip(values).collect())
+    }
+
+    pub(super) fn with_columns_of(&mut self, plan: LogicalPlan, columns: Vec<(StructField, Expr)>) -> Result<Resolved> {
+        let output = |(StructField { name, metadata, .. }, expr)| Output {
+            column: Column { metadata, ..self.new_column(name) },
+            expr,
+        };
+        let outputs = columns.into_iter().map(output).collect();
+        self.project(Resolved::new(plan, Vec::new()), outputs)
+    }
+}
+
+/// Returns a field as a type. It is not cast for its layout alone, which would hide it from the scan's filters.
+fn as_type(field: &Field, to: &SparkType) -> Expr {
+    let (value, to) = (reference(field.name()), to.to_arrow());
+    if differs_in_layout_only(field.data_type(), &to) { value } else { datafusion::logical_expr::cast(value, to) }
+}
+
+fn differs_in_layout_only(given: &DataType, wanted: &DataType) -> bool {
+    match (given, wanted) {
+        (DataType::Utf8, DataType::Utf8View) | (DataType::BinaryView, DataType::Binary) => true,
+        _ => given == wanted,
+    }
+}
+
+/// Whether Spark's reader of Parquet gives values of one type as another. Fields of structs meet by name.
+fn is_readable_as(from: &SparkType, to: &SparkType) -> bool {
+    use SparkType::*;
+    match (from, to) {
+        (Null, _) | (Byte | Short | Integer, Long | Double) | (Byte | Short, Integer) | (Byte, Short) => true,
+        (Float, Double) | (Date | Timestamp, TimestampNtz) | (TimestampNtz, Timestamp) => true,
+        (String, Binary) | (Binary, String) => true,
+        (Decimal { precision, scale }, Decimal { precision: wider, scale: finer }) => {
+            finer >= scale && *wider as i8 - finer >= *precision as i8 - scale
+        }
+        (Array { element: from, .. }, Array { element: to, .. }) => is_readable_as(from, to),
+        (Map { key, value, .. }, Map { key: to_key, value: to_value, .. }) => {
+            is_readable_as(key, to_key) && is_readable_as(value, to_value)
+        }
+        (Struct(from), Struct(to)) => to.iter().all(|wanted| {
+            let found = from.iter().find(|field| field.name.eq_ignore_ascii_case(&wanted.name));
+            found.is_none_or(|field| field.name == wanted.name && is_readable_as(&field.data_type, &wanted.data_type))
+        }),
+        _ => from == to,
+    }
+}
+
+pub(crate) fn check_distinct<'a>(names: impl Iterator<Item = &'a str>, settings: &Settings) -> Result<()> {
+    let mut seen = BTreeSet::new();
+    for name in names {
+        if !seen.insert(if settings.is_case_sensitive { name.to_owned() } else { name.to_lowercase() }) {
+            let what =
+                format!("The column `{name}` already exists. Choose another name or rename the existing column.");
+            return Err(error("COLUMN_ALREADY_EXISTS", what));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn unsupported_type(format: &str, name: &str, data_type: &SparkType) -> DataFusionError {
+    let what =
+        format!("The {format} datasource doesn't support the column `{name}` of the type \"{}\".", data_type.sql());
+    error("UNSUPPORTED_DATA_TYPE_FOR_DATASOURCE", what)
+}

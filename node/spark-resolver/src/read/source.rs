@@ -1,0 +1,214 @@
+//! What a relation reads, with its options checked.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, StringViewArray};
+use arrow::datatypes::TimestampMicrosecondType;
+use datafusion::common::{DataFusionError, Result, internal_err};
+use shoal_arrow::error::external;
+use shoal_arrow::table_kind::TableKind;
+use shoal_engine::{Encoding, ReadOptions, RecordEnd, RecordSyntax, TableRequest, TableVersion, catalog_folder};
+use shoal_spark_functions::{CastMode, RecordFormat, cast_array, error, refusal};
+use shoal_spark_plan::{Options, Read, RelationId, RelationKind, Settings, SparkType, StructField, spark_error};
+
+use super::listing::FileListing;
+use super::{OptionList, plain_path};
+
+const CATALOG: &str = "spark_catalog";
+
+pub(super) enum Source<'a> {
+    Stored {
+        name: StoredName,
+        version: Option<TableVersion>,
+    },
+    /// A Delta or an Iceberg table, by its folder.
+    Lake {
+        folder: String,
+        version: Option<TableVersion>,
+        is_delta: bool,
+    },
+    Files(Box<Files<'a>>),
+    /// Records in the one column of a relation.
+    Column {
+        input: RelationId,
+        format: Box<RecordFormat>,
+        schema: Option<&'a [StructField]>,
+    },
+}
+
+pub(super) struct Files<'a> {
+    pub format: Format,
+    pub schema: Option<&'a [StructField]>,
+    pub listing: FileListing,
+    options: ReadOptions,
+}
+
+pub(super) enum Format {
+    /// The files have a schema.
+    Typed(TableKind),
+    Text,
+    Records(Box<RecordFormat>),
+}
+
+/// The name of a table of the catalogue, in lower case.
+pub(crate) struct StoredName {
+    database: String,
+    table: String,
+}
+
+impl StoredName {
+    pub(crate) fn of(name: &[String], settings: &Settings) -> Result<Self> {
+        let (database, table) = match name {
+            [table] => (&settings.database, table),
+            [database, table] => (database, table),
+            [catalog, database, table] if catalog.eq_ignore_ascii_case(CATALOG) => (database, table),
+            _ => {
+                let what = format!("The name `{}` is not in {CATALOG}, which is the only catalog.", name.join("`.`"));
+                return Err(error("REQUIRES_SINGLE_PART_NAMESPACE", what));
+            }
+        };
+        Ok(Self { database: database.to_lowercase(), table: table.to_lowercase() })
+    }
+
+    pub(crate) fn folder(&self) -> Result<String> {
+        catalog_folder(&self.database, &self.table).map_err(external)
+    }
+
+    pub(super) fn qualifier(&self) -> Vec<String> {
+        vec![CATALOG.into(), self.database.clone(), self.table.clone()]
+    }
+
+    pub(crate) fn error(&self, class: &str, what: &str) -> shoal_types::Error {
+        spark_error(class, format!("The table or view `{}`.`{}` {what}.", self.database, self.table))
+    }
+
+    pub(crate) fn not_found(&self) -> DataFusionError {
+        external(self.error("TABLE_OR_VIEW_NOT_FOUND", "cannot be found"))
+    }
+}
+
+/// Returns the name of a format, and refuses one that Shoal lacks.
+pub(crate) fn format_of(format: Option<&str>, settings: &Settings) -> Result<String> {
+    let format = format.unwrap_or(&settings.default_format).to_lowercase();
+    match format.as_str() {
+        "parquet" | "csv" | "json" | "text" | "delta" | "avro" | "iceberg" | "noop" => Ok(format),
+        "orc" | "xml" | "jdbc" | "binaryfile" | "image" | "libsvm" | "kafka" | "hive" => {
+            Err(refusal(format!("the format {format}"), "it has parquet, csv, json, text and delta"))
+        }
+        _ => Err(error("DATA_SOURCE_NOT_FOUND", format!("Failed to find the data source: {format}."))),
+    }
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn of(kind: &'a RelationKind, settings: &Settings) -> Result<Self> {
+        match kind {
+            RelationKind::Table { name, options } => {
+                let version = only_version(OptionList(options.clone()), settings)?;
+                Ok(Self::Stored { name: StoredName::of(name, settings)?, version })
+            }
+            RelationKind::Read(read) => Self::of_read(read, settings),
+            RelationKind::Parse { input, format, schema, options } if format == "csv" || format == "json" => {
+                let format = Box::new(RecordFormat::new(format == "csv", options, settings)?);
+                if format.dialect().is_some_and(|dialect| dialect.has_header || dialect.comment.is_some()) {
+                    return Err(refusal("a header or comments in a DataFrame of CSV", "filter those rows out first"));
+                }
+                Ok(Self::Column { input: *input, format, schema: schema.as_deref() })
+            }
+            RelationKind::Parse { format, .. } => Err(refusal(format!("parsing a DataFrame as {format}"), "")),
+            _ => internal_err!("a relation that reads nothing"),
+        }
+    }
+
+    fn of_read(read: &'a Read, settings: &Settings) -> Result<Self> {
+        let (name, mut options) = (format_of(read.format.as_deref(), settings)?, OptionList(read.options.clone()));
+        let paths: Vec<String> = read.paths.iter().chain(&options.text("path")).map(|path| plain_path(path)).collect();
+        if paths.iter().any(String::is_empty) {
+            return Err(error("PATH_NOT_FOUND", "A path cannot be empty."));
+        }
+        if name != "csv" {
+            options.without_effect(&["header", "inferschema"]);
+        }
+        if let "delta" | "iceberg" = name.as_str() {
+            let ([folder], None) = (&paths[..], &read.schema) else {
+                return Err(refusal(format!("reading {name} with a schema, or with other than one path"), ""));
+            };
+            options.without_effect(&["mergeschema"]);
+            let version = only_version(options, settings)?;
+            return Ok(Self::Lake { folder: folder.clone(), version, is_delta: name == "delta" });
+        }
+        let listing = FileListing::new(paths, &mut options)?;
+        let mut reading = ReadOptions::default();
+        reading.is_as_in_spark = true;
+        reading.has_columns_of_first = options.flag("mergeschema")? != Some(true) && read.schema.is_none();
+        // The ending of a file tells its compression, and inference reads all records.
+        options.without_effect(&["compression", "samplingratio"]);
+        let format = match name.as_str() {
+            "parquet" => options.finish(&name).map(|()| Format::Typed(TableKind::Parquet))?,
+            "avro" => options.finish(&name).map(|()| Format::Typed(TableKind::Avro))?,
+            "noop" => return Err(refusal("reading the format noop", "")),
+            _ => text_format(&name, options, &mut reading, settings)?,
+        };
+        Ok(Self::Files(Box::new(Files { format, schema: read.schema.as_deref(), listing, options: reading })))
+    }
+
+    /// Returns the request for the session's table `name`, if it needs one.
+    pub(super) fn request(self, name: String) -> Result<Option<TableRequest>> {
+        Ok(Some(match self {
+            Self::Stored { name: stored, version: None } => TableRequest::stored(name, stored.folder()?),
+            Self::Stored { name: stored, version } => TableRequest::delta(name, stored.folder()?, version),
+            Self::Lake { folder, version, is_delta: true } => TableRequest::delta(name, folder, version),
+            Self::Lake { folder, version, .. } => TableRequest::iceberg(name, folder, version).map_err(external)?,
+            Self::Files(files) => {
+                let kind = if let Format::Typed(kind) = files.format { kind } else { TableKind::Text };
+                TableRequest::files(name, files.listing.paths.clone(), (kind, files.options), Arc::new(files.listing))
+            }
+            Self::Column { .. } => return Ok(None),
+        }))
+    }
+}
+
+/// Reads the options of CSV, JSON or text, and tells `reading` where records end.
+fn text_format(name: &str, mut options: OptionList, reading: &mut ReadOptions, settings: &Settings) -> Result<Format> {
+    let (charset, encoding) = (options.text("charset"), options.text("encoding"));
+    reading.encoding = Some(Encoding::named(encoding.or(charset).as_deref().unwrap_or("utf-8")).map_err(external)?);
+    let mut end = match options.text("linesep").as_deref().map(str::as_bytes) {
+        None | Some(b"\n" | b"\r\n" | b"\r") => RecordEnd::Line,
+        Some([end]) => RecordEnd::Byte(*end),
+        Some(_) => return Err(refusal("a lineSep that is not one ASCII character", "")),
+    };
+    if name == "text" {
+        end = if options.flag("wholetext")? == Some(true) { RecordEnd::File } else { end };
+        reading.records = Some(RecordSyntax { end, comment: None, skips_blanks: false });
+        return options.finish(name).map(|()| Format::Text);
+    }
+    let rest: Options = options.0.clone();
+    let format = RecordFormat::new(name == "csv", &rest, settings)?;
+    if options.flag("multiline")? == Some(true) {
+        end = match format.dialect() {
+            None => RecordEnd::File,
+            Some(_) if end != RecordEnd::Line => return Err(refusal("multiLine together with this lineSep", "")),
+            Some(csv) => {
+                RecordEnd::LineOutsideQuotes { delimiter: csv.delimiter, quote: csv.quote, escape: csv.escape }
+            }
+        };
+    }
+    reading.records =
+        Some(RecordSyntax { end, comment: format.dialect().and_then(|csv| csv.comment), skips_blanks: true });
+    Ok(Format::Records(Box::new(format)))
+}
+
+/// Reads the options of a table, which can only choose a version.
+fn only_version(mut options: OptionList, settings: &Settings) -> Result<Option<TableVersion>> {
+    let number = options.text("versionasof").or_else(|| options.text("snapshot-id"));
+    let version = match (number, options.text("timestampasof")) {
+        (None, None) => None,
+        (Some(number), None) if let Ok(number) = number.parse() => Some(TableVersion::Number(number)),
+        (None, Some(time)) => {
+            let time: ArrayRef = Arc::new(StringViewArray::from(vec![time]));
+            let time = cast_array(&time, &SparkType::Timestamp.to_arrow(), CastMode::Ansi, &settings.time_zone)?;
+            Some(TableVersion::Time(time.as_primitive::<TimestampMicrosecondType>().value(0).div_euclid(1000)))
+        }
+        _ => return Err(error("INVALID_TIME_TRAVEL_SPEC", "Give either a version's number or a timestamp.")),
+    };
+    options.finish("a table").map(|()| version)
+}

@@ -1,0 +1,114 @@
+//! The tables of a query: requested when it is parsed, and found in the session when it is resolved.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::common::{Result, TableReference};
+use datafusion::datasource::provider_as_source;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use shoal_engine::{TableRequest, table_files};
+use shoal_spark_plan::{Plan, Query, RelationKind, StructField, with_stack};
+
+use super::source::Source;
+use crate::write::{TARGET, target_request};
+
+/// What is known of the sources of a query, by the addresses of their relations.
+#[derive(Default)]
+pub(crate) struct Tables {
+    sources: BTreeMap<usize, Arc<Table>>,
+    /// The table that the query writes.
+    pub target: Arc<Table>,
+}
+
+#[derive(Default)]
+pub(crate) struct Table {
+    name: String,
+    /// `None` if there is no such table, or no file.
+    provider: Option<Arc<dyn TableProvider>>,
+    pub(super) files: Vec<String>,
+    pub(super) inferred: Option<Vec<StructField>>,
+}
+
+/// A relation that reads or parses.
+pub(super) struct Reader<'a> {
+    pub plan: &'a Plan,
+    pub kind: &'a RelationKind,
+    /// Relations that read the same have one number.
+    pub number: usize,
+}
+
+/// Returns the readers of a plan and of its views, each after those that it depends on.
+pub(super) fn readers(plan: &Plan) -> Vec<Reader<'_>> {
+    fn collect<'a>(plan: &'a Plan, all: &mut Vec<Reader<'a>>) {
+        for (_, relation) in plan.relations() {
+            let kind = &relation.kind;
+            let number = match kind {
+                RelationKind::Table { .. } | RelationKind::Read(_) => all.iter().position(|known| known.kind == kind),
+                RelationKind::Parse { .. } => None,
+                RelationKind::View { plan, .. } => {
+                    with_stack(|| collect(plan, all));
+                    continue;
+                }
+                _ => continue,
+            };
+            all.push(Reader { plan, kind, number: number.unwrap_or(all.len()) });
+        }
+    }
+    let mut all = Vec::new();
+    collect(plan, &mut all);
+    all
+}
+
+fn table_name(number: usize) -> String {
+    format!("table {number}")
+}
+
+/// Returns the tables that a query reads or writes. It checks their options.
+pub(crate) fn table_requests(query: &Query) -> Result<Vec<TableRequest>> {
+    let mut requests = Vec::from_iter(target_request(query)?);
+    for (_, reader) in readers(&query.plan).iter().enumerate().filter(|(at, reader)| *at == reader.number) {
+        requests.extend(Source::of(reader.kind, &query.settings)?.request(table_name(reader.number))?);
+    }
+    Ok(requests)
+}
+
+impl Tables {
+    pub(crate) async fn open(query: &Query, session: &SessionState) -> Result<Self> {
+        let (mut sources, mut tables) = (BTreeMap::new(), Vec::<Arc<Table>>::new());
+        for reader in readers(&query.plan) {
+            let table = match tables.get(reader.number) {
+                Some(same) => Arc::clone(same),
+                None => {
+                    let inferred = query.plan.inference.schemas.get(&reader.number).cloned();
+                    Arc::new(Table { inferred, ..Table::open(table_name(reader.number), session).await? })
+                }
+            };
+            sources.insert(std::ptr::from_ref(reader.kind).addr(), Arc::clone(&table));
+            tables.push(table);
+        }
+        Ok(Self { sources, target: Arc::new(Table::open(TARGET.into(), session).await?) })
+    }
+
+    pub(super) fn of(&self, kind: &RelationKind) -> Option<Arc<Table>> {
+        self.sources.get(&std::ptr::from_ref(kind).addr()).cloned()
+    }
+}
+
+impl Table {
+    async fn open(name: String, session: &SessionState) -> Result<Self> {
+        // A session without any table has no schema either.
+        let provider = match session.schema_for_ref(TableReference::bare(name.as_str())) {
+            Ok(schema) => schema.table(&name).await?,
+            Err(_) => None,
+        };
+        Ok(Self { files: table_files(session, &name), name, provider, inferred: None })
+    }
+
+    pub(super) fn scan(&self) -> Result<Option<LogicalPlan>> {
+        let name = TableReference::bare(self.name.as_str());
+        let scan = |provider| LogicalPlanBuilder::scan(name, provider_as_source(provider), None)?.build();
+        self.provider.clone().map(scan).transpose()
+    }
+}

@@ -1,0 +1,85 @@
+//! Writes rows to files and tables.
+//!
+//! The engine stores and commits. Here the rows get the columns that it takes: those of the table, or for CSV, JSON and
+//! text one column of lines.
+
+mod files;
+mod table;
+mod target;
+
+use datafusion::common::Result;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use shoal_engine::{TableRequest, WriteRequest};
+use shoal_spark_functions::{Value, discard, error};
+use shoal_spark_plan::{Query, Settings, Write};
+
+use self::target::{Layout, Target};
+use crate::read::check_distinct;
+use crate::resolver::Resolver;
+
+/// The session's name for the table that is written.
+pub(crate) const TARGET: &str = "target";
+
+/// Returns what the engine is to do with the rows of a query. It checks the writer's options.
+pub(crate) fn write_request(query: &Query) -> Result<Option<WriteRequest>> {
+    Ok(Target::of(query)?.map(|target| target.request))
+}
+
+/// Returns the request for the table whose columns the rows must get.
+pub(crate) fn target_request(query: &Query) -> Result<Option<TableRequest>> {
+    Ok(Target::of(query)?.and_then(|target| match target.layout {
+        Layout::Table(table) if table.keeps_rows => Some(TableRequest::delta(TARGET, target.request.folder, None)),
+        Layout::Table(table) if table.keeps_columns => Some(TableRequest::columns_of(TARGET, target.request.folder)),
+        _ => None,
+    }))
+}
+
+impl Resolver<'_> {
+    /// Returns the plan of what a query writes.
+    pub(crate) fn written(&mut self, query: &Query, write: &Write) -> Result<LogicalPlan> {
+        let rows = self.relation(query.root)?.sorted().only_visible()?;
+        let (values, plan) = (rows.values()?, rows.plan);
+        if values.is_empty() {
+            return Err(error("EMPTY_SCHEMA_NOT_SUPPORTED_FOR_DATASOURCE", "Rows without columns cannot be written."));
+        }
+        let Some(Target { layout, .. }) = Target::of(query)? else {
+            return LogicalPlanBuilder::from(plan)
+                .filter(discard(values.into_iter().map(|it| it.expr).collect()))?
+                .build();
+        };
+        match layout {
+            Layout::Table(table) => self.table_rows(write, &table, plan, values),
+            Layout::Files(format) => {
+                let (data, partitions) = split_partitions(values, write, self.settings)?;
+                self.file_rows(&format, plan, data, partitions)
+            }
+        }
+    }
+}
+
+/// Returns the columns of the files, and those that name folders.
+fn split_partitions(mut values: Vec<Value>, write: &Write, settings: &Settings) -> Result<(Vec<Value>, Vec<Value>)> {
+    check_distinct(values.iter().map(|value| value.name.as_str()), settings)?;
+    check_distinct(write.partition_by.iter().map(String::as_str), settings)?;
+    let mut partitions = Vec::new();
+    for name in &write.partition_by {
+        let at = values.iter().position(|value| settings.same_name(&value.name, name));
+        let missing =
+            || error("PARTITION_COLUMN_NOT_FOUND_IN_SCHEMA", format!("There is no column `{name}` to partition by."));
+        let value = values.remove(at.ok_or_else(missing)?);
+        if value.data_type.to_arrow().is_nested() {
+            let what = format!("Cannot use \"{}\" for the partition column `{name}`.", value.data_type.sql());
+            return Err(error("INVALID_PARTITION_COLUMN_DATA_TYPE", what));
+        }
+        partitions.push(value);
+    }
+    if values.is_empty() {
+        return Err(error("ALL_PARTITION_COLUMNS_NOT_ALLOWED", "Cannot use all columns for partition columns."));
+    }
+    Ok((values, partitions))
+}
+
+/// Projects values under their names.
+fn named(plan: LogicalPlan, values: impl IntoIterator<Item = (String, Expr)>) -> Result<LogicalPlan> {
+    LogicalPlanBuilder::from(plan).project(values.into_iter().map(|(name, expr)| expr.alias(name)))?.build()
+}

@@ -1,0 +1,170 @@
+//! The rows of a table: matched to its columns, and cast as Spark casts what it stores.
+
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit, when};
+use shoal_arrow::error::external;
+use shoal_spark_functions::{CastMode, Value, cast, error, refusal};
+use shoal_spark_plan::{Expression, Plan, Settings, SparkType, Write, WriteTarget};
+
+use super::files::check_storable;
+use super::target::TableLayout;
+use super::{named, split_partitions};
+use crate::read::{StoredName, check_distinct};
+use crate::resolved::Resolved;
+use crate::resolver::Resolver;
+
+impl Resolver<'_> {
+    pub(super) fn table_rows(
+        &mut self,
+        write: &Write,
+        layout: &TableLayout,
+        plan: LogicalPlan,
+        mut values: Vec<Value>,
+    ) -> Result<LogicalPlan> {
+        let target = std::sync::Arc::clone(&self.tables.target);
+        let Some(table) = self.stored(&target)? else {
+            if let WriteTarget::Insert { name, .. } = &write.target {
+                return Err(StoredName::of(name, self.settings)?.not_found());
+            }
+            values.iter().try_for_each(|value| check_storable("Delta", value))?;
+            let (data, partitions) = split_partitions(values.clone(), write, self.settings)?;
+            let values = if layout.is_delta { values } else { [data, partitions].concat() };
+            return named(plan, values.into_iter().map(|value| (value.name, value.expr)));
+        };
+        let (columns, mut constants) = (table.values()?, Vec::new());
+        let by_name = !matches!(write.target, WriteTarget::Insert { .. });
+        if let WriteTarget::Insert { columns: listed, partition, .. } = &write.target {
+            constants = self.constants(partition, &table)?;
+            name_by_position(&mut values, listed, &columns, &constants, self.settings)?;
+            values.extend(constants.iter().cloned());
+        }
+        check_distinct(values.iter().map(|value| value.name.as_str()), self.settings)?;
+        let (context, mut row) = (self.context(plan.schema()), Vec::new());
+        for column in &columns {
+            let value = match values.iter().position(|value| self.settings.same_name(&value.name, &column.name)) {
+                Some(at) => values.remove(at),
+                None if layout.is_delta || !by_name => context.value(lit(ScalarValue::Null), "NULL")?,
+                None => {
+                    return Err(incompatible("CANNOT_FIND_DATA", format!("there is no data for `{}`", column.name)));
+                }
+            };
+            if !is_assignable(&value.data_type, &column.data_type, by_name) {
+                let (from, to) = (value.data_type.sql(), column.data_type.sql());
+                return Err(incompatible(
+                    "CANNOT_SAFELY_CAST",
+                    format!("`{}` is \"{from}\", not \"{to}\"", column.name),
+                ));
+            }
+            row.push((column.name.clone(), cast(value, &column.data_type, CastMode::Ansi, context)?.expr));
+        }
+        if let Some(extra) = values.first().filter(|_| !layout.adds_columns || layout.keeps_rows) {
+            let what = format!("it has no column `{}` (the option mergeSchema adds it)", extra.name);
+            return Err(incompatible("EXTRA_COLUMNS", what));
+        }
+        values.iter().try_for_each(|value| check_storable("Delta", value))?;
+        let rows = named(plan, row.into_iter().chain(values.into_iter().map(|value| (value.name, value.expr))))?;
+        if layout.keeps_rows { self.with_kept_rows(rows, table, layout, &constants) } else { Ok(rows) }
+    }
+
+    /// Resolves the values of `PARTITION (name = value)`, each as the type of its column.
+    fn constants(&mut self, partition: &[(String, Expression)], table: &Resolved) -> Result<Vec<Value>> {
+        let (columns, mut constants) = (table.values()?, Vec::new());
+        let nothing = Resolved::new(LogicalPlanBuilder::empty(true).build()?, Vec::new());
+        for (name, value) in partition {
+            let column = columns.iter().find(|column| self.settings.same_name(&column.name, name));
+            let column =
+                column.ok_or_else(|| error("NON_PARTITION_COLUMN", format!("There is no column `{name}`.")))?;
+            let value = self.value(value, &nothing)?;
+            let value = cast(value, &column.data_type, CastMode::Ansi, self.context(nothing.plan.schema()))?;
+            constants.push(Value { name: column.name.clone(), ..value });
+        }
+        Ok(constants)
+    }
+
+    /// Adds the rows of the table that are not replaced. New rows must be among those that are.
+    fn with_kept_rows(
+        &mut self,
+        rows: LogicalPlan,
+        table: Resolved,
+        layout: &TableLayout,
+        constants: &[Value],
+    ) -> Result<LogicalPlan> {
+        let new = self.adopt(rows, table.visible().map(|column| column.name.clone()).collect::<Vec<_>>())?;
+        let (is_replaced, is_new) =
+            (self.replaced(&table, layout, constants)?, self.replaced(&new, layout, constants)?);
+        let context = self.context(new.plan.schema());
+        let message = context.value(lit("A written row does not match replaceWhere."), "")?;
+        let failure = cast(context.call("raise_error", vec![message])?, &SparkType::Boolean, CastMode::Ansi, context)?;
+        let checked = when(is_new, lit(true)).otherwise(failure.expr)?;
+        let filtered = |rows: Resolved, condition: Expr| {
+            let columns: Vec<_> = rows.visible().map(|column| (column.name.clone(), column.expr())).collect();
+            named(LogicalPlanBuilder::from(rows.plan).filter(condition)?.build()?, columns)
+        };
+        LogicalPlanBuilder::from(filtered(table, is_replaced.is_not_true())?).union(filtered(new, checked)?)?.build()
+    }
+
+    fn replaced(&mut self, rows: &Resolved, layout: &TableLayout, constants: &[Value]) -> Result<Expr> {
+        let mut condition = match &layout.replace_where {
+            Some(text) => {
+                let mut subqueries = Plan::default();
+                let condition = shoal_spark_sql::parse_expression(text, &mut subqueries).map_err(external)?;
+                if subqueries.relations().next().is_some() {
+                    return Err(refusal("a subquery in replaceWhere", ""));
+                }
+                self.condition(&condition, &[rows])?
+            }
+            None => lit(true),
+        };
+        for column in rows.values()? {
+            if let Some(constant) = constants.iter().find(|constant| constant.name == column.name) {
+                condition =
+                    condition.and(self.context(rows.plan.schema()).call("<=>", vec![column, constant.clone()])?.expr);
+            }
+        }
+        Ok(condition)
+    }
+}
+
+/// Names the values of an INSERT after the columns that they go to.
+fn name_by_position(
+    values: &mut [Value],
+    listed: &[String],
+    columns: &[Value],
+    constants: &[Value],
+    settings: &Settings,
+) -> Result<()> {
+    let open = columns.iter().map(|column| &column.name).filter(|name| constants.iter().all(|it| it.name != **name));
+    if let Some(name) = listed.iter().find(|name| columns.iter().all(|it| !settings.same_name(&it.name, name))) {
+        return Err(error("UNRESOLVED_COLUMN.WITHOUT_SUGGESTION", format!("The table has no column `{name}`.")));
+    }
+    let names: Vec<String> = if listed.is_empty() { open.cloned().collect() } else { listed.to_vec() };
+    if names.len() != values.len() {
+        let class = if names.len() < values.len() { "TOO_MANY_DATA_COLUMNS" } else { "NOT_ENOUGH_DATA_COLUMNS" };
+        let what = format!("Cannot write {} columns to ({}).", values.len(), names.join(", "));
+        return Err(error(&format!("INSERT_COLUMN_ARITY_MISMATCH.{class}"), what));
+    }
+    values.iter_mut().zip(names).for_each(|(value, name)| value.name = name);
+    Ok(())
+}
+
+fn incompatible(class: &str, why: String) -> datafusion::common::DataFusionError {
+    error(&format!("INCOMPATIBLE_DATA_FOR_TABLE.{class}"), format!("Cannot write this data to the table: {why}."))
+}
+
+/// Whether ANSI's store assignment allows a cast. The fields of structs meet by position.
+fn is_assignable(from: &SparkType, to: &SparkType, needs_same_names: bool) -> bool {
+    use SparkType::*;
+    let nested = |from, to| is_assignable(from, to, needs_same_names);
+    match (from, to) {
+        (Null, _) | (Date | Timestamp | TimestampNtz, Date | Timestamp | TimestampNtz) => true,
+        (Array { element: from, .. }, Array { element: to, .. }) => nested(from, to),
+        (Map { key, value, .. }, Map { key: to_key, value: to_value, .. }) => {
+            nested(key, to_key) && nested(value, to_value)
+        }
+        (Struct(from), Struct(to)) if from.len() == to.len() => from.iter().zip(to).all(|(from, to)| {
+            (!needs_same_names || from.name.eq_ignore_ascii_case(&to.name)) && nested(&from.data_type, &to.data_type)
+        }),
+        (Array { .. } | Map { .. } | Struct(_), _) => false,
+        _ => from == to || *to == String || from.is_numeric() && to.is_numeric(),
+    }
+}

@@ -1,0 +1,172 @@
+//! Where a query writes, with the writer's options checked.
+
+use datafusion::common::Result;
+use shoal_engine::{Codec, WriteFormat, WriteMode, WriteRequest};
+use shoal_spark_functions::{RecordFormat, error, refusal};
+use shoal_spark_plan::{Query, RelationKind, SaveMode, Settings, Write, WriteTarget, spark_error};
+use shoal_types::shown_url;
+
+use crate::read::{OptionList, StoredName, format_of, plain_path};
+
+pub(super) struct Target {
+    pub request: WriteRequest,
+    pub layout: Layout,
+}
+
+pub(super) enum Layout {
+    Table(TableLayout),
+    Files(FileLayout),
+}
+
+pub(super) enum FileLayout {
+    Parquet,
+    Text,
+    Records(Box<RecordFormat>),
+}
+
+pub(super) struct TableLayout {
+    /// Whether the rows get the columns of the table, if there is one.
+    pub keeps_columns: bool,
+    /// Whether some of its rows are written again: those that a condition does not replace.
+    pub keeps_rows: bool,
+    pub replace_where: Option<String>,
+    pub adds_columns: bool,
+    /// Whether the script asks for Delta, where columns may be left out and partition columns keep their places.
+    pub is_delta: bool,
+}
+
+impl Target {
+    /// Returns `None` if nothing is written.
+    pub(super) fn of(query: &Query) -> Result<Option<Self>> {
+        let Some(write) = &query.write else { return Ok(None) };
+        let (settings, mut options) = (&query.settings, OptionList(write.options.clone()));
+        let format = format_of(write.format.as_deref(), settings)?;
+        if format != "csv" {
+            options.without_effect(&["header"]);
+        }
+        options.without_effect(&["inferschema"]);
+        let is_dynamic = match options.text("partitionoverwritemode").map(|mode| mode.to_lowercase()).as_deref() {
+            None => settings.overwrites_partitions,
+            Some(mode @ ("static" | "dynamic")) => mode == "dynamic",
+            Some(mode) => return Err(error("INVALID_OPTIONS", format!("There is no partitionOverwriteMode {mode}."))),
+        };
+        let (folder, name) = match (&write.target, options.text("path")) {
+            (WriteTarget::Path(_) | WriteTarget::Unnamed, _) if format == "noop" => return Ok(None),
+            (WriteTarget::Path(path), None) => (plain_path(path), None),
+            (WriteTarget::Unnamed, Some(path)) => (plain_path(&path), None),
+            (WriteTarget::Path(_) | WriteTarget::Unnamed, _) => {
+                return Err(error("INVALID_OPTIONS", "Give one path: to save(), or as the option path."));
+            }
+            (WriteTarget::Table { name, .. } | WriteTarget::Insert { name, .. }, None) => {
+                let name = StoredName::of(name, settings)?;
+                (name.folder()?, Some(name))
+            }
+            (_, Some(_)) => return Err(refusal("a table with a path of its own", "write to the path with save()")),
+        };
+        let taken = match &name {
+            Some(name) => name.error("TABLE_OR_VIEW_ALREADY_EXISTS", "already exists"),
+            None => {
+                let what =
+                    format!("Path {} already exists. Set mode as \"overwrite\" to replace it.", shown_url(&folder));
+                spark_error("PATH_ALREADY_EXISTS", what)
+            }
+        };
+        let mut mode = match write.mode {
+            SaveMode::ErrorIfExists => WriteMode::Fail(taken),
+            SaveMode::Ignore => WriteMode::Skip,
+            SaveMode::Append => WriteMode::Append,
+            SaveMode::Overwrite if !is_dynamic => WriteMode::Overwrite,
+            SaveMode::Overwrite | SaveMode::OverwritePartitions => WriteMode::OverwritePartitions,
+        };
+        let (format, layout) = match name.is_some() || format == "delta" {
+            true => table_format(write, name, &mut mode, options)?,
+            false => file_format(&format, options, settings)?,
+        };
+        let (partition_by, is_gathered) = (write.partition_by.clone(), has_one_partition(query));
+        Ok(Some(Self { request: WriteRequest { folder, format, mode, partition_by, is_gathered }, layout }))
+    }
+}
+
+fn table_format(
+    write: &Write,
+    name: Option<StoredName>,
+    mode: &mut WriteMode,
+    mut options: OptionList,
+) -> Result<(WriteFormat, Layout)> {
+    if let Some(format) = write.format.as_deref().filter(|format| !matches!(*format, "delta" | "parquet")) {
+        return Err(refusal(format!("tables of the format {format}"), "tables are Delta: leave the format out"));
+    }
+    let (is_delta, replace_where) = (write.format.as_deref() == Some("delta"), options.text("replacewhere"));
+    let adds_columns = options.flag("mergeschema")? == Some(true);
+    // `saveAsTable` replaces a table, unless the options speak of its rows.
+    let is_about_rows =
+        replace_where.is_some() || is_delta && (adds_columns || *mode == WriteMode::OverwritePartitions);
+    let is_saved = matches!(write.target, WriteTarget::Table { .. }) && !is_about_rows;
+    if options.flag("overwriteschema")?.unwrap_or(is_saved) && write.mode == SaveMode::Overwrite {
+        *mode = WriteMode::Replace;
+    }
+    if replace_where.is_some() && *mode != WriteMode::Overwrite {
+        return Err(error("INVALID_OPTIONS", "replaceWhere needs the mode overwrite, and no other way to overwrite."));
+    }
+    options.0.retain(|name, value| name != "compression" || !value.eq_ignore_ascii_case("snappy"));
+    options.finish("a Delta table")?;
+    let (must_exist, has_constants) = match &write.target {
+        WriteTarget::Insert { partition, .. } => (true, !partition.is_empty()),
+        target => (matches!(target, WriteTarget::Table { must_exist: true, .. }), false),
+    };
+    let if_missing = name.filter(|_| must_exist).map(|name| name.error("TABLE_OR_VIEW_NOT_FOUND", "cannot be found"));
+    let keeps_columns = matches!(mode, WriteMode::Append | WriteMode::Overwrite | WriteMode::OverwritePartitions);
+    let keeps_rows = *mode == WriteMode::Overwrite && (replace_where.is_some() || has_constants);
+    let layout = TableLayout { keeps_columns, keeps_rows, replace_where, adds_columns, is_delta };
+    Ok((WriteFormat::Table { if_missing, adds_columns }, Layout::Table(layout)))
+}
+
+fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Result<(WriteFormat, Layout)> {
+    let (codec, compression) = (options.text("codec"), options.text("compression"));
+    let codec = match (compression.or(codec).map(|name| name.to_lowercase()).as_deref(), format) {
+        (None | Some("snappy"), "parquet") => Codec::Snappy,
+        (None | Some("none" | "uncompressed"), _) => Codec::None,
+        (Some("gzip"), _) => Codec::Gzip,
+        (Some("zstd"), _) => Codec::Zstd,
+        (Some("lz4" | "lz4_raw"), "parquet") => Codec::Lz4,
+        (Some("brotli"), "parquet") => Codec::Brotli,
+        (Some(other), _) => {
+            return Err(refusal(format!("writing {format} with the compression {other}"), "take gzip or zstd"));
+        }
+    };
+    options.without_effect(&["mergeschema", "overwriteschema"]);
+    if format == "parquet" {
+        return options.finish(format).map(|()| (WriteFormat::Parquet(codec), Layout::Files(FileLayout::Parquet)));
+    }
+    let separator = options.text("linesep").unwrap_or_else(|| "\n".into());
+    let is_utf_8 = |value: &str| matches!(value.to_lowercase().as_str(), "utf-8" | "utf8");
+    options.0.retain(|name, value| !(matches!(name.as_str(), "encoding" | "charset") && is_utf_8(value)));
+    let (ending, has_header, layout) = match format {
+        "text" => options.finish(format).map(|()| ("txt", false, FileLayout::Text))?,
+        "csv" | "json" => {
+            let records = RecordFormat::new(format == "csv", &options.0, settings)?;
+            (format, records.dialect().is_some_and(|dialect| dialect.has_header), FileLayout::Records(records.into()))
+        }
+        _ => {
+            return Err(refusal(
+                format!("writing the format {format}"),
+                "it writes parquet, csv, json, text and delta",
+            ));
+        }
+    };
+    Ok((WriteFormat::Lines { ending: ending.into(), has_header, separator, codec }, Layout::Files(layout)))
+}
+
+/// Whether the rows come from `coalesce(1)` or `repartition(1)`, by which scripts ask for one file.
+fn has_one_partition(query: &Query) -> bool {
+    use RelationKind::*;
+    let mut relation = query.root;
+    loop {
+        relation = match &query.plan[relation].kind {
+            Repartition { partitions, .. } => return *partitions == Some(1),
+            Project { input, .. } | WithColumns { input, .. } | Filter { input, .. } | Sort { input, .. } => *input,
+            Drop { input, .. } | Rename { input, .. } | ToDf { input, .. } | Alias { input, .. } => *input,
+            _ => return false,
+        };
+    }
+}
