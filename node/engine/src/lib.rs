@@ -69,7 +69,7 @@ pub use shoal_arrow::fingerprint::fingerprint;
 pub use shoal_exec::programs::{Pipe, PipeMode};
 pub use shoal_sql::{Copied, Export, Named, NamedQueries, ScriptStatement, TableVersion, is_ended, statements};
 pub use shoal_tables::chunker::{CutLimits, cutter};
-pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax};
+pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};
 pub use shoal_tables::table::{ReadOptions, partition_pairs};
 pub use statements::{CatalogChange, catalog_folder};
 pub use tpch::{TPCH_TABLES, tpch_query};

@@ -105,7 +105,7 @@ fn out_of_range(call: &Call<'_>, what: &str) -> DataFusionError {
 
 /// Returns the value of an argument as `wanted`, if it is constant.
 fn evaluate(call: &Call<'_>, index: usize, wanted: &SparkType) -> Result<Option<ScalarValue>> {
-    Ok(call.context.value(call.argument(index, wanted)?, "")?.constant().cloned())
+    Ok(call.context.value(call.argument(index, wanted)?, "")?.evaluate())
 }
 
 /// Returns an argument that must be constant and not NULL, as `wanted`.
@@ -134,20 +134,11 @@ fn take_flag(call: &mut Call<'_>, index: usize) -> Result<bool> {
 /// Returns an argument whose values have an order.
 fn orderable(call: &Call<'_>, index: usize) -> Result<Expr> {
     let given = &call.arguments[index];
-    if has_map(&given.data_type) || given.data_type == SparkType::CalendarInterval {
+    if given.data_type.has_map() || given.data_type == SparkType::CalendarInterval {
         let (name, of) = (call.name, given.data_type.sql());
         let what =
             format!("Cannot resolve \"{}\": `{name}` does not support ordering on type \"{of}\".", call.column_name());
         return Err(error("DATATYPE_MISMATCH.INVALID_ORDERING_TYPE", what));
     }
     Ok(given.expr.clone())
-}
-
-fn has_map(data_type: &SparkType) -> bool {
-    match data_type {
-        SparkType::Map { .. } => true,
-        SparkType::Array { element, .. } => has_map(element),
-        SparkType::Struct(fields) => fields.iter().any(|field| has_map(&field.data_type)),
-        _ => false,
-    }
 }

@@ -76,6 +76,7 @@ fn families() -> impl Iterator<Item = &'static Family> {
         math::FAMILIES,
         operators::FAMILIES,
         records::FAMILIES,
+        crate::rows::FAMILIES,
         strings::FAMILIES,
     ]
     .into_iter()

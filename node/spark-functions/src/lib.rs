@@ -24,6 +24,7 @@ mod literal;
 mod math;
 mod operators;
 mod records;
+mod rows;
 mod strings;
 mod value;
 
@@ -39,4 +40,5 @@ pub use function::{higher_order_functions, window_functions};
 pub use kernel::{Arguments, Kernel};
 pub use literal::{literal, literal_at};
 pub use records::{CsvDialect, RecordFormat, discard};
+pub use rows::{cast_by_name, copies, tied_to};
 pub use value::{Context, Value, error, refusal};

@@ -72,6 +72,16 @@ impl SparkType {
         self.is_integral() || self.is_floating() || matches!(self, Self::Decimal { .. })
     }
 
+    /// Whether it is a map or has one inside. Such values are neither ordered nor hashed.
+    pub fn has_map(&self) -> bool {
+        match self {
+            Self::Map { .. } => true,
+            Self::Array { element, .. } => element.has_map(),
+            Self::Struct(fields) => fields.iter().any(|field| field.data_type.has_map()),
+            _ => false,
+        }
+    }
+
     /// Returns the name as in SQL and in messages: `ARRAY<BIGINT>`.
     pub fn sql(&self) -> String {
         match self {

@@ -123,6 +123,8 @@ pub enum RelationKind {
         upper: f64,
         with_replacement: bool,
         seed: i64,
+        /// Whether it is a part of `randomSplit`.
+        is_split: bool,
     },
     /// `repartition`, `coalesce`, `repartitionByRange`, `DISTRIBUTE BY`.
     Repartition {

@@ -1,13 +1,25 @@
 //! The engine's front end for Spark: resolves plans to logical plans.
+//!
+//! ```text
+//! Query ─▶ SparkFrontEnd ─▶ Resolver: each relation from its inputs ─▶ answer ─▶ the engine's planner
+//! ```
+//!
+//! In a logical plan each column has an opaque name. Spark's name, its qualifier and the DataFrames that have it stand
+//! beside the plan, and so does the order of the rows. The last projection sorts, and gives names from which
+//! [`answer_fields`] reads Spark's schema. Where values become columns, [`values_query`] finds them first.
 
 mod aggregate;
+mod answer;
 mod column;
+mod column_values;
 mod expression;
 mod filter;
+mod front_end;
 mod growth;
 mod project;
 mod python;
 mod read;
+mod relations;
 mod resolved;
 mod resolver;
 mod scope;
@@ -15,3 +27,7 @@ mod select;
 mod sort;
 mod syntax;
 mod write;
+
+pub use answer::answer_fields;
+pub use column_values::{fill_values, values_query};
+pub use front_end::SparkFrontEnd;

@@ -6,7 +6,7 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_arrow::error::external;
-use shoal_spark_functions::{Context, Value, refusal};
+use shoal_spark_functions::{Context, Value};
 use shoal_spark_plan::{
     Expression, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, RelationKind, Settings, with_stack,
 };
@@ -15,6 +15,7 @@ use shoal_types::Error;
 use crate::column::{Column, Output, Visibility};
 use crate::growth::Growth;
 use crate::read::Tables;
+use crate::relations::{Share, one_row};
 use crate::resolved::{Resolved, tag};
 use crate::scope::OuterScope;
 use crate::syntax::{Mention, mentions};
@@ -107,13 +108,38 @@ impl<'a> Resolver<'a> {
                 self.lateral_view(input, generator, *is_outer, alias, columns)
             }
 
-            Local { .. } | Uploaded { .. } | Checkpointed { .. } | OneRow | Values(_) => Err(refusal("this", "")),
-            Range { .. } | TableFunction { .. } | Join(_) | SetOperation(_) => Err(refusal("this", "")),
-            Limit { .. } | Offset { .. } | Tail { .. } | Deduplicate { .. } | Sample { .. } => Err(refusal("this", "")),
-            Repartition { .. } | Hint { .. } | Same { .. } | Alias { .. } | ToDf { .. } => Err(refusal("this", "")),
-            Rename { .. } | Drop { .. } | ToSchema { .. } | Unpivot(_) | Transpose { .. } => Err(refusal("this", "")),
-            FillNa { .. } | DropNa { .. } | Replace { .. } | Statistic { .. } => Err(refusal("this", "")),
-            AsText { .. } | Show { .. } => Err(refusal("this", "")),
+            Local { streams, schema } => self.local(streams, schema.as_deref()),
+            OneRow => Ok(one_row()),
+            Values(rows) => self.values(rows),
+            Range { start, end, step, partitions } => self.range(*start, *end, *step, *partitions),
+            TableFunction { name, arguments } => self.table_function(name, arguments),
+            Join(join) => self.join(join),
+            SetOperation(operation) => self.set_operation(operation),
+            Limit { input, rows } => self.relation(*input)?.slice(0, Some(*rows)),
+            Offset { input, rows } => self.relation(*input)?.slice(*rows, None),
+            Tail { input, rows } => self.tail(*input, *rows),
+            Deduplicate { input, columns } => self.deduplicate(*input, columns.as_deref()),
+            &Sample { input, lower, upper, with_replacement, seed, is_split } => {
+                self.sample(input, Share { lower, upper, with_replacement, is_split }, seed)
+            }
+            Repartition { input, partitions: _, by } => self.repartition(*input, by),
+            Hint { input, name, parameters } => self.hint(*input, name, parameters),
+            Same { input } => self.relation(*input),
+            Alias { input, alias } => self.alias(*input, alias),
+            ToDf { input, names } => self.rename_all(*input, names),
+            Rename { input, renames } => self.rename(*input, renames),
+            Drop { input, columns, names } => self.drop(*input, columns, names),
+            ToSchema { input, schema } => self.reconcile(*input, schema),
+            Unpivot(unpivot) => self.unpivot(unpivot),
+            Transpose { input, index, values } => self.transpose(*input, index.as_ref(), values.as_deref()),
+            FillNa { input, columns, values } => self.fill_missing(*input, columns, values),
+            DropNa { input, columns, non_nulls_min } => self.drop_missing(*input, columns, *non_nulls_min),
+            Replace { input, columns, replacements } => self.replace(*input, columns, replacements),
+            Statistic { input, statistic } => self.statistic(*input, statistic),
+            AsText { input } => self.texts_to_show(*input),
+            Uploaded { .. } | Checkpointed { .. } | Show { .. } => {
+                Err(external(Error::bug("a plan has a relation that its session must replace")))
+            }
 
             MapPartitions { input, function } => self.map_partitions(*input, function),
             MapGroups { inputs, function } => self.map_groups(inputs, function),

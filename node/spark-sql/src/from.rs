@@ -207,7 +207,7 @@ impl Parser<'_> {
         }
         let seed = self.after("REPEATABLE", |parser| parser.bracketed(Self::row_count))?;
         let seed = seed.unwrap_or_else(|| RandomState::new().hash_one(self.at)) as i64;
-        self.plan.add(RelationKind::Sample { input, lower: 0.0, upper, with_replacement: false, seed })
+        self.plan.add(RelationKind::Sample { input, lower: 0.0, upper, with_replacement: false, seed, is_split: false })
     }
 }
 

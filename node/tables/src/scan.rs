@@ -32,7 +32,7 @@ pub use bytes::{Compression, MAGIC_BYTES, read_prefix};
 pub use encoding::Encoding;
 pub(crate) use encoding::encoding_hint;
 pub use exec::RecordScanExec;
-pub(crate) use ipc::{arrow_batches, arrow_schema};
+pub use ipc::{arrow_batches, arrow_schema};
 pub(crate) use locate::lines_before;
 pub use records::{RecordEnd, RecordSyntax};
 

@@ -13,7 +13,7 @@ use shoal_spark_plan::{Literal, SparkType};
 use super::keyed::{self, FIRST_KEY, KeyedFormat, KeyedRows, OPTION};
 use super::method::{Definition, Method, Setup};
 use super::row_format::{pairs, put_pair};
-use super::{aggregate, evaluate, has_map, refuse_ignore_nulls, refuse_within_group};
+use super::{aggregate, evaluate, refuse_ignore_nulls, refuse_within_group};
 use crate::function::Family;
 use crate::{Call, error};
 
@@ -48,7 +48,7 @@ fn collect_list(call: &mut Call<'_>) -> Result<Expr> {
 }
 
 fn collect_set(call: &mut Call<'_>) -> Result<Expr> {
-    if call.arguments.iter().any(|given| has_map(&given.data_type)) {
+    if call.arguments.iter().any(|given| given.data_type.has_map()) {
         let what = format!("Cannot resolve \"{}\": the input cannot have the type \"MAP\".", call.column_name());
         return Err(error("DATATYPE_MISMATCH.UNSUPPORTED_INPUT_TYPE", what));
     }

@@ -1,6 +1,10 @@
-//! `mode`: the most frequent value. Of several, it is the least, unless the call says otherwise.
+//! Frequent values: `mode`, and those of `freqItems`. Of several modes the least wins, unless the call says otherwise.
 
-use arrow::array::ArrayRef;
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, ListArray};
+use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::datatypes::{DataType, Field};
 use arrow::row::Rows;
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
@@ -8,16 +12,29 @@ use datafusion::logical_expr::{Expr, lit};
 use super::distinct::Counts;
 use super::method::{Definition, Method, Setup};
 use super::row_format::RowFormat;
-use super::{aggregate, refuse_ignore_nulls, take_flag};
+use super::{aggregate, constant_integer, expect_plain, refuse_ignore_nulls, take_flag};
 use crate::function::Family;
 use crate::{Call, error};
 
-pub(super) const FAMILY: Family = Family { functions: &[aggregate(&["mode"], mode)], kernels: &[] };
+pub(super) const FAMILY: Family = Family {
+    functions: &[aggregate(&["mode"], mode), aggregate(&["collect_frequent_items"], frequent_items)],
+    kernels: &[],
+};
 
-pub(super) const DEFINITIONS: &[Definition] = &[MODE];
+pub(super) const DEFINITIONS: &[Definition] = &[MODE, FREQUENT];
 
 /// Its second argument says whether the greatest value wins a tie.
 const MODE: Definition = Definition::new::<Mode>("spark_mode", |types| types[0].clone());
+
+/// Its second argument is the number of values that it keeps.
+const FREQUENT: Definition =
+    Definition::new::<Frequent>("spark_frequent_items", |types| DataType::new_list(types[0].clone(), true))
+        .never_null();
+
+fn frequent_items(call: &mut Call<'_>) -> Result<Expr> {
+    expect_plain(call, 2..=2)?;
+    Ok(FREQUENT.call(vec![call.arguments[0].expr.clone(), lit(constant_integer(call, 1)?.max(1) as u64)], call))
+}
 
 fn mode(call: &mut Call<'_>) -> Result<Expr> {
     refuse_ignore_nulls(call)?;
@@ -77,6 +94,70 @@ impl Method for Mode {
             most.map(|(value, _)| &**value)
         });
         self.format.column(&modes.collect::<Vec<_>>())
+    }
+
+    fn heap_bytes(state: &Counts) -> usize {
+        state.heap_bytes
+    }
+}
+
+/// Keeps every value that more than one in `kept` rows have, and perhaps others: Misra and Gries, "Finding repeated
+/// elements" (1982).
+#[derive(Debug)]
+struct Frequent {
+    format: RowFormat,
+    kept: usize,
+}
+
+impl Frequent {
+    fn trim(&self, state: &mut Counts) {
+        if state.of.len() > self.kept {
+            let mut counts: Vec<u64> = state.of.values().copied().collect();
+            let (_, surplus, _) = counts.select_nth_unstable_by(self.kept, |one, other| other.cmp(one));
+            for (row, count) in std::mem::take(state).of.into_iter().filter(|(_, count)| count > surplus) {
+                state.add(&row, count - *surplus);
+            }
+        }
+    }
+}
+
+impl Method for Frequent {
+    type State = Counts;
+    type Batch = Rows;
+
+    fn new(setup: &Setup) -> Result<Self> {
+        let kept: u64 = setup.constant(1)?.clone().try_into()?;
+        Ok(Self { format: RowFormat::new(&setup.types[..1])?, kept: kept as usize })
+    }
+
+    fn counted(&self, _: &[ArrayRef]) -> Option<NullBuffer> {
+        None
+    }
+
+    fn read(&self, columns: &[ArrayRef]) -> Result<Rows> {
+        self.format.keys(&columns[..1])
+    }
+
+    fn add(&self, state: &mut Counts, batch: &Rows, row: usize) {
+        state.add(batch.row(row).data(), 1);
+        self.trim(state);
+    }
+
+    fn encode(&self, state: &mut Counts, out: &mut Vec<u8>) {
+        state.encode(out);
+    }
+
+    fn merge(&self, state: &mut Counts, encoded: &[u8]) {
+        state.merge(encoded);
+        self.trim(state);
+    }
+
+    fn finish(&self, states: &mut [Counts]) -> Result<ArrayRef> {
+        let values =
+            self.format.columns(states.iter().flat_map(|state| state.of.keys()).map(|row| &**row))?.swap_remove(0);
+        let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
+        let offsets = OffsetBuffer::from_lengths(states.iter().map(|state| state.of.len()));
+        Ok(Arc::new(ListArray::try_new(item, offsets, values, None)?))
     }
 
     fn heap_bytes(state: &Counts) -> usize {

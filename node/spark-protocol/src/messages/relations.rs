@@ -59,7 +59,10 @@ messages! {
     Offset { 1 input: bytes, 2 offset: int32 }
     Tail { 1 input: bytes, 2 limit: int32 }
     Deduplicate { 1 input: bytes, 2 column_names: [string], 3 all_columns_as_keys: bool, 4 within_watermark: bool }
-    Sample { 1 input: bytes, 2 lower_bound: double, 3 upper_bound: double, 4 with_replacement: bool, 5 seed: (int64) }
+    Sample {
+        1 input: bytes, 2 lower_bound: double, 3 upper_bound: double, 4 with_replacement: bool, 5 seed: (int64),
+        6 deterministic_order: bool
+    }
     Repartition { 1 input: bytes, 2 num_partitions: int32 }
     RepartitionByExpression { 1 input: bytes, 2 partition_exprs: [bytes], 3 num_partitions: (int32) }
     Hint { 1 input: bytes, 2 name: string, 3 parameters: [bytes] }

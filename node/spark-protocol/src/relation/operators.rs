@@ -86,6 +86,7 @@ impl Decoder<'_> {
                 upper: it.upper_bound,
                 with_replacement: it.with_replacement,
                 seed: it.seed.unwrap_or(seed),
+                is_split: it.deterministic_order,
             },
             Kind::Repartition(it) => R::Repartition {
                 input: self.relation(it.input)?,

@@ -78,7 +78,7 @@ impl Decode for ArrowDecode {
 }
 
 /// Decodes a whole file or stream in memory, without a copy. The batches have the columns that it declares.
-pub(crate) fn arrow_batches(mut rest: Bytes) -> impl Iterator<Item = Result<RecordBatch, ArrowError>> {
+pub fn arrow_batches(mut rest: Bytes) -> impl Iterator<Item = Result<RecordBatch, ArrowError>> {
     let is_file = rest.starts_with(b"ARROW1");
     if is_file {
         rest = rest.slice(6 + rest[6..].iter().take_while(|byte| **byte == 0).count()..);
@@ -110,7 +110,7 @@ pub(crate) fn arrow_batches(mut rest: Bytes) -> impl Iterator<Item = Result<Reco
 }
 
 /// Reads the schema in the first message of a stream. Returns `None` if `head` holds only part of that message.
-pub(crate) fn arrow_schema(head: &[u8]) -> Result<Option<SchemaRef>, ArrowError> {
+pub fn arrow_schema(head: &[u8]) -> Result<Option<SchemaRef>, ArrowError> {
     let Some(frame) = Frame::first_of(head)? else { return Ok(None) };
     let mut decoder = StreamDecoder::new();
     decoder.decode(&mut Buffer::from(&head[..frame.bytes]))?;

@@ -1,0 +1,90 @@
+//! What relations compute for their rows, and no function of Spark does.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, ListArray, MapArray, StructArray, new_null_array};
+use arrow::buffer::OffsetBuffer;
+use arrow::datatypes::{DataType, Field, Float64Type};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{Expr, lit};
+use shoal_spark_plan::{Settings, SparkType};
+
+use crate::function::Family;
+use crate::{Arguments, CastMode, Context, Kernel, Value, cast, cast_array};
+
+pub(crate) const FAMILIES: &[Family] = &[Family { functions: &[], kernels: &[BY_NAME, COPIES, TIED] }];
+
+const BY_NAME: Kernel = Kernel { name: "spark_cast_by_name", run: run_cast_by_name };
+const COPIES: Kernel = Kernel { name: "spark_copies", run: run_copies };
+const TIED: Kernel = Kernel { name: "spark_tied", run: |arguments| arguments.array(0) };
+
+/// Like [`cast`], but the fields of structs match by name, and missing ones are NULL. The caller checks the types.
+pub fn cast_by_name(value: Value, to: &SparkType, context: Context<'_>) -> Result<Value> {
+    let is_nested = matches!(value.data_type, SparkType::Struct(_) | SparkType::Array { .. } | SparkType::Map { .. });
+    if !is_nested || value.data_type == *to {
+        return cast(value, to, CastMode::Ansi, context);
+    }
+    let arguments = vec![value.expr, lit(context.settings.time_zone.as_str()), lit(context.settings.is_case_sensitive)];
+    context.value(BY_NAME.call_strict(arguments, to), value.name)
+}
+
+/// Returns an array whose length follows Poisson's distribution, given a uniform number from 0 to 1.
+pub fn copies(drawn: Expr, mean: f64) -> Expr {
+    COPIES.call(vec![drawn, lit(mean)], &SparkType::array(SparkType::Boolean))
+}
+
+/// Returns a value unchanged, but so that it cannot be computed before `other`.
+pub fn tied_to(value: Value, other: Expr) -> Expr {
+    TIED.call_strict(vec![value.expr, other], &value.data_type)
+}
+
+fn run_cast_by_name(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let is_case_sensitive = arguments.constant(2) == Some(&ScalarValue::from(true));
+    let settings = Settings { time_zone: arguments.constant_text(1)?.into(), is_case_sensitive, ..Settings::default() };
+    by_name(&arguments.array(0)?, arguments.returns, &settings)
+}
+
+fn by_name(array: &ArrayRef, to: &DataType, settings: &Settings) -> Result<ArrayRef> {
+    let nulls = array.nulls().cloned();
+    Ok(match (array.data_type(), to) {
+        (DataType::Struct(given), DataType::Struct(wanted)) => {
+            let children = wanted.iter().map(|field| {
+                match given.iter().position(|other| settings.same_name(other.name(), field.name())) {
+                    Some(at) => by_name(array.as_struct().column(at), field.data_type(), settings),
+                    None => Ok(new_null_array(field.data_type(), array.len())),
+                }
+            });
+            let children = children.collect::<Result<_>>()?;
+            Arc::new(StructArray::try_new_with_length(wanted.clone(), children, nulls, array.len())?)
+        }
+        (DataType::List(_), DataType::List(item)) => {
+            let lists = array.as_list::<i32>();
+            let values = by_name(lists.values(), item.data_type(), settings)?;
+            Arc::new(ListArray::try_new(Arc::clone(item), lists.offsets().clone(), values, nulls)?)
+        }
+        (DataType::Map(..), DataType::Map(entry, _)) if let DataType::Struct(fields) = entry.data_type() => {
+            let maps = array.as_map();
+            let parts = maps.entries().columns().iter().zip(fields);
+            let parts = parts.map(|(part, field)| by_name(part, field.data_type(), settings)).collect::<Result<_>>()?;
+            let entries = StructArray::try_new(fields.clone(), parts, None)?;
+            Arc::new(MapArray::try_new(Arc::clone(entry), maps.offsets().clone(), entries, nulls, false)?)
+        }
+        _ => cast_array(array, to, CastMode::Ansi, &settings.time_zone)?,
+    })
+}
+
+fn run_copies(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let (drawn, means) = (arguments.primitive::<Float64Type>(0)?, arguments.primitive::<Float64Type>(1)?);
+    let counts = drawn.values().iter().zip(means.values()).map(|(drawn, mean)| {
+        let (mut count, mut chance, mut left) = (0, (-mean).exp(), *drawn);
+        while left >= chance && chance > 0.0 {
+            left -= chance;
+            count += 1;
+            chance *= mean / count as f64;
+        }
+        count
+    });
+    let offsets = OffsetBuffer::<i32>::from_lengths(counts);
+    let values = Arc::new(BooleanArray::new_null(offsets.last() as usize));
+    Ok(Arc::new(ListArray::try_new(Arc::new(Field::new_list_field(DataType::Boolean, true)), offsets, values, None)?))
+}
