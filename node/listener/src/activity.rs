@@ -6,13 +6,18 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::time::Instant;
 
+use crate::Protocol;
+
 /// The use of one connection. Its socket, its requests and the listener share it.
 #[derive(Clone)]
 pub(crate) struct Activity(Arc<Mutex<State>>);
 
 struct State {
+    protocol: Protocol,
     /// Requests whose answers are not yet handed to the socket in full.
     requests: usize,
+    /// Those whose answer's last frame still waits. In HTTP/2 flow control holds it back, and no write blocks.
+    unread_answers: usize,
     /// Since when bytes of an answer have waited for the client to read.
     write_blocked: Option<Instant>,
     /// Since when a handler has waited for the client to send more of a body.
@@ -60,9 +65,11 @@ impl State {
 }
 
 impl Activity {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(protocol: Protocol) -> Self {
         Self(Arc::new(Mutex::new(State {
+            protocol,
             requests: 0,
+            unread_answers: 0,
             write_blocked: None,
             body_awaited: None,
             has_unread_body: false,
@@ -81,7 +88,8 @@ impl Activity {
 
     pub(crate) fn usage(&self) -> Usage {
         let state = self.lock();
-        match state.write_blocked.or(state.body_awaited) {
+        let is_unread = state.protocol == Protocol::Http2 && state.unread_answers == state.requests.max(1);
+        match state.write_blocked.or(state.body_awaited).or(is_unread.then_some(state.last_used)) {
             _ if state.is_cut => Usage::Busy,
             Some(since) => Usage::Stalled { since },
             None if state.is_idle() && !state.is_closing => {
@@ -113,7 +121,8 @@ impl Activity {
             return if state.is_closing { Poll::Ready(Ok(())) } else { state.wait(cx) };
         }
         state.body_awaited = None;
-        if state.requests == 0 {
+        // Between its requests, HTTP/2 sends settings and pings.
+        if state.requests == 0 && state.protocol == Protocol::Http1 {
             state.head_begun.get_or_insert_with(Instant::now);
         }
         outcome
@@ -126,7 +135,10 @@ impl Activity {
             state.write_blocked.get_or_insert_with(Instant::now);
             return state.wait(cx);
         }
-        (state.write_blocked, state.last_used) = (None, Instant::now());
+        state.write_blocked = None;
+        if state.protocol == Protocol::Http1 {
+            state.last_used = Instant::now();
+        }
         outcome
     }
 
@@ -139,7 +151,7 @@ impl Activity {
         let mut state = self.lock();
         state.requests += 1;
         (state.head_begun, state.is_closing, state.has_unread_body) = (None, false, has_body);
-        InUse(self.clone())
+        InUse { activity: self.clone(), is_unread: false }
     }
 
     pub(crate) fn set_body_awaited(&self, is_awaited: bool) {
@@ -161,12 +173,23 @@ impl Activity {
 }
 
 /// Marks a connection as in use from a request's head to its answer's last byte.
-pub(crate) struct InUse(Activity);
+pub(crate) struct InUse {
+    activity: Activity,
+    is_unread: bool,
+}
+
+impl InUse {
+    /// Notes that a frame of the answer was handed over, or that the next one is asked for.
+    pub(crate) fn set_unread(&mut self, is_unread: bool) {
+        let mut state = self.activity.lock();
+        state.unread_answers = state.unread_answers + usize::from(is_unread) - usize::from(self.is_unread);
+        (self.is_unread, state.last_used) = (is_unread, Instant::now());
+    }
+}
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        let mut state = self.0.lock();
-        state.requests -= 1;
-        state.last_used = Instant::now();
+        self.set_unread(false);
+        self.activity.lock().requests -= 1;
     }
 }

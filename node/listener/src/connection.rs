@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use axum::Router;
@@ -11,9 +11,9 @@ use axum::body::HttpBody;
 use axum::extract::ConnectInfo;
 use hyper::Request;
 use hyper::body::Incoming;
-use hyper::server::conn::http1;
+use hyper::server::conn::{http1, http2};
 use hyper::service::{Service, service_fn};
-use hyper_util::rt::TokioIo;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::OnceCell;
@@ -31,6 +31,17 @@ const TLS_HANDSHAKE: u8 = 0x16;
 
 const NOT_TLS: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
                          This port speaks TLS: ask for https:// instead of http://.\n";
+
+/// Requests at once on a connection of HTTP/2.
+const STREAMS_MAX: u32 = 128;
+
+/// The version of HTTP that a listener speaks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    Http1,
+    /// As gRPC needs it: without TLS the client begins with it, and with TLS it is agreed by ALPN.
+    Http2,
+}
 
 /// The connection that a request came on. Every request has it as an extension.
 #[derive(Debug, Clone)]
@@ -70,6 +81,7 @@ impl Connection {
 
 /// What all connections of a listener share.
 pub(crate) struct Server {
+    pub(crate) protocol: Protocol,
     pub(crate) router: Router,
     pub(crate) tls: Option<Tls>,
     pub(crate) limits: Limits,
@@ -86,7 +98,8 @@ impl Server {
             }
             return;
         };
-        match self.stopping.run_until_cancelled(timeout(self.limits.head, shake_hands(socket, tls))).await {
+        let handshake = timeout(self.limits.head, shake_hands(socket, tls, self.protocol));
+        match self.stopping.run_until_cancelled(handshake).await {
             Some(Ok(Ok(mut stream))) => {
                 activity.end_handshake();
                 self.serve_requests(&mut stream, connection, &activity).await;
@@ -111,27 +124,43 @@ impl Server {
             request.extensions_mut().insert(ConnectInfo(connection.client));
             request.extensions_mut().insert(connection.clone());
             let answer = router.call(request);
-            async move { Ok::<_, Infallible>(answer.await?.map(|body| ResponseBody { body, _in_use: in_use })) }
+            async move { Ok::<_, Infallible>(answer.await?.map(|body| ResponseBody { body, in_use })) }
         });
-        let mut http = http1::Builder::new();
-        http.max_header_size(self.limits.head_bytes);
-        let mut serving = pin!(http.serve_connection(TokioIo::new(stream), service));
-        let served = match self.stopping.run_until_cancelled(serving.as_mut()).await {
-            Some(served) => served,
-            None => {
-                serving.as_mut().graceful_shutdown();
-                serving.await
+        let stream = TokioIo::new(stream);
+        let served = match self.protocol {
+            Protocol::Http1 => {
+                let mut http = http1::Builder::new();
+                http.max_header_size(self.limits.head_bytes);
+                self.until_stopped(http.serve_connection(stream, service), http1::Connection::graceful_shutdown).await
+            }
+            Protocol::Http2 => {
+                let mut http = http2::Builder::new(TokioExecutor::new());
+                http.max_header_list_size(u32::try_from(self.limits.head_bytes).unwrap_or(u32::MAX));
+                http.max_concurrent_streams(STREAMS_MAX);
+                self.until_stopped(http.serve_connection(stream, service), http2::Connection::graceful_shutdown).await
             }
         };
         if let Err(error) = served {
             tracing::trace!(%error, "a connection ended early");
         }
     }
+
+    /// Drives a connection. When the listener stops, the requests under way may finish.
+    async fn until_stopped<C: Future>(&self, connection: C, shut_down: fn(Pin<&mut C>)) -> C::Output {
+        let mut connection = pin!(connection);
+        match self.stopping.run_until_cancelled(connection.as_mut()).await {
+            Some(served) => served,
+            None => {
+                shut_down(connection.as_mut());
+                connection.await
+            }
+        }
+    }
 }
 
-async fn shake_hands(mut socket: Socket, tls: &Tls) -> io::Result<TlsStream<Socket>> {
+async fn shake_hands(mut socket: Socket, tls: &Tls, protocol: Protocol) -> io::Result<TlsStream<Socket>> {
     match socket.peek().await? {
-        Some(TLS_HANDSHAKE) => tls.identity().await.acceptor().accept(socket).await,
+        Some(TLS_HANDSHAKE) => tls.identity().await.acceptor(protocol).accept(socket).await,
         Some(_) => {
             socket.write_all(NOT_TLS).await?;
             socket.linger().await;

@@ -1,4 +1,4 @@
-//! The HTTP/1.1 listener that every face of a peer uses: the gateway, S3, WebHDFS.
+//! The HTTP listener that every face of a peer uses: the gateway, S3, WebHDFS, Spark Connect.
 //!
 //! A face is an [`axum::Router`]. [`Listener`] binds an address and serves the
 //! router within [`Limits`], until [`Serving`] is stopped. Each request carries its
@@ -23,7 +23,7 @@ mod tests;
 
 pub use account::can_identify_accounts;
 pub use authority::{Authority, fingerprint};
-pub use connection::Connection;
+pub use connection::{Connection, Protocol};
 pub use limits::Limits;
 pub use listener::{Listener, Serving};
 pub use tls::{Identity, Tls, install_crypto_provider};

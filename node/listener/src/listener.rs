@@ -18,7 +18,7 @@ use tokio_util::task::TaskTracker;
 use crate::activity::{Activity, Usage};
 use crate::connection::Server;
 use crate::socket::Socket;
-use crate::{Connection, Limits, Tls};
+use crate::{Connection, Limits, Protocol, Tls};
 
 /// A socket that listens and does not serve yet: a peer wants to know its
 /// addresses before it starts. Connections that come early wait.
@@ -50,14 +50,19 @@ impl Listener {
         self.tls.is_some()
     }
 
-    /// Serves `router` until stopped.
+    /// Serves `router` over HTTP/1.1 until stopped.
     pub fn serve(self, router: Router, limits: Limits) -> Serving {
+        self.serve_over(Protocol::Http1, router, limits)
+    }
+
+    /// Serves `router` until stopped.
+    pub fn serve_over(self, protocol: Protocol, router: Router, limits: Limits) -> Serving {
         let (stopping, tasks) = (CancellationToken::new(), TaskTracker::new());
         // This prepares the handlers once, instead of at each request.
         let router = router.with_state(());
         let acceptor = Acceptor {
             listener: self.listener,
-            server: Arc::new(Server { router, tls: self.tls, limits, stopping: stopping.clone() }),
+            server: Arc::new(Server { protocol, router, tls: self.tls, limits, stopping: stopping.clone() }),
             room: Arc::new(Semaphore::new(limits.connections)),
             open: Vec::new(),
             checked: Instant::now(),
@@ -106,7 +111,7 @@ impl Acceptor {
             let (stream, client) = self.accept().await;
             let Ok(address) = stream.local_addr() else { continue };
             let permit = self.make_room().await;
-            let activity = Activity::new();
+            let activity = Activity::new(self.server.protocol);
             self.open.push(activity.clone());
             let server = self.server.clone();
             self.tasks.spawn(async move {

@@ -10,6 +10,8 @@ use shoal_types::{Error, Result};
 use tokio::sync::{Notify, watch};
 use tokio_rustls::TlsAcceptor;
 
+use crate::Protocol;
+
 /// Chooses the cryptography for all TLS in this process. Call it first in `main`:
 /// rustls panics without a choice if libraries have enabled two providers.
 pub fn install_crypto_provider() {
@@ -20,7 +22,8 @@ pub fn install_crypto_provider() {
 /// A certificate chain with its private key.
 #[derive(Clone)]
 pub struct Identity {
-    config: Arc<ServerConfig>,
+    http1: Arc<ServerConfig>,
+    http2: Arc<ServerConfig>,
     /// The certificate of the mesh's authority as PEM, if that has issued the chain.
     pub(crate) authority: Option<String>,
 }
@@ -39,15 +42,19 @@ impl Identity {
                 "it begins with -----BEGIN PRIVATE KEY-----",
             )
         })?;
-        let mut config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .and_then(|config| config.with_no_client_auth().with_single_cert(chain, key))
             .map_err(|error| {
                 let hint = "the key must be that of the first certificate in the file";
                 Error::invalid(format!("the certificate and its key cannot be used: {error}"), hint)
             })?;
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { config: Arc::new(config), authority: None })
+        let offering = |protocol: &[u8]| {
+            let mut config = config.clone();
+            config.alpn_protocols = vec![protocol.to_vec()];
+            Arc::new(config)
+        };
+        Ok(Self { http1: offering(b"http/1.1"), http2: offering(b"h2"), authority: None })
     }
 
     /// The certificate of the mesh's authority as PEM. `None` for a certificate of the user's.
@@ -55,8 +62,11 @@ impl Identity {
         self.authority.as_deref()
     }
 
-    pub(crate) fn acceptor(&self) -> TlsAcceptor {
-        TlsAcceptor::from(self.config.clone())
+    pub(crate) fn acceptor(&self, protocol: Protocol) -> TlsAcceptor {
+        TlsAcceptor::from(match protocol {
+            Protocol::Http1 => self.http1.clone(),
+            Protocol::Http2 => self.http2.clone(),
+        })
     }
 }
 

@@ -45,7 +45,7 @@ impl Drop for RequestBody {
 
 pub(crate) struct ResponseBody {
     pub(crate) body: Body,
-    pub(crate) _in_use: InUse,
+    pub(crate) in_use: InUse,
 }
 
 impl HttpBody for ResponseBody {
@@ -53,7 +53,9 @@ impl HttpBody for ResponseBody {
     type Error = axum::Error;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(cx)
+        let frame = Pin::new(&mut self.body).poll_frame(cx);
+        self.in_use.set_unread(frame.is_ready());
+        frame
     }
 
     fn is_end_stream(&self) -> bool {
