@@ -1,1 +1,51 @@
 //! Serves Spark Connect: Spark's clients run their programs on the mesh.
+//!
+//! ```text
+//! gRPC call ─▶ key, session ─▶ plan ─▶ views and uploads put in ─▶ Peer::submit ─▶ Arrow batches, or an exception
+//! ```
+//!
+//! A request carries its whole plan. Only settings, temporary views, uploads and functions are state: they live in a
+//! session, in the memory of the peer that the client talks to. [`router`] is served over HTTP/2 by a listener of
+//! `shoal-listener`.
+
+mod access;
+mod answer;
+mod catalog;
+mod command;
+mod exception;
+mod grpc;
+mod messages;
+mod operation;
+mod runner;
+mod schema_text;
+mod service;
+mod session;
+mod show;
+mod title;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use axum::Router;
+use shoal_listener::Limits;
+use shoal_runtime::Peer;
+
+pub use self::access::Keyless;
+use self::service::Service;
+
+/// The release of Spark whose meaning programs get.
+pub const SPARK_VERSION: &str = "4.3.0";
+
+/// Serves Spark Connect. `peer` is the owner's handle.
+pub fn router(peer: Peer, keyless: Keyless) -> Router {
+    Router::new().fallback(service::handle).with_state(Service::start(peer, keyless))
+}
+
+/// The limits for its listener. A program may compute for long between two rows of `toLocalIterator`.
+pub fn limits() -> Limits {
+    Limits { stall: Duration::from_secs(10 * 60), stall_max: Duration::from_secs(6 * 60 * 60), ..Limits::default() }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

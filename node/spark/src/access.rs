@@ -1,0 +1,52 @@
+//! Finds out who calls.
+
+use http::HeaderMap;
+use http::header::AUTHORIZATION;
+use shoal_listener::Connection;
+use shoal_runtime::Peer;
+use shoal_types::{Error, Result};
+
+/// Clients send unknown parameters of their address as headers. Unlike `token`, it does not make them use TLS.
+const KEY_HEADER: &str = "x-shoal";
+
+const KEY_HINT: &str = "put it into the address: sc://HOST:PORT/;use_ssl=true;token=KEY, or on loopback \
+                        sc://HOST:PORT/;x-shoal=KEY; the peer's owner makes one with: shoal key new NAME";
+
+/// Who may act as the peer's owner on loopback without a key. Over TLS nobody may.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Keyless {
+    /// Every account of the machine.
+    All,
+    /// The account that the peer runs as, and root.
+    Owner,
+}
+
+/// Returns a handle with the rights of a call's sender.
+pub(crate) async fn admit(
+    owner: &Peer,
+    keyless: Keyless,
+    connection: &Connection,
+    headers: &HeaderMap,
+) -> Result<Peer> {
+    if let Some(token) = token(headers) {
+        return owner.authenticate(token, Some(connection.client().ip())).await;
+    }
+    if connection.is_tls() {
+        return Err(Error::unauthenticated("this peer wants a key", KEY_HINT));
+    }
+    let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();
+    if keyless == Keyless::Owner && !connection.account().await.is_some_and(is_owner) {
+        return Err(Error::unauthenticated("this peer wants a key from other accounts", KEY_HINT));
+    }
+    Ok(owner.clone())
+}
+
+/// Other schemes of authorization are meant for a proxy in front of the peer.
+fn token(headers: &HeaderMap) -> Option<&str> {
+    let bearer = || {
+        let (scheme, token) = headers.get(AUTHORIZATION)?.as_bytes().split_at_checked("bearer".len())?;
+        scheme.eq_ignore_ascii_case(b"bearer").then_some(token)
+    };
+    let token = headers.get(KEY_HEADER).map(|token| token.as_bytes()).or_else(bearer)?;
+    Some(str::from_utf8(token).unwrap_or_default().trim())
+}

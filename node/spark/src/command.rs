@@ -1,0 +1,137 @@
+//! Performs what is no query: writes, views, settings, checkpoints and the catalogue.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use shoal_spark_plan::{
+    Command, CreateTable, CreateView, Plan, Query, RelationId, RelationKind, Write, WriteTarget, spark_error,
+    unsupported,
+};
+use shoal_types::{RequestId, Result};
+use uuid::Uuid;
+
+use crate::answer::Table;
+use crate::catalog::{self, Form, Listing};
+use crate::runner::Runner;
+use crate::session::{View, ViewName};
+
+/// What a command answers.
+pub(crate) enum Outcome {
+    Done,
+    Rows(Table),
+    /// The id of a checkpoint.
+    Checkpoint(String),
+}
+
+/// A command's place in its session.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin {
+    /// The same each time that the client sends the request.
+    pub request_id: RequestId,
+    pub is_sql: bool,
+}
+
+impl Runner {
+    pub(crate) async fn perform(&self, plan: Plan, command: Command, origin: Origin) -> Result<Outcome> {
+        let session = &self.session;
+        match command {
+            Command::Write { input, write } => self.write(plan, input, write, origin.request_id).await?,
+            Command::CreateView(view) => self.create_view(plan, view, origin.is_sql).await?,
+            Command::CreateTable(table) => {
+                self.create_table(table, origin.request_id).await?;
+                return Ok(Outcome::Rows(Table::default()));
+            }
+            Command::Catalog(operation) => {
+                return self.catalog(operation, Form::Method, origin.request_id).await.map(Outcome::Rows);
+            }
+            Command::CatalogStatement(operation) => {
+                return self.catalog(operation, Form::Statement, origin.request_id).await.map(Outcome::Rows);
+            }
+            Command::Set { key, value } => return self.set(key, value).map(Outcome::Rows),
+            Command::Reset { key: Some(key) } => session.state().config.unset(&key),
+            Command::Reset { key: None } => session.state().config = Default::default(),
+            Command::Explain { input } => {
+                let text = self.explain(&self.query(plan, input, None).await?).await?;
+                return Listing::of_one_row().text("plan", [text]).table().map(Outcome::Rows);
+            }
+            Command::Describe { input } => {
+                let fields = self.fields(&self.query(plan, input, None).await?).await?;
+                return catalog::describe(&fields, &[]).map(Outcome::Rows);
+            }
+            Command::RegisterFunction(function) => {
+                let (name, bytes) = (function.name.to_lowercase(), function.name.len() + function.command.len());
+                let function = session.hold(*function, bytes)?;
+                session.state().functions.insert(name, function);
+            }
+            Command::Checkpoint { input } => return self.checkpoint(plan, input).await.map(Outcome::Checkpoint),
+            Command::RemoveCheckpoint { id } => drop(session.state().checkpoints.remove(&id)),
+        }
+        Ok(Outcome::Done)
+    }
+
+    async fn write(&self, plan: Plan, input: RelationId, write: Write, request_id: RequestId) -> Result<()> {
+        self.run(&self.writing(plan, input, write).await?, Some(request_id)).await?.collect().await.map(drop)
+    }
+
+    pub(crate) async fn writing(&self, plan: Plan, input: RelationId, write: Write) -> Result<Query> {
+        // A temporary view hides the table of its name, except from a statement that creates one.
+        if let WriteTarget::Insert { name, .. } | WriteTarget::Table { name, must_exist: true } = &write.target
+            && self.session.is_view(name)
+        {
+            let message = format!("`{}` is a temporary view, and only a table can be changed.", name.join("."));
+            return Err(spark_error("EXPECT_TABLE_NOT_VIEW.NO_ALTERNATIVE", message));
+        }
+        self.query(plan, input, Some(write)).await
+    }
+
+    async fn create_view(&self, mut plan: Plan, view: CreateView, is_sql: bool) -> Result<()> {
+        let CreateView { input: root, name, is_global, replaces } = view;
+        self.session.qualify_tables(&mut plan, &self.session.settings().database);
+        let late_plan = is_sql.then(|| plan.clone());
+        let query = self.query(plan, root, None).await?;
+        self.fields(&query).await?;
+        let plan = Arc::new(late_plan.unwrap_or_else(|| query.plan.clone()));
+        self.session.add_view(ViewName::new(&name, is_global), View { plan, root, is_late: is_sql }, &query, replaces)
+    }
+
+    /// Writes no rows to a new table.
+    async fn create_table(&self, table: CreateTable, request_id: RequestId) -> Result<()> {
+        let CreateTable { name, schema, format, location, partition_by, options, mode } = table;
+        if location.is_some() || options.contains_key("path") {
+            let remedy = "read the files and call createOrReplaceTempView, or use CREATE EXTERNAL TABLE in shoal sql";
+            return Err(unsupported("creating a table at a location", remedy));
+        }
+        if schema.is_none() {
+            return Err(spark_error("UNABLE_TO_INFER_SCHEMA", "A table without a query needs its columns."));
+        }
+        let mut plan = Plan::default();
+        let input = plan.add(RelationKind::Local { streams: Vec::new(), schema })?;
+        let target = WriteTarget::Table { name, must_exist: false };
+        self.write(plan, input, Write { target, format, mode, partition_by, options }, request_id).await
+    }
+
+    fn set(&self, key: Option<String>, value: Option<String>) -> Result<Table> {
+        if let (Some(key), Some(value)) = (&key, &value) {
+            self.session.configure(key, value)?;
+        }
+        let config = &self.session.state().config;
+        let (keys, values): (Vec<_>, Vec<_>) = match &key {
+            Some(key) => (vec![key.as_str()], vec![config.get(key).unwrap_or("<undefined>")]),
+            None => config.all_given().unzip(),
+        };
+        Listing::of(keys.len()).text("key", keys).text("value", values).table()
+    }
+
+    /// Runs a plan, and keeps its rows in the session.
+    async fn checkpoint(&self, plan: Plan, input: RelationId) -> Result<String> {
+        let mut rows = self.run(&self.query(plan, input, None).await?, None).await?;
+        let batches = rows.collect().await?;
+        let table = Table { fields: rows.fields()?, batches };
+        let streams: Vec<Bytes> = table.encode()?.into_iter().map(|stream| stream.data).collect();
+        let bytes = streams.iter().map(Bytes::len).sum();
+        let held = self.session.hold(RelationKind::Local { streams, schema: Some(table.fields) }, bytes)?;
+        let id = Uuid::new_v4().to_string();
+        self.session.state().checkpoints.insert(id.clone(), held);
+        Ok(id)
+    }
+}

@@ -1,0 +1,127 @@
+//! Which exception, and which SQLSTATE, Spark has for a class of errors.
+
+use shoal_types::Error;
+
+use self::Exception::*;
+
+#[derive(Clone, Copy)]
+pub(super) enum Exception {
+    Analysis,
+    Parse,
+    Arithmetic,
+    NumberFormat,
+    DateTime,
+    ArrayIndex,
+    IllegalArgument,
+    NoSuchElement,
+    Runtime,
+    Python,
+    Spark,
+}
+
+/// Classes without their subclasses. All others are errors of analysis.
+const CLASSES: &[(&str, Exception, &str)] = &[
+    ("AMBIGUOUS_REFERENCE", Analysis, "42704"),
+    ("ARITHMETIC_OVERFLOW", Arithmetic, "22003"),
+    ("BINARY_ARITHMETIC_OVERFLOW", Arithmetic, "22003"),
+    ("CANNOT_PARSE_TIMESTAMP", DateTime, "22007"),
+    ("CAST_INVALID_INPUT", NumberFormat, "22018"),
+    ("CAST_OVERFLOW", Arithmetic, "22003"),
+    ("CAST_OVERFLOW_IN_TABLE_INSERT", Arithmetic, "22003"),
+    ("DATATYPE_MISMATCH", Analysis, "42K09"),
+    ("DATETIME_FIELD_OUT_OF_BOUNDS", DateTime, "22023"),
+    ("DATETIME_OVERFLOW", Arithmetic, "22008"),
+    ("DIVIDE_BY_ZERO", Arithmetic, "22012"),
+    ("DUPLICATED_MAP_KEY", Runtime, "23505"),
+    ("FAILED_READ_FILE", Spark, "KD001"),
+    ("INTERNAL_ERROR", Spark, "XX000"),
+    ("INTERVAL_ARITHMETIC_OVERFLOW", Arithmetic, "22015"),
+    ("INTERVAL_DIVIDED_BY_ZERO", Arithmetic, "22012"),
+    ("INVALID_ARRAY_INDEX", ArrayIndex, "22003"),
+    ("INVALID_ARRAY_INDEX_IN_ELEMENT_AT", ArrayIndex, "22003"),
+    ("INVALID_CONF_VALUE", IllegalArgument, "22022"),
+    ("INVALID_CURSOR", Spark, "HY109"),
+    ("INVALID_HANDLE", Spark, "HY000"),
+    ("INVALID_INDEX_OF_ZERO", Runtime, "22003"),
+    ("INVALID_PARAMETER_VALUE", Runtime, "22023"),
+    ("INVALID_TIMEZONE", DateTime, "22009"),
+    ("MALFORMED_RECORD_IN_PARSING", Spark, "22023"),
+    ("MISSING_AGGREGATION", Analysis, "42803"),
+    ("NULL_MAP_KEY", Runtime, "2200E"),
+    ("NUMERIC_VALUE_OUT_OF_RANGE", Arithmetic, "22003"),
+    ("OPERATION_CANCELED", Spark, "HY008"),
+    ("PARSE_EMPTY_STATEMENT", Parse, "42617"),
+    ("PARSE_SYNTAX_ERROR", Parse, "42601"),
+    ("PATH_ALREADY_EXISTS", Analysis, "42K04"),
+    ("PATH_NOT_FOUND", Analysis, "42K03"),
+    ("PYTHON_EXCEPTION", Python, "38000"),
+    ("REMAINDER_BY_ZERO", Arithmetic, "22012"),
+    ("SCALAR_SUBQUERY_TOO_MANY_ROWS", Spark, "21000"),
+    ("SCHEMA_ALREADY_EXISTS", Analysis, "42P06"),
+    ("SCHEMA_NOT_EMPTY", Analysis, "2BP01"),
+    ("SCHEMA_NOT_FOUND", Analysis, "42704"),
+    ("SQL_CONF_NOT_FOUND", NoSuchElement, "42K0I"),
+    ("TABLE_OR_VIEW_ALREADY_EXISTS", Analysis, "42P07"),
+    ("TABLE_OR_VIEW_NOT_FOUND", Analysis, "42P01"),
+    ("TEMP_TABLE_OR_VIEW_ALREADY_EXISTS", Analysis, "42P07"),
+    ("UNRESOLVED_COLUMN", Analysis, "42703"),
+    ("UNRESOLVED_ROUTINE", Analysis, "42883"),
+    ("UNSUPPORTED_DATATYPE", Parse, "0A000"),
+    ("UNSUPPORTED_FEATURE", Analysis, "0A000"),
+    ("USER_RAISED_EXCEPTION", Runtime, "P0001"),
+    ("WRONG_NUM_ARGS", Analysis, "42605"),
+];
+
+impl Exception {
+    /// The names of the JVM's classes, the most specific first. A client takes the first that it knows.
+    pub(super) fn hierarchy(self) -> &'static [&'static str] {
+        const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
+        match self {
+            Analysis => &[ANALYSIS],
+            Parse => &["org.apache.spark.sql.catalyst.parser.ParseException", ANALYSIS],
+            Arithmetic => &["org.apache.spark.SparkArithmeticException", "java.lang.ArithmeticException"],
+            NumberFormat => &["org.apache.spark.SparkNumberFormatException", "java.lang.NumberFormatException"],
+            DateTime => &["org.apache.spark.SparkDateTimeException", "java.time.DateTimeException"],
+            ArrayIndex => {
+                &["org.apache.spark.SparkArrayIndexOutOfBoundsException", "java.lang.ArrayIndexOutOfBoundsException"]
+            }
+            IllegalArgument => {
+                &["org.apache.spark.SparkIllegalArgumentException", "java.lang.IllegalArgumentException"]
+            }
+            NoSuchElement => &["org.apache.spark.SparkNoSuchElementException", "java.util.NoSuchElementException"],
+            Runtime => &["org.apache.spark.SparkRuntimeException"],
+            Python => &["org.apache.spark.api.python.PythonException", "org.apache.spark.SparkException"],
+            Spark => &["org.apache.spark.SparkException"],
+        }
+    }
+}
+
+pub(super) fn exception_of(class: Option<&str>, message: &str, error: &Error) -> (Exception, Option<&'static str>) {
+    let main = class.and_then(|class| class.split('.').next());
+    let is_to_datetime = || ["DATE", "TIME"].iter().any(|name| message.contains(&format!("cast to \"{name}")));
+    match CLASSES.iter().find(|(name, ..)| Some(*name) == main) {
+        Some(("CAST_INVALID_INPUT", _, state)) if is_to_datetime() => (DateTime, Some(state)),
+        Some(("CAST_INVALID_INPUT", _, state)) if message.contains("cast to \"BOOLEAN") => (Runtime, Some(state)),
+        Some((_, exception, state)) => (*exception, Some(state)),
+        None if class.is_some() || matches!(error, Error::Invalid { .. } | Error::NotFound { .. }) => (Analysis, None),
+        None => (Spark, None),
+    }
+}
+
+/// Returns Spark's class for an error that the engine raises by itself, in the words of Shoal's SQL.
+pub(super) fn of_engine_error(error: &Error, text: &str) -> Option<&'static str> {
+    let begins = |starts: &[&str]| starts.iter().any(|start| text.starts_with(start));
+    Some(match error {
+        Error::Invalid { .. } if begins(&["a result is too large", "a sum is too large"]) => "ARITHMETIC_OVERFLOW",
+        Error::Invalid { .. } if begins(&["division by zero"]) => "DIVIDE_BY_ZERO",
+        Error::NotFound { .. } if begins(&["there is no schema"]) => "SCHEMA_NOT_FOUND",
+        Error::NotFound { .. } if begins(&["there is no table", "there is no view"]) && !text.contains('\'') => {
+            "TABLE_OR_VIEW_NOT_FOUND"
+        }
+        Error::NotFound { .. } if begins(&["there is no", "cannot read"]) => "PATH_NOT_FOUND",
+        Error::BadData { .. } | Error::WrongGuess { .. } => "FAILED_READ_FILE.NO_HINT",
+        Error::Cancelled => "OPERATION_CANCELED",
+        Error::Bug { .. } => "INTERNAL_ERROR",
+        _ => return None,
+    })
+}

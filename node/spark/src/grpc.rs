@@ -1,0 +1,105 @@
+//! Answers one gRPC call with a function from its messages to a stream of answers.
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use futures::future::{BoxFuture, Ready, ready};
+use futures::stream;
+use futures::{Stream, TryFutureExt, TryStreamExt};
+use prost::Message;
+use shoal_types::{Error, Result};
+use tonic::server::{Grpc, StreamingService};
+use tonic::{Code, Status, Streaming};
+use tonic_prost::ProstCodec;
+
+use crate::exception::Reporter;
+
+/// The largest message, as in Spark and its clients.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 128 << 20;
+
+/// A call whose body is not yet read.
+pub(crate) struct Call {
+    pub request: Request,
+    pub reporter: Reporter,
+}
+
+type Reply = BoxFuture<'static, Response>;
+
+/// The messages that a client sends in one call.
+pub(crate) struct Requests<T>(Streaming<T>);
+
+impl<T> Requests<T> {
+    pub(crate) async fn next(&mut self) -> Result<Option<T>> {
+        self.0.message().await.map_err(|status| match status.code() {
+            Code::OutOfRange => Error::invalid(
+                format!("the request is larger than {} MiB", MESSAGE_BYTES_MAX >> 20),
+                "put large data into a file, and read that",
+            ),
+            _ => Error::invalid(format!("the request cannot be read: {}", status.message()), ""),
+        })
+    }
+
+    pub(crate) async fn first(&mut self) -> Result<T> {
+        self.next().await?.ok_or_else(|| Error::invalid("the call has no request", ""))
+    }
+}
+
+impl Call {
+    pub(crate) fn unary<In, Out, F>(self, answer: impl FnOnce(In) -> F + Send + 'static) -> Reply
+    where
+        In: Message + Default + 'static,
+        Out: Message + 'static,
+        F: Future<Output = Result<Out>> + Send + 'static,
+    {
+        self.client_streaming(|mut requests| async move { answer(requests.first().await?).await })
+    }
+
+    pub(crate) fn client_streaming<In, Out, F>(self, answer: impl FnOnce(Requests<In>) -> F + Send + 'static) -> Reply
+    where
+        In: Message + Default + 'static,
+        Out: Message + 'static,
+        F: Future<Output = Result<Out>> + Send + 'static,
+    {
+        self.streaming(|requests| stream::once(answer(requests)))
+    }
+
+    pub(crate) fn server_streaming<In, Out, S>(self, answer: impl FnOnce(In) -> Result<S> + Send + 'static) -> Reply
+    where
+        In: Message + Default + 'static,
+        Out: Message + 'static,
+        S: Stream<Item = Result<Out>> + Send + 'static,
+    {
+        self.streaming(|mut requests| async move { answer(requests.first().await?) }.try_flatten_stream())
+    }
+
+    fn streaming<In, Out, S>(self, answer: impl FnOnce(Requests<In>) -> S + Send + 'static) -> Reply
+    where
+        In: Message + Default + 'static,
+        Out: Message + 'static,
+        S: Stream<Item = Result<Out>> + Send + 'static,
+    {
+        let Self { request, reporter } = self;
+        let answer = move |requests| answer(Requests(requests)).map_err(move |error| reporter.status(error));
+        let mut grpc = Grpc::new(ProstCodec::<Out, In>::default())
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        Box::pin(async move { grpc.streaming(Once(Some(answer)), request).await.map(Body::new) })
+    }
+}
+
+struct Once<F>(Option<F>);
+
+impl<In, Out, F, S> StreamingService<In> for Once<F>
+where
+    F: FnOnce(Streaming<In>) -> S,
+    S: Stream<Item = Result<Out, Status>>,
+{
+    type Response = Out;
+    type ResponseStream = S;
+    type Future = Ready<Result<tonic::Response<Self::ResponseStream>, Status>>;
+
+    fn call(&mut self, request: tonic::Request<Streaming<In>>) -> Self::Future {
+        let answer = self.0.take().ok_or_else(|| Status::internal("a call is answered twice"));
+        ready(answer.map(|answer| tonic::Response::new(answer(request.into_inner()))))
+    }
+}

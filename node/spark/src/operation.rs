@@ -1,0 +1,213 @@
+//! An operation: one `ExecutePlan`, whose responses a client may read over several calls.
+//!
+//! ```text
+//! work ─▶ Responder ─▶ channel ─▶ sent, until released ─▶ reader (ExecutePlan, then any ReattachExecute)
+//! ```
+//!
+//! The work goes on only as fast as it is read. It is cancelled once it has had no reader for a while.
+
+use std::collections::VecDeque;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
+use prost::Message;
+use shoal_spark_plan::spark_error;
+use shoal_types::{Error, Result};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+use crate::lock;
+use crate::messages::Empty;
+use crate::messages::execute::ExecutePlanResponse;
+
+/// How long a client has to reattach after its connection has broken.
+const REATTACH_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The responses that are kept after they were sent, since they may be lost on the way.
+const SENT_BYTES_MAX: usize = 32 << 20;
+
+/// Up to this size an answer is kept whole, even when released. So a command that is sent again does not run again.
+const REMEMBERED_BYTES_MAX: usize = 2 << 10;
+
+type Response = Result<ExecutePlanResponse>;
+
+pub(crate) struct Operation {
+    pub id: String,
+    pub tags: Vec<String>,
+    /// Ends the work.
+    interrupted: CancellationToken,
+    unsent: tokio::sync::Mutex<mpsc::Receiver<Response>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    sent: VecDeque<Response>,
+    sent_bytes: usize,
+    /// The number of the first response in `sent`.
+    first: u64,
+    /// Whether the last response has been sent.
+    is_over: bool,
+    is_released: bool,
+    /// Cancelled when another reader comes.
+    reader: CancellationToken,
+}
+
+/// Takes the responses of an operation's work.
+pub(crate) struct Responder(mpsc::Sender<Response>);
+
+impl Responder {
+    /// Waits until the client has room.
+    pub(crate) async fn send(&self, response: ExecutePlanResponse) -> Result<()> {
+        self.0.send(Ok(response)).await.map_err(|_| Error::Cancelled)
+    }
+}
+
+impl Operation {
+    /// Starts the work. Interrupting drops it, which cancels its job.
+    pub(crate) fn start<F>(id: String, tags: Vec<String>, work: impl FnOnce(Responder) -> F) -> Arc<Self>
+    where
+        F: Future<Output = Result<()>> + Send + 'static,
+    {
+        let ((sender, receiver), interrupted) = (mpsc::channel(1), CancellationToken::new());
+        let work = AssertUnwindSafe(work(Responder(sender.clone()))).catch_unwind();
+        let work = interrupted.clone().run_until_cancelled_owned(work);
+        tokio::spawn(async move {
+            let outcome = match work.await {
+                Some(Ok(outcome)) => outcome,
+                Some(Err(_)) => Err(Error::bug("a request of Spark broke off")),
+                None => Err(Error::Cancelled),
+            };
+            let complete = |()| ExecutePlanResponse { result_complete: Some(Empty {}), ..Default::default() };
+            // It fails only if nobody can read any more.
+            let _ = sender.send(outcome.map(complete)).await;
+        });
+        Arc::new(Self { id, tags, interrupted, unsent: receiver.into(), state: Mutex::default() })
+    }
+
+    /// Reads the responses after the one of this id, or all. An earlier reader ends.
+    pub(crate) fn read(self: &Arc<Self>, after: Option<&str>) -> Result<BoxStream<'static, Response>> {
+        let mut state = lock(&self.state);
+        let next = after.map_or(Some(0), |id| id.parse::<u64>().ok()?.checked_add(1));
+        let next = next.filter(|next| (state.first..=state.end()).contains(next)).ok_or_else(position_lost)?;
+        std::mem::take(&mut state.reader).cancel();
+        let reader = Reader { operation: self.clone(), replaced: state.reader.clone(), next };
+        Ok(stream::unfold(reader, |mut reader| async move { Some((reader.next().await?, reader)) }).boxed())
+    }
+
+    /// Cancels the work. Returns whether it was still under way.
+    pub(crate) fn interrupt(&self) -> bool {
+        let was_under_way = self.is_under_way();
+        self.interrupted.cancel();
+        was_under_way
+    }
+
+    pub(crate) fn is_under_way(&self) -> bool {
+        !self.interrupted.is_cancelled() && !lock(&self.state).is_over
+    }
+
+    /// Forgets the responses up to the one of this id.
+    pub(crate) fn release_until(&self, id: &str) {
+        let mut state = lock(&self.state);
+        while !state.is_remembered() && id.parse().is_ok_and(|last| state.first <= last) && state.forget_first() {}
+    }
+
+    /// Ends the work, and forgets all but a short answer. That may be one which no reader has seen.
+    pub(crate) async fn release(&self) {
+        self.interrupted.cancel();
+        let mut unsent = self.unsent.lock().await;
+        while let Some(response) = unsent.recv().await {
+            lock(&self.state).push(response);
+        }
+        let mut state = lock(&self.state);
+        state.is_released = true;
+        while !state.is_remembered() && state.forget_first() {}
+    }
+
+    pub(crate) fn is_released(&self) -> bool {
+        lock(&self.state).is_released
+    }
+
+    /// Whether it is of no use to a client that sends its request again.
+    pub(crate) fn is_forgotten(&self) -> bool {
+        let state = lock(&self.state);
+        state.is_released && !state.is_remembered()
+    }
+}
+
+impl State {
+    fn end(&self) -> u64 {
+        self.first + self.sent.len() as u64
+    }
+
+    fn is_remembered(&self) -> bool {
+        self.first == 0 && self.sent_bytes <= REMEMBERED_BYTES_MAX
+    }
+
+    fn push(&mut self, response: Response) {
+        self.is_over = response.as_ref().map_or(true, |response| response.result_complete.is_some());
+        let response = response.map(|response| ExecutePlanResponse { response_id: self.end().to_string(), ..response });
+        while self.sent_bytes > SENT_BYTES_MAX && self.forget_first() {}
+        self.sent_bytes += size(&response);
+        self.sent.push_back(response);
+    }
+
+    fn forget_first(&mut self) -> bool {
+        let Some(response) = self.sent.pop_front() else { return false };
+        self.first += 1;
+        self.sent_bytes -= size(&response);
+        true
+    }
+}
+
+struct Reader {
+    operation: Arc<Operation>,
+    replaced: CancellationToken,
+    next: u64,
+}
+
+impl Reader {
+    async fn next(&mut self) -> Option<Response> {
+        let Operation { unsent, state, .. } = &*self.operation;
+        let mut unsent = self.replaced.run_until_cancelled(unsent.lock()).await?;
+        if self.next == lock(state).end() {
+            let response = self.replaced.run_until_cancelled(unsent.recv()).await??;
+            lock(state).push(response);
+        }
+        let state = lock(state);
+        let response = self.next.checked_sub(state.first).and_then(|at| state.sent.get(at as usize)).cloned();
+        self.next += 1;
+        Some(response.unwrap_or_else(|| Err(position_lost())))
+    }
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let operation = Arc::downgrade(&self.operation);
+        runtime.spawn(self.replaced.clone().run_until_cancelled_owned(async move {
+            tokio::time::sleep(REATTACH_TIME_MAX).await;
+            if let Some(operation) = operation.upgrade() {
+                operation.release().await;
+            }
+        }));
+    }
+}
+
+impl Drop for Operation {
+    fn drop(&mut self) {
+        self.interrupted.cancel();
+    }
+}
+
+fn size(response: &Response) -> usize {
+    response.as_ref().map_or_else(|error| error.to_string().len(), Message::encoded_len)
+}
+
+fn position_lost() -> Error {
+    let message = "The connection broke, and the part of the answer that was lost is not kept. Run the action again.";
+    spark_error("INVALID_CURSOR.POSITION_NOT_AVAILABLE", message)
+}

@@ -1,0 +1,113 @@
+//! The service `spark.connect.SparkConnectService`: admits a call, and hands it to its method.
+
+mod analyze;
+mod artifacts;
+mod config;
+mod execute;
+mod operations;
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use axum::extract::{Extension, Request, State};
+use axum::response::Response;
+use http::header::USER_AGENT;
+use shoal_listener::Connection;
+use shoal_runtime::Peer;
+use shoal_spark_plan::unsupported;
+use shoal_types::Result;
+
+use crate::access::{Keyless, admit};
+use crate::exception::{LongErrors, Reporter};
+use crate::grpc::Call;
+use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsResponse};
+use crate::messages::{ReleaseSessionRequest, ReleaseSessionResponse, UserContext};
+use crate::runner::Runner;
+use crate::session::{Address, Session, Sessions};
+
+const PATH_PREFIX: &str = "/spark.connect.SparkConnectService/";
+
+/// How often the memory of expired sessions is freed.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
+
+pub(crate) struct Service {
+    owner: Peer,
+    keyless: Keyless,
+    sessions: Sessions,
+    long_errors: Arc<LongErrors>,
+}
+
+/// The service as the sender of one call may use it.
+struct Client {
+    service: Arc<Service>,
+    peer: Peer,
+}
+
+impl Service {
+    pub(crate) fn start(owner: Peer, keyless: Keyless) -> Arc<Self> {
+        let service = Arc::new(Self { owner, keyless, sessions: Sessions::new(), long_errors: Arc::default() });
+        tokio::spawn(sweep(Arc::downgrade(&service)));
+        service
+    }
+}
+
+async fn sweep(service: Weak<Service>) {
+    while service.upgrade().map(|service| service.sessions.end_expired()).is_some() {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+    }
+}
+
+pub(crate) async fn handle(
+    State(service): State<Arc<Service>>,
+    Extension(connection): Extension<Connection>,
+    request: Request,
+) -> Response {
+    let headers = request.headers().clone();
+    let agent = headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
+    let reporter = Reporter { long_errors: service.long_errors.clone(), is_jvm: agent.contains("grpc-java") };
+    let client = match admit(&service.owner, service.keyless, &connection, &headers).await {
+        Ok(peer) => Client { service, peer },
+        Err(error) => return reporter.status(error).into_http(),
+    };
+    let path = request.uri().path().to_owned();
+    let call = Call { request, reporter };
+    match path.strip_prefix(PATH_PREFIX).unwrap_or(&path) {
+        "ExecutePlan" => call.server_streaming(|request| client.execute(request)).await,
+        "ReattachExecute" => call.server_streaming(|request| client.reattach(request)).await,
+        "ReleaseExecute" => call.unary(|request| client.release_execute(request)).await,
+        "Interrupt" => call.unary(|request| client.interrupt(request)).await,
+        "AnalyzePlan" => call.unary(|request| client.analyze(request)).await,
+        "Config" => call.unary(|request| client.config(request)).await,
+        "AddArtifacts" => call.client_streaming(|requests| client.add_artifacts(requests)).await,
+        "ArtifactStatus" => call.unary(|request| client.artifact_status(request)).await,
+        "ReleaseSession" => call.unary(|request| client.release_session(request)).await,
+        "FetchErrorDetails" => call.unary(|request| client.error_details(request)).await,
+        other => call.reporter.status(unsupported(format_args!("the call {other}"), "")).into_http(),
+    }
+}
+
+fn address(id: String, user: Option<UserContext>, observed_id: Option<String>) -> Address {
+    Address { user: user.unwrap_or_default().user_id, id, observed_id }
+}
+
+impl Client {
+    fn session(&self, address: Address) -> Result<Arc<Session>> {
+        self.service.sessions.open(self.peer.caller(), address)
+    }
+
+    fn runner(self, address: Address) -> Result<Runner> {
+        Ok(Runner { session: self.session(address)?, peer: self.peer })
+    }
+
+    async fn release_session(self, request: ReleaseSessionRequest) -> Result<ReleaseSessionResponse> {
+        let address = address(request.session_id, request.user_context, None);
+        self.service.sessions.release(self.peer.caller(), &address);
+        Ok(ReleaseSessionResponse { session_id: address.id })
+    }
+
+    async fn error_details(self, request: FetchErrorDetailsRequest) -> Result<FetchErrorDetailsResponse> {
+        let found = self.service.long_errors.find(&request.error_id);
+        let root_error_idx = found.as_ref().map(|_| 0);
+        Ok(FetchErrorDetailsResponse { session_id: request.session_id, root_error_idx, errors: Vec::from_iter(found) })
+    }
+}

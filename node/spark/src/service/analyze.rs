@@ -1,0 +1,100 @@
+//! `AnalyzePlan`: what a client asks about a plan without running it.
+
+use bytes::Bytes;
+use prost::Message;
+use shoal_runtime::DescriptionDetail;
+use shoal_spark_plan::{Plan, Query, RelationId, RelationKind, SparkType, Statement, StructField, unsupported};
+use shoal_spark_protocol::encode_type;
+use shoal_spark_sql::{parse_schema, parse_type};
+use shoal_types::Result;
+
+use super::execute::decode;
+use super::{Client, address};
+use crate::messages::analyze::{AnalyzePlanRequest, AnalyzePlanResponse, SemanticHash, StorageLevel};
+use crate::messages::{Empty, Encoded, Flag, Text, Texts};
+use crate::runner::Runner;
+use crate::{SPARK_VERSION, schema_text};
+
+impl Client {
+    pub(super) async fn analyze(self, request: AnalyzePlanRequest) -> Result<AnalyzePlanResponse> {
+        let runner = self.runner(address(request.session_id, request.user_context, request.observed_session_id))?;
+        let session = &runner.session;
+        let (session_id, server_side_session_id) = (session.id.clone(), session.server_id.clone());
+        let mut response = AnalyzePlanResponse { session_id, server_side_session_id, ..Default::default() };
+        if let Some(plan) = request.schema {
+            let fields = runner.fields_of(plan.bytes).await?;
+            response.schema = Some(Encoded { bytes: encode_type(&SparkType::Struct(fields)) });
+        } else if let Some(explain) = request.explain {
+            response.explain = Some(Text { text: runner.explain(&runner.query_of(explain.plan).await?).await? });
+        } else if let Some(tree) = request.tree_string {
+            let levels = tree.level.and_then(|level| usize::try_from(level).ok()).filter(|levels| *levels > 0);
+            let text = schema_text::tree(&runner.fields_of(tree.plan).await?, levels.unwrap_or(usize::MAX));
+            response.tree_string = Some(Text { text });
+        } else if let Some(plan) = request.is_local {
+            let (plan, root) = relation(plan.bytes).await?;
+            let is_set = matches!(plan[root].kind, RelationKind::Local { .. } | RelationKind::Uploaded { .. });
+            response.is_local = Some(Flag { is_set });
+        } else if let Some(plan) = request.is_streaming {
+            response.is_streaming = Some(relation(plan.bytes).await.map(|_| Flag { is_set: false })?);
+        } else if let Some(plan) = request.input_files {
+            let description = runner.describe(&runner.query_of(plan.bytes).await?, DescriptionDetail::Files).await?;
+            response.input_files = Some(Texts { texts: description.files });
+        } else if request.spark_version.is_some() {
+            response.spark_version = Some(Text { text: SPARK_VERSION.into() });
+        } else if let Some(ddl) = request.ddl_parse {
+            response.ddl_parse = Some(Encoded { bytes: encode_type(&parse_type(&ddl.text)?) });
+        } else if let Some(json) = request.json_to_ddl {
+            response.json_to_ddl = Some(Text { text: schema_text::ddl(&parse_schema(&json.text)?) });
+        } else if let Some(plans) = request.same_semantics {
+            let is_set = runner.hash_of(plans.target_plan).await? == runner.hash_of(plans.other_plan).await?;
+            response.same_semantics = Some(Flag { is_set });
+        } else if let Some(plan) = request.semantic_hash {
+            let [a, b, c, d, ..] = runner.hash_of(plan.bytes).await?;
+            response.semantic_hash = Some(SemanticHash { result: i32::from_le_bytes([a, b, c, d]) });
+        } else if let Some(persist) = request.persist {
+            // Peers cache what they scan by themselves. The level is kept only to be told back.
+            let usual = StorageLevel { use_disk: true, use_memory: true, deserialized: true, replication: 1 };
+            let level = persist.storage_level.map_or_else(|| usual.encode_to_vec(), |level| level.to_vec());
+            let bytes = level.len();
+            let level = session.hold(Bytes::from(level), bytes)?;
+            session.state().persisted.entry(blake3::hash(&persist.relation).into()).or_insert(level);
+            response.persist = Some(Empty {});
+        } else if let Some(relation) = request.unpersist {
+            session.state().persisted.remove(blake3::hash(&relation.bytes).as_bytes());
+            response.unpersist = Some(Empty {});
+        } else if let Some(relation) = request.get_storage_level {
+            let level =
+                session.state().persisted.get(blake3::hash(&relation.bytes).as_bytes()).map(|it| Bytes::clone(it));
+            let none = || StorageLevel { replication: 1, ..Default::default() }.encode_to_vec().into();
+            response.get_storage_level = Some(Encoded { bytes: level.unwrap_or_else(none) });
+        } else {
+            return Err(unsupported("this kind of analysis", ""));
+        }
+        Ok(response)
+    }
+}
+
+async fn relation(plan: Bytes) -> Result<(Plan, RelationId)> {
+    match decode(plan).await? {
+        (plan, Statement::Query(root)) => Ok((plan, root)),
+        (_, Statement::Command(_)) => Err(unsupported("analyzing a command", "collect its rows first")),
+    }
+}
+
+impl Runner {
+    async fn query_of(&self, plan: Bytes) -> Result<Query> {
+        let (plan, root) = relation(plan).await?;
+        self.query(plan, root, None).await
+    }
+
+    async fn fields_of(&self, plan: Bytes) -> Result<Vec<StructField>> {
+        self.fields(&self.query_of(plan).await?).await
+    }
+
+    /// Plans with the same steps have the same hash. Like Spark's, it may miss that other plans mean the same.
+    async fn hash_of(&self, plan: Bytes) -> Result<[u8; 32]> {
+        let mut query = self.query_of(plan).await?;
+        query.plan.relations_mut().for_each(|(_, relation)| relation.plan_id = None);
+        Ok(blake3::hash(&query.to_source()?.bytes).into())
+    }
+}

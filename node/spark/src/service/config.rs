@@ -1,0 +1,44 @@
+//! `Config`: reads and changes the configuration of a session.
+
+use shoal_types::Result;
+
+use super::{Client, address};
+use crate::messages::config::{ConfigRequest, ConfigResponse, KeyValue};
+use crate::session::Config;
+
+impl Client {
+    pub(super) async fn config(self, request: ConfigRequest) -> Result<ConfigResponse> {
+        let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
+        let operation = request.operation.unwrap_or_default();
+        let (mut pairs, mut warnings) = (Vec::new(), Vec::new());
+        // A builder asks for silence about its options. A program that went on without one would mean something else.
+        for KeyValue { key, value } in operation.set.unwrap_or_default().pairs {
+            warnings.extend(session.configure(&key, &value.unwrap_or_default())?);
+        }
+        let config = &mut session.state().config;
+        for key in operation.unset.unwrap_or_default().texts {
+            config.unset(&key);
+        }
+        let mut answer = |key: &str, value: Option<&str>| {
+            pairs.push(KeyValue { key: key.into(), value: value.map(Into::into) });
+        };
+        for key in operation.get.unwrap_or_default().texts {
+            answer(&key, Some(config.require(&key)?));
+        }
+        for key in operation.get_option.unwrap_or_default().texts {
+            answer(&key, config.get(&key));
+        }
+        for KeyValue { key, value } in operation.get_with_default.unwrap_or_default().pairs {
+            answer(&key, config.given(&key).or(value.as_deref()));
+        }
+        for key in operation.is_modifiable.unwrap_or_default().texts {
+            answer(&key, Some(&Config::is_modifiable(&key).to_string()));
+        }
+        if let Some(prefix) = operation.get_all {
+            let below = config.all_given().filter_map(|(key, value)| Some((key.strip_prefix(&prefix.text)?, value)));
+            below.for_each(|(key, value)| answer(key, Some(value)));
+        }
+        let (session_id, server_side_session_id) = (session.id.clone(), session.server_id.clone());
+        Ok(ConfigResponse { session_id, server_side_session_id, pairs, warnings })
+    }
+}

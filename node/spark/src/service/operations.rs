@@ -1,0 +1,63 @@
+//! `ReattachExecute`, `ReleaseExecute` and `Interrupt`: the calls about an operation that has begun.
+
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
+use shoal_spark_plan::spark_error;
+use shoal_types::Result;
+use std::sync::Arc;
+
+use super::{Client, address};
+use crate::messages::execute::{
+    ExecutePlanResponse, InterruptRequest, InterruptResponse, ReattachExecuteRequest, ReleaseExecuteRequest,
+    ReleaseExecuteResponse,
+};
+use crate::operation::Operation;
+use crate::session::Session;
+
+pub(super) type Responses = BoxStream<'static, Result<ExecutePlanResponse>>;
+
+/// Reads an operation's responses, each with the ids that clients check.
+pub(super) fn responses(session: &Session, operation: &Arc<Operation>, after: Option<&str>) -> Result<Responses> {
+    let ids = (session.id.clone(), session.server_id.clone(), operation.id.clone());
+    let with_ids = move |response| {
+        let (session_id, server_side_session_id, operation_id) = ids.clone();
+        ExecutePlanResponse { session_id, server_side_session_id, operation_id, ..response }
+    };
+    Ok(operation.read(after)?.map_ok(with_ids).boxed())
+}
+
+impl Client {
+    pub(super) fn reattach(self, request: ReattachExecuteRequest) -> Result<Responses> {
+        let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
+        // On this class, a client that has had no response sends its plan again.
+        let unknown = || spark_error("INVALID_HANDLE.OPERATION_NOT_FOUND", "This session has no such operation.");
+        let operation = session.operations.find(&request.operation_id).ok_or_else(unknown)?;
+        responses(&session, &operation, request.last_response_id.as_deref())
+    }
+
+    pub(super) async fn release_execute(self, request: ReleaseExecuteRequest) -> Result<ReleaseExecuteResponse> {
+        let address = address(request.session_id, request.user_context, None);
+        let session = self.service.sessions.find(self.peer.caller(), &address);
+        if let Some(operation) = session.as_ref().and_then(|session| session.operations.find(&request.operation_id)) {
+            match request.release_until {
+                Some(last) => operation.release_until(&last.text),
+                None => operation.release().await,
+            }
+        }
+        Ok(ReleaseExecuteResponse {
+            session_id: address.id,
+            server_side_session_id: session.map(|session| session.server_id.clone()).unwrap_or_default(),
+            operation_id: Some(request.operation_id),
+        })
+    }
+
+    pub(super) async fn interrupt(self, request: InterruptRequest) -> Result<InterruptResponse> {
+        let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
+        let interrupted_ids = session.operations.interrupt(|operation| {
+            request.operation_id.as_ref().is_none_or(|id| *id == operation.id)
+                && request.operation_tag.as_ref().is_none_or(|tag| operation.tags.contains(tag))
+        });
+        let (session_id, server_side_session_id) = (session.id.clone(), session.server_id.clone());
+        Ok(InterruptResponse { session_id, server_side_session_id, interrupted_ids })
+    }
+}

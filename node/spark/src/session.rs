@@ -1,0 +1,79 @@
+//! A session: what a client has said earlier, and later plans depend on.
+
+mod config;
+mod memory;
+mod operations;
+mod registry;
+mod uploads;
+mod views;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use bytes::Bytes;
+use shoal_spark_plan::{PythonFunction, RelationKind, Settings};
+use tokio::time::Instant;
+use uuid::Uuid;
+
+pub(crate) use self::config::Config;
+use self::memory::{Held, Memory};
+use self::operations::Operations;
+pub(crate) use self::registry::{Address, Sessions};
+pub(crate) use self::uploads::LOCAL_BYTES_MAX;
+use self::uploads::Uploads;
+use self::views::Views;
+pub(crate) use self::views::{GLOBAL_DATABASE, View, ViewName};
+use crate::lock;
+
+pub(crate) struct Session {
+    /// Chosen by the client.
+    pub id: String,
+    /// Chosen here. By it a client notices that its session was lost.
+    pub server_id: String,
+    user: String,
+    pub memory: Memory,
+    pub operations: Operations,
+    /// Shared by the sessions of one key.
+    global_views: Arc<Mutex<Views>>,
+    state: Mutex<State>,
+}
+
+pub(crate) struct State {
+    pub config: Config,
+    pub database: String,
+    /// Python functions that SQL can call, by their names in lower case.
+    pub functions: BTreeMap<String, Held<PythonFunction>>,
+    /// Each is a [`RelationKind::Local`].
+    pub checkpoints: BTreeMap<String, Held<RelationKind>>,
+    /// The storage levels that the client has asked for, by the hash of a plan or a table's name.
+    pub persisted: BTreeMap<[u8; 32], Held<Bytes>>,
+    views: Views,
+    uploads: Uploads,
+    last_used: Instant,
+}
+
+impl Session {
+    fn new(id: String, user: String, memory: Memory, global_views: Arc<Mutex<Views>>) -> Self {
+        let state = Mutex::new(State {
+            config: Config::default(),
+            database: Settings::default().database,
+            functions: BTreeMap::new(),
+            checkpoints: BTreeMap::new(),
+            persisted: BTreeMap::new(),
+            views: Views::new(),
+            uploads: Uploads::default(),
+            last_used: Instant::now(),
+        });
+        let (server_id, operations) = (Uuid::new_v4().to_string(), Operations::default());
+        Self { id, server_id, user, memory, operations, global_views, state }
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        let state = self.state();
+        Settings { database: state.database.clone(), user: self.user.clone(), ..state.config.settings() }
+    }
+}

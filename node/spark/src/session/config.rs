@@ -1,0 +1,118 @@
+//! The configuration of a session. A value that would change a program's meaning is followed or refused.
+
+mod keys;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use shoal_spark_functions::Zone;
+use shoal_spark_plan::{Settings, spark_error, unsupported};
+use shoal_types::{Error, Result};
+
+use self::keys::{CASE_SENSITIVE, DEFAULT_FORMAT, IDLE_TIME, KEYS, OVERWRITE_MODE, Rule, TIME_ZONE};
+use super::{Held, Session};
+
+/// No session stays idle for longer, whatever it asks for.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The values that the client has set.
+#[derive(Default)]
+pub(crate) struct Config(BTreeMap<String, Held<String>>);
+
+impl Config {
+    /// Returns the value that was set.
+    pub(crate) fn given(&self, key: &str) -> Option<&str> {
+        self.0.get(key).map(|value| value.as_str())
+    }
+
+    /// Returns the value that was set, or else the default.
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        self.given(key).or_else(|| known(key).map(|(default, _)| default))
+    }
+
+    pub(crate) fn require(&self, key: &str) -> Result<&str> {
+        let missing = || spark_error("SQL_CONF_NOT_FOUND", format_args!("The SQL config \"{key}\" cannot be found."));
+        self.get(key).ok_or_else(missing)
+    }
+
+    pub(crate) fn all_given(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(key, value)| (key.as_str(), value.as_str()))
+    }
+
+    pub(crate) fn unset(&mut self, key: &str) {
+        self.0.remove(key);
+    }
+
+    pub(crate) fn is_modifiable(key: &str) -> bool {
+        known(key).is_some_and(|(_, rule)| rule != Rule::Fixed)
+    }
+
+    pub(super) fn settings(&self) -> Settings {
+        let get = |key| self.get(key).unwrap_or_default().trim();
+        Settings {
+            time_zone: get(TIME_ZONE).into(),
+            is_case_sensitive: get(CASE_SENSITIVE).eq_ignore_ascii_case("true"),
+            default_format: get(DEFAULT_FORMAT).to_lowercase(),
+            overwrites_partitions: get(OVERWRITE_MODE).eq_ignore_ascii_case("dynamic"),
+            ..Settings::default()
+        }
+    }
+
+    pub(super) fn idle_time_max(&self) -> Duration {
+        self.get(IDLE_TIME).and_then(parse_idle_time).unwrap_or(IDLE_TIME_MAX)
+    }
+}
+
+impl Session {
+    /// Sets a value. Returns a warning if Spark would have acted on it, and Shoal has another way.
+    pub(crate) fn configure(&self, key: &str, value: &str) -> Result<Option<String>> {
+        check(key, value.trim())?;
+        let held = self.hold(value.to_owned(), key.len() + value.len())?;
+        self.state().config.0.insert(key.into(), held);
+        let other_way = keys::OTHER_WAYS.iter().find(|(prefix, _)| key.starts_with(prefix));
+        Ok(other_way.map(|(_, way)| format!("Shoal does not use {key}: {way}")))
+    }
+}
+
+fn known(key: &str) -> Option<(&'static str, Rule)> {
+    KEYS.iter().find(|(known, ..)| *known == key).map(|(_, default, rule)| (*default, *rule))
+}
+
+fn check(key: &str, value: &str) -> Result<()> {
+    let is_among = |values: &[&str]| values.iter().any(|known| known.eq_ignore_ascii_case(value));
+    let invalid = |class: &str, wanted: &str| -> Error {
+        let message = format!("The value '{value}' in the config \"{key}\" is invalid. It should be {wanted}.");
+        spark_error(&format!("INVALID_CONF_VALUE.{class}"), message)
+    };
+    let refused = |remedy: &str| unsupported(format_args!("the setting {key}={value}"), remedy);
+    let Some((default, rule)) = known(key) else {
+        let is_legacy = match key.starts_with("spark.sql.legacy.") {
+            true => !is_among(&["false", "corrected", "exception"]),
+            false => key.contains("RebaseMode") && is_among(&["legacy"]),
+        };
+        return if is_legacy { Err(refused("it has the behaviour of Spark 4 only")) } else { Ok(()) };
+    };
+    match rule {
+        Rule::Fixed if is_among(&[default]) => Ok(()),
+        Rule::Fixed if key == keys::ANSI => {
+            Err(refused("try_cast, try_divide and try_element_at give NULL for errors"))
+        }
+        Rule::Fixed => Err(refused(&format!("it is always {default}"))),
+        Rule::Boolean if !is_among(&["true", "false"]) => Err(invalid("TYPE_MISMATCH", "true or false")),
+        Rule::Number if value.parse::<i64>().is_err() => Err(invalid("TYPE_MISMATCH", "a whole number")),
+        Rule::OneOf(values) if !is_among(values) => Err(invalid("OUT_OF_RANGE_OF_OPTIONS", &values.join(" or "))),
+        Rule::Zone if Zone::parse(value).is_none() => {
+            Err(invalid("TIME_ZONE", "a zone such as Europe/Paris or +01:00"))
+        }
+        Rule::IdleTime if parse_idle_time(value).is_none() => Err(invalid("REQUIREMENT", "a time from 1s to 24h")),
+        _ => Ok(()),
+    }
+}
+
+fn parse_idle_time(text: &str) -> Option<Duration> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    let (_, seconds) = [("s", 1), ("m", 60), ("min", 60), ("h", 3_600)].into_iter().find(|(name, _)| *name == unit)?;
+    let time = Duration::from_secs(number.parse::<u64>().ok()?.checked_mul(seconds)?);
+    (!time.is_zero() && time <= IDLE_TIME_MAX).then_some(time)
+}

@@ -1,0 +1,106 @@
+//! The keys of Spark's configuration that have a default here. All others tune Spark, and are only kept.
+
+use self::Rule::*;
+
+pub(super) const ANSI: &str = "spark.sql.ansi.enabled";
+pub(super) const CASE_SENSITIVE: &str = "spark.sql.caseSensitive";
+pub(super) const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
+pub(super) const IDLE_TIME: &str = "spark.connect.session.manager.defaultSessionTimeout";
+pub(super) const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
+pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
+
+/// The values that a key takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rule {
+    Any,
+    Boolean,
+    Number,
+    OneOf(&'static [&'static str]),
+    Zone,
+    IdleTime,
+    /// Only its default: another value has a meaning that Shoal lacks.
+    Fixed,
+}
+
+/// Keys with their defaults.
+pub(super) const KEYS: &[(&str, &str, Rule)] = &[
+    // These are followed.
+    (CASE_SENSITIVE, "false", Boolean),
+    (DEFAULT_FORMAT, "parquet", Any),
+    (IDLE_TIME, "60m", IdleTime),
+    (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
+    (TIME_ZONE, "UTC", Zone),
+    // These would change answers.
+    (ANSI, "true", Fixed),
+    ("spark.databricks.delta.schema.autoMerge.enabled", "false", Fixed),
+    ("spark.sql.ansi.doubleQuotedIdentifiers", "false", Fixed),
+    ("spark.sql.ansi.enforceReservedKeywords", "false", Fixed),
+    ("spark.sql.ansi.relationPrecedence", "false", Fixed),
+    ("spark.sql.binaryOutputStyle", "HEX_DISCRETE", Fixed),
+    ("spark.sql.columnNameOfCorruptRecord", "_corrupt_record", Fixed),
+    ("spark.sql.decimalOperations.allowPrecisionLoss", "true", Fixed),
+    ("spark.sql.defaultCatalog", "spark_catalog", Fixed),
+    ("spark.sql.files.ignoreCorruptFiles", "false", Fixed),
+    ("spark.sql.files.ignoreMissingFiles", "false", Fixed),
+    ("spark.sql.function.concatBinaryAsString", "false", Fixed),
+    ("spark.sql.function.eltOutputAsString", "false", Fixed),
+    ("spark.sql.globalTempDatabase", "global_temp", Fixed),
+    ("spark.sql.groupByAliases", "true", Fixed),
+    ("spark.sql.groupByOrdinal", "true", Fixed),
+    ("spark.sql.jsonGenerator.ignoreNullFields", "true", Fixed),
+    ("spark.sql.legacy.timeParserPolicy", "CORRECTED", Fixed),
+    ("spark.sql.mapKeyDedupPolicy", "EXCEPTION", Fixed),
+    ("spark.sql.orderByOrdinal", "true", Fixed),
+    ("spark.sql.parquet.binaryAsString", "false", Fixed),
+    ("spark.sql.parquet.inferTimestampNTZ.enabled", "true", Fixed),
+    ("spark.sql.parquet.mergeSchema", "false", Fixed),
+    ("spark.sql.parser.escapedStringLiterals", "false", Fixed),
+    ("spark.sql.parser.quotedRegexColumnNames", "false", Fixed),
+    ("spark.sql.retainGroupColumns", "true", Fixed),
+    ("spark.sql.sources.partitionColumnTypeInference.enabled", "true", Fixed),
+    ("spark.sql.storeAssignmentPolicy", "ANSI", Fixed),
+    ("spark.sql.timestampType", "TIMESTAMP_LTZ", Fixed),
+    // These tell clients how to send plans and rows.
+    ("spark.connect.session.planCompression.defaultAlgorithm", "NONE", Fixed),
+    ("spark.connect.session.planCompression.threshold", "-1", Fixed),
+    ("spark.sql.session.localRelationBatchOfChunksSizeBytes", "268435456", Number),
+    ("spark.sql.session.localRelationCacheThreshold", "1048576", Number),
+    ("spark.sql.session.localRelationChunkSizeBytes", "16777216", Number),
+    ("spark.sql.session.localRelationChunkSizeRows", "65536", Number),
+    ("spark.sql.session.localRelationSizeLimit", "100663296", Fixed),
+    // Clients act on these by themselves.
+    ("spark.sql.connect.serverStacktrace.enabled", "false", Boolean),
+    ("spark.sql.datetime.java8API.enabled", "false", Boolean),
+    ("spark.sql.execution.arrow.maxRecordsPerBatch", "10000", Number),
+    ("spark.sql.execution.arrow.pyspark.enabled", "true", Boolean),
+    ("spark.sql.execution.arrow.pyspark.fallback.enabled", "true", Boolean),
+    ("spark.sql.execution.arrow.pyspark.selfDestruct.enabled", "false", Boolean),
+    ("spark.sql.execution.arrow.useLargeVarTypes", "false", Boolean),
+    ("spark.sql.execution.pandas.convertToArrowArraySafely", "true", Boolean),
+    ("spark.sql.execution.pandas.inferPandasDictAsMap", "false", Boolean),
+    ("spark.sql.execution.pandas.structHandlingMode", "legacy", OneOf(&["legacy", "row", "dict"])),
+    ("spark.sql.execution.pyspark.binaryAsBytes", "true", Boolean),
+    ("spark.sql.execution.pythonUDF.arrow.enabled", "true", Boolean),
+    ("spark.sql.execution.pythonUDTF.arrow.enabled", "true", Boolean),
+    ("spark.sql.pyspark.inferNestedDictAsStruct.enabled", "false", Boolean),
+    ("spark.sql.pyspark.jvmStacktrace.enabled", "false", Boolean),
+    ("spark.sql.pyspark.legacy.inferArrayTypeFromFirstElement.enabled", "false", Boolean),
+    ("spark.sql.pyspark.legacy.inferMapTypeFromFirstPair.enabled", "false", Boolean),
+    ("spark.sql.repl.eagerEval.enabled", "false", Boolean),
+    ("spark.sql.repl.eagerEval.maxNumRows", "20", Number),
+    ("spark.sql.repl.eagerEval.truncate", "20", Number),
+    // Programs often read these before they tune them.
+    ("spark.sql.adaptive.enabled", "true", Boolean),
+    ("spark.sql.autoBroadcastJoinThreshold", "10485760b", Any),
+    ("spark.sql.files.maxPartitionBytes", "134217728b", Any),
+    ("spark.sql.shuffle.partitions", "200", Number),
+];
+
+/// The beginnings of keys that do more than tune, with what Shoal does instead.
+pub(super) const OTHER_WAYS: &[(&str, &str)] = &[
+    ("spark.hadoop.fs.", "the peers reach other stores with what `shoal credentials add` has given them"),
+    ("fs.", "the peers reach other stores with what `shoal credentials add` has given them"),
+    ("spark.jars", "it runs no JVM, and reads Delta, Parquet, CSV and JSON by itself"),
+    ("spark.sql.parquet.compression.codec", "give the writer the option compression"),
+    ("spark.sql.warehouse.dir", "the table d.t is the folder d/t"),
+];
