@@ -35,7 +35,7 @@ use clap::Subcommand;
 
 pub use self::append::CsvOptionsParser;
 pub use self::credentials::CredentialsArgs;
-pub use self::dev::DevArgs;
+pub use self::dev::{DevArgs, run_spark_program};
 pub use self::down::DownArgs;
 pub use self::job::JobCommand;
 pub use self::key::KeyArgs;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_connectors::Connectors;
-use shoal_engine::{Engine, EngineConfig};
+use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_net::{NetConfig, Secret};
 use shoal_ports::{Compute, Disk, Inbound, LocalFiles, Ports, Programs, Store, Transport};
 use shoal_programs::LocalPrograms;
@@ -153,7 +153,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let mut info = remembered_role(&*parts.store, configured, &parts.role)?;
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
     let connectors = Arc::new(Connectors::new(remote.dialer()));
-    let engine: Arc<dyn Compute> = Engine::with_remote(parts.engine, id, Vec::new(), Some(remote))?;
+    let engine: Arc<dyn Compute> = Engine::with_remote(parts.engine, id, front_ends(), Some(remote))?;
     let rng = Arc::new(OsRng::new()?);
     let secrets = parts.network.secrets();
     let (transport, inbound) = connect(parts.network, &info).await?;
@@ -184,6 +184,14 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
             Err(error)
         }
     }
+}
+
+/// The languages that the engine has beside SQL.
+fn front_ends() -> Vec<Arc<dyn FrontEnd>> {
+    vec![
+        #[cfg(feature = "spark")]
+        Arc::new(shoal_spark_resolver::SparkFrontEnd),
+    ]
 }
 
 async fn connect(network: Network, info: &PeerInfo) -> Result<(Arc<dyn Transport>, mpsc::Receiver<Inbound>)> {

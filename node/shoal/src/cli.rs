@@ -12,6 +12,8 @@ use shoal_cli::interrupt::say;
 
 #[cfg(feature = "bench")]
 use crate::commands::demo;
+#[cfg(feature = "spark")]
+use crate::commands::spark;
 use crate::commands::{completions, job, man, run, serve, sql, up};
 
 /// A leaderless data-processing mesh: SQL over the data of many machines,
@@ -54,6 +56,8 @@ pub(crate) enum Command {
     Mesh(MeshCommand),
     Sql(sql::SqlArgs),
     Run(run::RunArgs),
+    #[cfg(feature = "spark")]
+    Spark(spark::SparkArgs),
     #[command(flatten)]
     Object(ObjectCommand),
     Job(job::JobArgs),
@@ -116,6 +120,8 @@ impl Command {
             Self::Mesh(command) => command.run().await,
             Self::Sql(args) => args.run().await,
             Self::Run(args) => args.run().await,
+            #[cfg(feature = "spark")]
+            Self::Spark(args) => args.run().await,
             Self::Object(command) => command.run(shoal_engine::lines_above_rows).await,
             Self::Job(args) => args.run().await,
             #[cfg(feature = "bench")]

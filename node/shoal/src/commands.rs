@@ -7,5 +7,7 @@ pub(crate) mod job;
 pub(crate) mod man;
 pub(crate) mod run;
 pub(crate) mod serve;
+#[cfg(feature = "spark")]
+pub(crate) mod spark;
 pub(crate) mod sql;
 pub(crate) mod up;

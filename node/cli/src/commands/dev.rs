@@ -24,10 +24,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
   shoal dev -n 5 --dir /tmp/mesh                 the same peers and data at the next start
   shoal dev --allow-exec                         peers that also run programs
   shoal dev --s3 -- aws s3 mb s3://trips         any S3 client, with a key
+  shoal dev -n 3 --spark -- python job.py        a Spark program, on three peers
   shoal dev -n 3 -- sh -c 'shoal put data/ d/ && shoal sql \"SELECT count(*) FROM '\\''d/*.csv'\\''\"'
 
 COMMAND finds the first peer in SHOAL_PEER, and all gateways in SHOAL_DEV_PEERS, separated by commas. \
-With --s3 it gets AWS_ENDPOINT_URL, a region and an admin key; with --webhdfs, SHOAL_WEBHDFS and HADOOP_USER_NAME. \
+With --s3 it gets AWS_ENDPOINT_URL, a region and an admin key; with --webhdfs, SHOAL_WEBHDFS and HADOOP_USER_NAME; \
+with --spark, SPARK_REMOTE. \
 Its exit code becomes that of this command.")]
 pub struct DevArgs {
     /// How many peers.
@@ -58,6 +60,10 @@ pub struct DevArgs {
     #[arg(long)]
     webhdfs: bool,
 
+    /// Let the peers serve Spark Connect. Python functions also need --allow-exec.
+    #[arg(long)]
+    spark: bool,
+
     /// Seconds to wait for the peers to be one mesh [default: 60 and 2 per peer].
     #[arg(long, value_name = "SECONDS")]
     timeout: Option<u64>,
@@ -83,8 +89,8 @@ impl DevArgs {
             timeout: self.timeout.map(Duration::from_secs),
             ..MeshOptions::default()
         };
-        let faces: Vec<_> =
-            [self.s3.then_some("s3"), self.webhdfs.then_some("webhdfs")].into_iter().flatten().collect();
+        let faces = [("s3", self.s3), ("webhdfs", self.webhdfs), ("spark", self.spark)];
+        let faces: Vec<_> = faces.into_iter().filter_map(|(face, is_wanted)| is_wanted.then_some(face)).collect();
         // Dropping the mesh kills the peers, on any return path.
         let mut mesh = tokio::select! {
             mesh = LocalMesh::start_with_faces(&options, &faces, machine_memory_bytes) => mesh?,
@@ -103,7 +109,7 @@ impl DevArgs {
         }
         print(children)?;
         eprintln!("\nask any of them, for example: SHOAL_PEER={} shoal status", gateways[0]);
-        if self.s3 || self.webhdfs {
+        if self.s3 || self.webhdfs || self.spark {
             eprintln!("for other clients, in another shell:\n{}", variables.for_shell());
         }
         eprintln!("watch them in a browser: {}\nCtrl-C ends all", browser::page(&gateways[0]));
@@ -122,6 +128,18 @@ impl DevArgs {
             }
         }
     }
+}
+
+/// Runs a command whose Spark sessions go to `url`. A non-zero exit code is passed on as a failure.
+pub async fn run_spark_program(
+    program: &str,
+    args: &[String],
+    url: String,
+    interrupts: &mut Interrupts,
+) -> Result<(), Failure> {
+    let mut variables = Variables::default();
+    variables.add_spark(&[url]);
+    command::run(program, args, &variables, interrupts).await
 }
 
 fn print(children: &[Child]) -> Result<(), Failure> {

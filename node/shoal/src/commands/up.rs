@@ -1,7 +1,7 @@
 mod certificates;
 mod detach;
 mod faces;
-mod ports;
+pub(super) mod ports;
 
 use std::ffi::OsString;
 use std::io::{self, BufRead, IsTerminal, Read};

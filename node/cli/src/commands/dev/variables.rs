@@ -31,6 +31,7 @@ impl Variables {
         // A key of another mesh would be refused.
         let mut variables = Self { set: Vec::new(), unset: vec!["SHOAL_KEY"] };
         variables.add_addresses("SHOAL_PEER", "SHOAL_DEV_PEERS", &mesh.gateways());
+        variables.add_spark(&mesh.urls("spark"));
         let (s3, webhdfs) = (mesh.urls("s3"), mesh.urls("webhdfs"));
         if s3.is_empty() && webhdfs.is_empty() {
             return Ok(variables);
@@ -57,6 +58,14 @@ impl Variables {
             variables.set.push(("HADOOP_USER_NAME", new.token.reveal().to_owned()));
         }
         Ok(variables)
+    }
+
+    pub(super) fn add_spark(&mut self, urls: &[String]) {
+        if !urls.is_empty() {
+            self.add_addresses("SPARK_REMOTE", "SHOAL_DEV_SPARK", urls);
+            // With a token of another server, clients would insist on TLS.
+            self.unset.push("SPARK_CONNECT_AUTHENTICATE_TOKEN");
+        }
     }
 
     /// The same as two lines for a shell. No value needs quotes.

@@ -12,7 +12,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::home::Home;
 use shoal_gateway::{Api, LocalAccess};
 use shoal_host::{Running, host_name};
-use shoal_listener::{Limits, Listener, Serving, Tls};
+use shoal_listener::{Limits, Listener, Protocol, Serving, Tls};
 use shoal_runtime::Peer;
 use shoal_types::Faces;
 
@@ -40,6 +40,12 @@ pub(super) struct FaceArgs {
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     webhdfs: Option<SocketAddr>,
 
+    /// Also serve Spark Connect here, usually at port 15002. Beyond loopback a client needs a key:
+    /// sc://HOST:15002/;use_ssl=true;token=KEY
+    #[cfg(feature = "spark")]
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
+    spark: Option<SocketAddr>,
+
     /// A name or address by which clients reach this machine. All are put into its certificate, and the first is told
     /// to clients [default: the address at which peers reach it].
     #[arg(long, value_name = "HOST", value_parser = parse_host)]
@@ -64,6 +70,7 @@ struct Face {
     name: &'static str,
     address: Option<SocketAddr>,
     always_tls: bool,
+    protocol: Protocol,
     limits: Limits,
     /// Gets the peer, and whether the listener speaks TLS.
     router: Box<dyn FnOnce(Peer, bool) -> Router>,
@@ -77,6 +84,7 @@ impl FaceArgs {
                 name: "https",
                 address: self.https,
                 always_tls: true,
+                protocol: Protocol::Http1,
                 limits: Api::limits(),
                 router: Box::new(move |peer, _| api.router(peer)),
             },
@@ -84,6 +92,7 @@ impl FaceArgs {
                 name: "s3",
                 address: self.s3,
                 always_tls: false,
+                protocol: Protocol::Http1,
                 limits: Limits::default(),
                 router: Box::new(|peer, _| shoal_s3::router(peer)),
             },
@@ -91,8 +100,21 @@ impl FaceArgs {
                 name: "webhdfs",
                 address: self.webhdfs,
                 always_tls: false,
+                protocol: Protocol::Http1,
                 limits: shoal_webhdfs::limits(),
                 router: Box::new(|peer, _| shoal_webhdfs::router(peer)),
+            },
+            #[cfg(feature = "spark")]
+            Face {
+                name: "spark",
+                address: self.spark,
+                always_tls: false,
+                protocol: Protocol::Http2,
+                limits: shoal_spark::limits(),
+                router: match self.local_access {
+                    LocalAccess::All => Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::Keyless::All)),
+                    LocalAccess::Owner => Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::Keyless::Owner)),
+                },
             },
         ]
     }
@@ -148,9 +170,10 @@ impl Bound {
             let (ip, is_tls) = (listener.address().ip(), listener.is_tls());
             let is_public = ip.is_unspecified() || (is_tls && !self.public_hosts.is_empty());
             let host = if is_public { hosts[0].clone() } else { ip.to_string() };
-            served.urls.insert(face.name.into(), url(is_tls, &host, listener.address().port()));
+            served.urls.insert(face.name.into(), url(face.protocol, is_tls, &host, listener.address().port()));
             hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
-            served.servings.push(listener.serve((face.router)(running.peer.clone(), is_tls), face.limits));
+            let router = (face.router)(running.peer.clone(), is_tls);
+            served.servings.push(listener.serve_over(face.protocol, router, face.limits));
         }
         hosts.sort();
         hosts.dedup();
@@ -179,9 +202,15 @@ impl Served {
     }
 }
 
-fn url(is_tls: bool, host: &str, port: u16) -> String {
-    let scheme = if is_tls { "https" } else { "http" };
-    if host.contains(':') { format!("{scheme}://[{host}]:{port}") } else { format!("{scheme}://{host}:{port}") }
+/// The one face over HTTP/2 is Spark Connect, whose clients have a scheme of their own.
+fn url(protocol: Protocol, is_tls: bool, host: &str, port: u16) -> String {
+    let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    match (protocol, is_tls) {
+        (Protocol::Http1, false) => format!("http://{address}"),
+        (Protocol::Http1, true) => format!("https://{address}"),
+        (Protocol::Http2, false) => format!("sc://{address}"),
+        (Protocol::Http2, true) => format!("sc://{address}/;use_ssl=true"),
+    }
 }
 
 /// Parses a host name or an IP address, as a certificate can hold it.
@@ -200,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_host_is_a_name_or_an_address_and_goes_into_a_url() {
-        let url = |host| parse_host(host).map(|host| url(true, &host, 7443)).ok();
+        let url = |host| parse_host(host).map(|host| url(Protocol::Http1, true, &host, 7443)).ok();
         assert_eq!(url("Data-7.example").as_deref(), Some("https://data-7.example:7443"));
         assert_eq!(url("[::1]").as_deref(), Some("https://[::1]:7443"));
         for bad in ["", "a:1", "https://a", "a..b", "ü.example", "a/b"] {

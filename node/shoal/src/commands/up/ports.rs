@@ -13,7 +13,7 @@ pub(super) fn first_free(ip: IpAddr, usual: u16) -> SocketAddr {
 }
 
 /// Parses an address to listen at.
-pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
+pub(crate) fn parse_address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| match text.trim_start_matches(':').parse::<u16>() {
         Ok(port) => format!(
             "an address comes before the port: 0.0.0.0:{port} is all of them, 127.0.0.1:{port} this machine's own"
