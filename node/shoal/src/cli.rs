@@ -47,7 +47,7 @@ Exit codes: 0 fine, 1 the request failed, 2 wrong usage, 3 no peer reachable or 
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    Up(up::UpArgs),
+    Up(Box<up::UpArgs>),
     Down(DownArgs),
     Dev(DevArgs),
     #[cfg(feature = "bench")]
