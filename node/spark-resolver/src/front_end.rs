@@ -4,13 +4,16 @@ use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use shoal_engine::{FrontEnd, FrontEndFunctions, ParsedQuery, TableRequest};
+use shoal_arrow::error::planning_error;
+use shoal_engine::{Evaluator, FrontEnd, FrontEndFunctions, ParsedQuery, TableRequest, WriteRequest};
 use shoal_optimizer::{analyze_without_dialect, volatile};
 use shoal_spark_functions::{aggregate_functions, higher_order_functions, scalar_functions, window_functions};
 use shoal_spark_plan::Query;
-use shoal_types::Result;
+use shoal_types::{QuerySource, Result};
 
+use crate::read::{Tables, settle, table_requests};
 use crate::resolver::Resolver;
+use crate::write::write_request;
 
 /// DataFusion clones, compares and drops plans recursively. Only the pages that it touches take memory.
 const STACK_BYTES: usize = 64 << 20;
@@ -22,6 +25,7 @@ pub struct SparkFrontEnd;
 struct SparkQuery {
     query: Query,
     tables: Vec<TableRequest>,
+    write: Option<WriteRequest>,
 }
 
 impl FrontEnd for SparkFrontEnd {
@@ -30,7 +34,10 @@ impl FrontEnd for SparkFrontEnd {
     }
 
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
-        Ok(Box::new(SparkQuery { query: Query::decode(bytes)?, tables: Vec::new() }))
+        let query = Query::decode(bytes)?;
+        let write = write_request(&query).map_err(planning_error)?;
+        let tables = table_requests(&query).map_err(planning_error)?;
+        Ok(Box::new(SparkQuery { query, tables, write }))
     }
 
     fn functions(&self) -> FrontEndFunctions {
@@ -57,11 +64,24 @@ impl ParsedQuery for SparkQuery {
         self.query.calls_python().unwrap_or(true)
     }
 
+    fn write(&self) -> Option<&WriteRequest> {
+        self.write.as_ref()
+    }
+
+    async fn settle(&self, evaluator: &dyn Evaluator) -> Result<Option<QuerySource>> {
+        settle(&self.query, evaluator).await.map_err(planning_error)?.map(|settled| settled.to_source()).transpose()
+    }
+
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+        let tables = Tables::open(&self.query, session).await?;
         stacker::grow(STACK_BYTES, || {
             let mut resolver = Resolver::new(session, &self.query.settings, &self.query.plan);
-            let rows = resolver.relation(self.query.root)?;
-            let plan = crate::answer::plan(rows)?;
+            resolver.tables = tables;
+            let plan = match (self.query.plan.inference.question, &self.query.write) {
+                (Some(question), _) => resolver.answer_question(question)?,
+                (None, Some(write)) => resolver.written(&self.query, write)?,
+                (None, None) => crate::answer::plan(resolver.relation(self.query.root)?)?,
+            };
             analyze_without_dialect(volatile::seed_calls(plan, session)?)
         })
     }

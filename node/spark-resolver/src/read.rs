@@ -7,6 +7,7 @@
 //! ```
 
 mod columns;
+mod file_name;
 mod inference;
 mod listing;
 mod options;
@@ -20,6 +21,7 @@ use shoal_spark_functions::error;
 use shoal_spark_plan::{RelationKind, StructField};
 
 pub(crate) use self::columns::{check_distinct, unsupported_type};
+pub(crate) use self::file_name::INPUT_FILE_NAME;
 pub(crate) use self::inference::settle;
 pub(crate) use self::options::{OptionList, plain_path};
 use self::source::{Files, Format, Source};
@@ -80,6 +82,6 @@ impl<'a> Resolver<'a> {
                 None => columns.push(partition),
             }
         }
-        self.with_columns_of(plan, columns)
+        self.with_file_name(plan, columns)
     }
 }

@@ -12,6 +12,7 @@ use shoal_spark_functions::{Call, Kind, Lambdas, Modifiers, Value, error, functi
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType};
 
 use super::predicate;
+use crate::read::INPUT_FILE_NAME;
 use crate::resolver::Resolver;
 use crate::scope::Scope;
 
@@ -87,6 +88,9 @@ impl Resolver<'_> {
         }
         let Some(function) = function(syntax.name) else {
             syntax.check_clauses(Kind::Scalar)?;
+            if syntax.name == INPUT_FILE_NAME && arguments.is_empty() {
+                return Ok((self.input_file_name(scope)?, Kind::Scalar));
+            }
             return Ok((self.grouping_call(syntax.name, arguments, scope)?, Kind::Scalar));
         };
         syntax.check_clauses(function.kind)?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::common::{DFSchema, DataFusionError, Result, ScalarValue};
+use datafusion::logical_expr::expr_rewriter::normalize_col;
 use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, lit};
 use shoal_arrow::error::external;
 use shoal_engine::ReadOptions;
@@ -84,11 +85,11 @@ impl Resolver<'_> {
     }
 
     pub(super) fn with_columns_of(&mut self, plan: LogicalPlan, columns: Vec<(StructField, Expr)>) -> Result<Resolved> {
-        let output = |(StructField { name, metadata, .. }, expr)| Output {
-            column: Column { metadata, ..self.new_column(name) },
-            expr,
+        let output = |(StructField { name, metadata, .. }, expr)| {
+            // The optimizer compares columns with their qualifiers.
+            Ok(Output { column: Column { metadata, ..self.new_column(name) }, expr: normalize_col(expr, &plan)? })
         };
-        let outputs = columns.into_iter().map(output).collect();
+        let outputs = columns.into_iter().map(output).collect::<Result<_>>()?;
         self.project(Resolved::new(plan, Vec::new()), outputs)
     }
 }

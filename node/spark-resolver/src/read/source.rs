@@ -151,14 +151,15 @@ impl<'a> Source<'a> {
         Ok(Self::Files(Box::new(Files { format, schema: read.schema.as_deref(), listing, options: reading })))
     }
 
-    /// Returns the request for the session's table `name`, if it needs one.
-    pub(super) fn request(self, name: String) -> Result<Option<TableRequest>> {
+    /// Returns the request for the session's table `name`, if it needs one. `with_names` adds the names of files.
+    pub(super) fn request(self, name: String, with_names: bool) -> Result<Option<TableRequest>> {
         Ok(Some(match self {
             Self::Stored { name: stored, version: None } => TableRequest::stored(name, stored.folder()?),
             Self::Stored { name: stored, version } => TableRequest::delta(name, stored.folder()?, version),
             Self::Lake { folder, version, is_delta: true } => TableRequest::delta(name, folder, version),
             Self::Lake { folder, version, .. } => TableRequest::iceberg(name, folder, version).map_err(external)?,
-            Self::Files(files) => {
+            Self::Files(mut files) => {
+                files.options.with_names = with_names;
                 let kind = if let Format::Typed(kind) = files.format { kind } else { TableKind::Text };
                 TableRequest::files(name, files.listing.paths.clone(), (kind, files.options), Arc::new(files.listing))
             }

@@ -8,9 +8,11 @@ use datafusion::common::{Result, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use shoal_arrow::error::external;
 use shoal_engine::{TableRequest, table_files};
-use shoal_spark_plan::{Plan, Query, RelationKind, StructField, with_stack};
+use shoal_spark_plan::{Expression, Plan, Query, RelationKind, StructField, with_stack};
 
+use super::INPUT_FILE_NAME;
 use super::source::Source;
 use crate::write::{TARGET, target_request};
 
@@ -68,8 +70,10 @@ fn table_name(number: usize) -> String {
 /// Returns the tables that a query reads or writes. It checks their options.
 pub(crate) fn table_requests(query: &Query) -> Result<Vec<TableRequest>> {
     let mut requests = Vec::from_iter(target_request(query)?);
+    let asks = |it: &Expression| matches!(it, Expression::Function { name, .. } if name == INPUT_FILE_NAME);
+    let with_names = query.plan.all_expressions().map_err(external)?.any(asks);
     for (_, reader) in readers(&query.plan).iter().enumerate().filter(|(at, reader)| *at == reader.number) {
-        requests.extend(Source::of(reader.kind, &query.settings)?.request(table_name(reader.number))?);
+        requests.extend(Source::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?);
     }
     Ok(requests)
 }
