@@ -1,0 +1,97 @@
+"""Delta tables and the mesh's own names, for which Spark alone has no answers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pyspark.errors import PySparkException
+from server import Server, session
+
+
+@pytest.fixture
+def on_mesh(mesh: Server) -> Iterator[Any]:
+    with session(mesh.remote) as started:
+        yield started
+
+
+def rows(frame: Any) -> list[tuple[Any, ...]]:
+    return sorted(map(tuple, frame.collect()))
+
+
+def days(spark: Any, *values: tuple[str, int]) -> Any:
+    return spark.createDataFrame(list(values), "day string, n int")
+
+
+def test_a_table_keeps_its_versions_through_all_modes(spark: Any, tmp_path: Path) -> None:
+    path = str(tmp_path / "t")
+
+    def save(mode: str, frame: Any, **options: Any) -> list[tuple[Any, ...]]:
+        frame.write.format("delta").mode(mode).options(**options).save(path)
+        return rows(spark.read.format("delta").load(path))
+
+    days(spark, ("a", 1), ("b", 2)).write.format("delta").partitionBy("day").save(path)
+    with pytest.raises(PySparkException, match="PATH_ALREADY_EXISTS"):
+        save("error", days(spark, ("c", 3)))
+    assert save("ignore", days(spark, ("c", 3))) == [("a", 1), ("b", 2)]
+    assert save("append", days(spark, ("c", 3)).select("n", "day")) == [("a", 1), ("b", 2), ("c", 3)]
+    assert save("overwrite", days(spark, ("a", 4)), partitionOverwriteMode="dynamic") == [("a", 4), ("b", 2), ("c", 3)]
+    assert save("overwrite", days(spark, ("d", 1)), replaceWhere="n < 4") == [("a", 4), ("d", 1)]
+    with pytest.raises(PySparkException, match="does not match replaceWhere"):
+        save("overwrite", days(spark, ("d", 9)), replaceWhere="n < 4")
+    assert save("overwrite", spark.read.format("delta").load(path).where("n = 4")) == [("a", 4)]
+
+    wider = days(spark, ("e", 5)).selectExpr("*", "'x' AS note")
+    with pytest.raises(PySparkException, match="mergeSchema"):
+        save("append", wider)
+    assert save("append", wider, mergeSchema=True) == [("a", 4, None), ("e", 5, "x")]
+    assert save("overwrite", spark.range(1), overwriteSchema=True) == [(0,)]
+
+    assert rows(spark.read.format("delta").option("versionAsOf", 0).load(path)) == [("a", 1), ("b", 2)]
+    with pytest.raises(PySparkException, match="Delta table"):
+        spark.read.parquet(path).collect()
+
+
+def test_write_to_creates_appends_and_replaces(spark: Any) -> None:
+    with pytest.raises(PySparkException, match="TABLE_OR_VIEW_NOT_FOUND"):
+        days(spark, ("a", 1)).writeTo("second_writer").append()
+    days(spark, ("a", 1), ("b", 2)).writeTo("second_writer").using("delta").partitionedBy("day").create()
+    days(spark, ("a", 3)).writeTo("second_writer").append()
+    days(spark, ("b", 4)).writeTo("second_writer").overwritePartitions()
+    assert rows(spark.table("second_writer")) == [("a", 1), ("a", 3), ("b", 4)]
+    spark.range(1).writeTo("second_writer").createOrReplace()
+    assert rows(spark.table("second_writer")) == [(0,)]
+    spark.sql("DROP TABLE second_writer")
+
+
+def test_an_overwrite_may_read_its_folder_and_changes_nothing_if_it_fails(on_mesh: Any) -> None:
+    days(on_mesh, ("a", 1), ("b c", 2)).write.partitionBy("day").csv("files/days", header=True)
+    days(on_mesh, ("a", 3)).write.partitionBy("day").csv("files/days", header=True, mode="append")
+    read = on_mesh.read.csv("files/days", header=True, inferSchema=True)
+    with pytest.raises(PySparkException, match="DIVIDE_BY_ZERO"):
+        read.selectExpr("1 / (n - 3) AS n").write.csv("files/days", mode="overwrite")
+    assert rows(read) == [(1, "a"), (2, "b c"), (3, "a")]
+    read.selectExpr("n / 2 AS n").write.csv("files/days", header=True, mode="overwrite")
+    assert rows(on_mesh.read.csv("files/days", header=True, inferSchema=True)) == [(0.5,), (1.0,), (1.5,)]
+
+
+def test_spark_and_sql_share_tables_views_and_sources(mesh: Server, on_mesh: Any) -> None:
+    on_mesh.sql("CREATE DATABASE shared")
+    days(on_mesh, ("a", 1), ("b", 2)).write.saveAsTable("shared.days")
+    mesh.run("sql", "CREATE VIEW shared.halves AS SELECT day, n * 10 / 4 AS n FROM shared.days")
+    mesh.run("sql", "CREATE SOURCE shared.events (n BIGINT); INSERT INTO shared.events VALUES (2)")
+    assert rows(on_mesh.table("shared.halves")) == [("a", 2), ("b", 5)]
+    assert rows(on_mesh.table("shared.events").join(on_mesh.table("shared.halves"), "n")) == [(2, "a")]
+
+
+def test_sparks_functions_run_in_stages(on_mesh: Any, capsys: pytest.CaptureFixture[str]) -> None:
+    days(on_mesh, ("a", 1)).write.csv("files/staged", header=True)
+    frame = on_mesh.read.csv("files/staged", header=True, inferSchema=True)
+    frame = frame.groupBy("day").agg({"n": "collect_list"}).toDF("day", "list")
+    frame = frame.selectExpr("concat(day, '!')", "transform(list, n -> n / 2)", "ntile(2) OVER (ORDER BY day)")
+    frame.explain()
+    plan = capsys.readouterr().out
+    assert "RecordScanExec" in plan and "the whole query" not in plan
+    assert rows(frame) == [("a!", [0.5], 1)]
