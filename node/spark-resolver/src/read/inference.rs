@@ -11,14 +11,14 @@ use shoal_spark_plan::{Inference, Plan, Query, Question, RelationKind};
 
 use super::records::rows_of_files;
 use super::source::{Format, Source};
-use super::tables::{Reader, readers};
+use super::tables::{Reader, distinct_readers, readers};
 use crate::column::reference;
 use crate::resolver::Resolver;
 
 /// Returns the query with the schemas that it lacks, if it lacks any.
 pub(crate) async fn settle(query: &Query, evaluator: &dyn Evaluator) -> Result<Option<Query>> {
     let mut known = Inference::default();
-    for (_, reader) in readers(&query.plan).iter().enumerate().filter(|(at, reader)| *at == reader.number) {
+    for reader in &distinct_readers(&query.plan) {
         let Some(format) = format_to_infer(Source::of(reader.kind, &query.settings)?) else { continue };
         let (dialect, mut first, mut types) = (format.dialect(), None, None);
         if dialect.is_some() {

@@ -63,6 +63,12 @@ pub(super) fn readers(plan: &Plan) -> Vec<Reader<'_>> {
     all
 }
 
+/// Returns the first reader of each number.
+pub(super) fn distinct_readers(plan: &Plan) -> Vec<Reader<'_>> {
+    let is_first = |(at, reader): &(usize, Reader<'_>)| *at == reader.number;
+    readers(plan).into_iter().enumerate().filter(is_first).map(|(_, reader)| reader).collect()
+}
+
 fn table_name(number: usize) -> String {
     format!("table {number}")
 }
@@ -72,7 +78,7 @@ pub(crate) fn table_requests(query: &Query) -> Result<Vec<TableRequest>> {
     let mut requests = Vec::from_iter(target_request(query)?);
     let asks = |it: &Expression| matches!(it, Expression::Function { name, .. } if name == INPUT_FILE_NAME);
     let with_names = query.plan.all_expressions().map_err(external)?.any(asks);
-    for (_, reader) in readers(&query.plan).iter().enumerate().filter(|(at, reader)| *at == reader.number) {
+    for reader in distinct_readers(&query.plan) {
         requests.extend(Source::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?);
     }
     Ok(requests)
