@@ -98,10 +98,10 @@ impl Encoder {
     fn encode(&mut self) -> Result<ArrowBatch, ArrowError> {
         let mut writer = StreamWriter::try_new(Vec::with_capacity(self.waiting_bytes), &self.schema)?;
         let start = self.encoded_rows;
-        for batch in self.waiting.drain(..) {
-            writer.write(&batch)?;
-            self.encoded_rows += batch.num_rows() as i64;
-        }
+        // Python's client holds the count of rows against each batch of the stream.
+        let batch = arrow::compute::concat_batches(&self.schema, &std::mem::take(&mut self.waiting))?;
+        writer.write(&batch)?;
+        self.encoded_rows += batch.num_rows() as i64;
         self.waiting_bytes = 0;
         let data = writer.into_inner()?.into();
         Ok(ArrowBatch { row_count: self.encoded_rows - start, data, start_offset: Some(start) })
