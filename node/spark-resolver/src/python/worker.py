@@ -262,7 +262,7 @@ def or_null(value: Any, returns: Any) -> Any:
     if isinstance(returns, T.DecimalType):
         if not isinstance(value, decimal.Decimal) or not value.is_finite():
             return None
-        context = decimal.Context(prec=returns.precision, rounding=decimal.ROUND_HALF_UP, traps=[])
+        context = decimal.Context(prec=returns.precision, rounding=decimal.ROUND_HALF_UP)
         return value.quantize(decimal.Decimal(1).scaleb(-returns.scale), context=context)
     if isinstance(returns, (T.FractionalType, T.BooleanType)):
         return value if isinstance(value, bool if isinstance(returns, T.BooleanType) else float) else None
