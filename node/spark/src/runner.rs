@@ -11,7 +11,7 @@ use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use shoal_arrow::answer_reader::AnswerReader;
 use shoal_runtime::{DescriptionDetail, Peer, SourceDescription, Update};
-use shoal_spark_plan::{Plan, Query, RelationId, StructField, Write};
+use shoal_spark_plan::{Plan, Query, RelationId, Settings, StructField, Write};
 use shoal_spark_resolver::{answer_fields, fill_values, values_query};
 use shoal_types::{Error, JobOptions, JobState, JobWork, QuerySource, RequestId, Result};
 
@@ -36,7 +36,8 @@ impl Runner {
     pub(crate) async fn query(&self, mut plan: Plan, root: RelationId, write: Option<Write>) -> Result<Query> {
         self.session.bind(&mut plan)?;
         let title = title(self.session.state().config.given("spark.app.name"), &plan, write.as_ref());
-        let mut query = Query { plan, root, settings: self.session.settings(), write, title };
+        let settings = Settings { functions: self.session.functions_of(&plan)?, ..self.session.settings() };
+        let mut query = Query { plan, root, settings, write, title };
         while let Some(values) = values_query(&query)? {
             let batches = self.run(&values, None).await?.collect().await?;
             fill_values(&mut query, &batches)?;

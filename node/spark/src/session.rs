@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
-use shoal_spark_plan::{PythonFunction, RelationKind, Settings};
+use shoal_spark_plan::{Expression, Plan, PythonFunction, RelationKind, Settings};
+use shoal_types::Result;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -75,5 +76,18 @@ impl Session {
     pub(crate) fn settings(&self) -> Settings {
         let state = self.state();
         Settings { database: state.database.clone(), user: self.user.clone(), ..state.config.settings() }
+    }
+
+    /// Returns the registered functions that a plan calls.
+    pub(crate) fn functions_of(&self, plan: &Plan) -> Result<BTreeMap<String, PythonFunction>> {
+        let (state, mut called) = (self.state(), BTreeMap::new());
+        for expression in plan.all_expressions()? {
+            if let Expression::Function { name, .. } = expression
+                && let Some(function) = state.functions.get(name)
+            {
+                called.entry(name.clone()).or_insert_with(|| PythonFunction::clone(function));
+            }
+        }
+        Ok(called)
     }
 }
