@@ -78,10 +78,10 @@ impl<'a> Resolver<'a> {
     }
 
     /// Resolves the input of a filter or a sort, and keeps the dropped columns that its expressions may name.
-    pub(crate) fn relation_for(
+    pub(crate) fn relation_for<'e>(
         &mut self,
         id: RelationId,
-        users: impl IntoIterator<Item = &'a Expression>,
+        users: impl IntoIterator<Item = &'e Expression>,
     ) -> Result<Resolved> {
         let further_up = self.wanted.len();
         self.wanted.extend(mentions(users));

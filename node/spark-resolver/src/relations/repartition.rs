@@ -5,17 +5,24 @@ use shoal_arrow::error::external;
 use shoal_spark_plan::{Expression, Literal, RelationId};
 
 use super::attribute;
+use crate::expression::check_is_plain;
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
+use crate::scope::Scope;
 
 /// The hints whose parameters name columns.
 const PARTITIONING_HINTS: [&str; 3] = ["repartition", "repartition_by_range", "rebalance"];
 
 impl Resolver<'_> {
     pub(crate) fn repartition(&mut self, input: RelationId, keys: &[Expression]) -> Result<Resolved> {
-        let input = self.relation(input)?;
+        // `DISTRIBUTE BY` may name a column that the select list leaves out.
+        let input = self.relation_for(input, keys)?;
+        let mut scope = Scope::new(&[&input])?;
+        scope.reveal_dropped(&input);
         for key in keys {
-            self.value(if let Expression::SortOrder(order) = key { &order.child } else { key }, &input)?;
+            let key =
+                self.expression(if let Expression::SortOrder(order) = key { &order.child } else { key }, &mut scope)?;
+            check_is_plain(&key.expr, &key.name, &scope)?;
         }
         Ok(input)
     }
