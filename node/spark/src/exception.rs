@@ -59,7 +59,8 @@ impl Reporter {
         let mut metadata = BTreeMap::from([("classes".into(), serde_json::Value::from(hierarchy).to_string())]);
         metadata.extend(sql_state.map(|state| ("sqlState".into(), state.into())));
         metadata.extend(class.filter(|_| !self.is_jvm).map(|class| ("errorClass".into(), class.into())));
-        if whole.len() > STATUS_MESSAGE_BYTES_MAX {
+        // The JVM's client logs a warning for each error without an id.
+        if self.is_jvm || whole.len() > STATUS_MESSAGE_BYTES_MAX {
             let error_type_hierarchy = hierarchy.iter().map(ToString::to_string).collect();
             let details = ErrorDetails { error_type_hierarchy, message: shortened(&whole, KEPT_MESSAGE_BYTES_MAX) };
             metadata.insert("errorId".into(), self.long_errors.keep(details));

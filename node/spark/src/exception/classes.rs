@@ -125,6 +125,7 @@ pub(super) fn exception_of(class: Option<&str>, message: &str, error: &Error) ->
     match CLASSES.iter().find(|(name, ..)| Some(*name) == main) {
         Some(("CAST_INVALID_INPUT", _, state)) if is_to_datetime() => (DateTime, Some(state)),
         Some(("CAST_INVALID_INPUT", _, state)) if message.contains("cast to \"BOOLEAN") => (Runtime, Some(state)),
+        None if class == Some("ILLEGAL_ARGUMENT") => (IllegalArgument, None),
         Some((_, exception, state)) => (*exception, Some(state)),
         None if class.is_some() || matches!(error, Error::Invalid { .. } | Error::NotFound { .. }) => (Analysis, None),
         None => (Spark, None),
