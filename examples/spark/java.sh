@@ -5,4 +5,5 @@ set -euo pipefail
 jars=${SPARK_JARS:-$(python3 -c 'import pyspark; print(pyspark.__path__[0])')/jars}
 # With the jars of its engine on the path, a classic Spark would start.
 shared=$(find "$jars" -maxdepth 1 -name '*.jar' | grep -Ev '/spark-(sql_|catalyst_|connect_|hive|pipelines_)' | sort | paste -sd:)
-exec java --add-opens=java.base/java.nio=ALL-UNNAMED -cp "$(echo "$jars"/connect-repl/spark-connect-client-jvm*.jar):$shared" "$@"
+exec java --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.util.calendar=ALL-UNNAMED \
+  -cp "$(echo "$jars"/connect-repl/spark-connect-client-jvm*.jar):$shared" "$@"
