@@ -79,20 +79,18 @@ def test_a_key_has_its_rights_and_its_own_sessions(mesh: Server, remote: Any) ->
         assert spark.sql("SELECT current_user()").first()[0] == "reader"
         assert [it.name for it in spark.catalog.listDatabases()] == ["default", "open"]
         assert spark.catalog.listTables("global_temp") == []
-        for forbidden in [
+        actions: list[Callable[[], Any]] = [
             lambda: spark.table("closed.t").columns,
             lambda: spark.read.format("delta").load("closed/t").collect(),
             lambda: spark.range(1).write.insertInto("open.t"),
             lambda: spark.sql("DROP TABLE open.t"),
-        ]:
+        ]
+        for forbidden in actions:
             with pytest.raises(errors.PySparkException, match="reader"):
                 forbidden()
     assert remote.table("mine").count() == 1
-    with (
-        session(f"{mesh.remote}/;x-shoal={key[:-4]}AAAA") as spark,
-        pytest.raises(errors.PySparkException, match="key"),
-    ):
-        spark.range(1).collect()
+    with pytest.raises(Exception, match="UNAUTHENTICATED"):
+        remote.client._stub.Config(proto.ConfigRequest(), metadata=[("x-shoal", f"{key[:-4]}AAAA")])
 
 
 def test_over_tls_only_a_key_is_served(tmp_path: Path) -> None:
@@ -114,8 +112,10 @@ for url in sys.argv[1:]:
         print(str(error).splitlines()[0])
 """
         variables = {**os.environ, "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": str(tmp_path / "mesh.pem")}
-        command = [sys.executable, "-c", program, f"{url};token={new_key(home, 'far')}", url]
-        printed = subprocess.check_output(command, env=variables, cwd=Path(__file__).parent, timeout=PATIENCE_SECONDS)
+        variables["PYTHONPATH"] = str(Path(__file__).parent)
+        (tmp_path / "program.py").write_text(program)
+        command = [sys.executable, "program.py", f"{url};token={new_key(home, 'far')}", url]
+        printed = subprocess.check_output(command, env=variables, cwd=tmp_path, timeout=PATIENCE_SECONDS)
         assert printed.decode().splitlines() == ["3", "this peer wants a key"]
     finally:
         home.run("down")
@@ -195,16 +195,19 @@ def test_an_idle_session_ends_and_its_client_is_told(spark: Any) -> None:
     assert spark.is_stopped
 
 
-def test_long_chains_of_calls_work_and_endless_ones_are_refused(spark: Any) -> None:
+def test_a_chain_of_500_calls_works(spark: Any) -> None:
     limit = sys.getrecursionlimit()
     sys.setrecursionlimit(20_000)
     try:
         chain = spark.range(3)
-        for _ in range(250):
-            chain = chain.withColumn("id", F.col("id") + 1).filter(F.col("id") > 0)
-        assert sorted(row.id for row in chain.collect()) == [250, 251, 252]
+        for step in range(500):
+            chain = chain.withColumn("id", F.col("id") + 1) if step % 100 else chain.filter(F.col("id") >= 0)
+        assert sorted(row.id for row in chain.collect()) == [495, 496, 497]
     finally:
         sys.setrecursionlimit(limit)
+
+
+def test_too_deep_a_plan_is_refused_and_the_peer_is_well(spark: Any) -> None:
     # Python's own encoder has a limit too, so the bytes are nested by hand: a relation, its limit, and its input.
     nested = spark.range(1)._plan.plan(spark.client).SerializeToString()
     for _ in range(5_000):
