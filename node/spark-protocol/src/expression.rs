@@ -151,12 +151,11 @@ impl Decoder<'_> {
                 _ => return Err(invalid("the bound of a frame is no whole number")),
             },
         };
-        let distance = offset.saturating_abs();
-        let distance = i32::try_from(distance).map_or(Literal::Long(distance), Literal::Integer);
+        // The name of the column shows the sign: `-1 FOLLOWING`.
+        let distance = i32::try_from(offset).map_or(Literal::Long(offset), Literal::Integer);
         Ok(match offset {
             0 => FrameBound::CurrentRow,
-            ..0 => FrameBound::Preceding(distance),
-            1.. => FrameBound::Following(distance),
+            _ => FrameBound::Following(distance),
         })
     }
 }

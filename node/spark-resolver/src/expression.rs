@@ -18,6 +18,7 @@ use shoal_spark_functions::{CastMode, Context, Value, cast, error, extract, lite
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType, with_stack};
 
 pub(crate) use self::call::filter_aggregates;
+pub(crate) use self::subquery::never_unknown;
 use crate::resolved::{Resolved, column_value};
 use crate::resolver::Resolver;
 use crate::scope::{OuterScope, Scope, find, foreign_column, unresolved};

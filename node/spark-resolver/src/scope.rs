@@ -9,7 +9,6 @@ use shoal_spark_plan::Settings;
 
 use crate::column::{Column, Output, Visibility};
 use crate::resolved::Resolved;
-use crate::resolver::Resolver;
 
 /// A qualifier has at most a catalogue, a database and a table.
 const QUALIFIER_PARTS_MAX: usize = 3;
@@ -77,15 +76,6 @@ impl<'s> Scope<'s> {
 
     pub(crate) fn to_outer(&self) -> OuterScope {
         OuterScope { columns: self.columns.iter().copied().cloned().collect(), schema: Arc::clone(&self.schema) }
-    }
-}
-
-impl Resolver<'_> {
-    /// Finds the one visible column of exactly this name, without regard to capitals.
-    pub(crate) fn column<'r>(&self, input: &'r Resolved, name: &str) -> Result<&'r Column> {
-        let name = [name.to_owned()];
-        let found = find(input.visible(), &name, None, self.settings)?;
-        found.map(|(column, _)| column).ok_or_else(|| unresolved(&name, input.visible()))
     }
 }
 

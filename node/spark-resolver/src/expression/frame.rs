@@ -48,7 +48,13 @@ pub(super) fn window_frame(frame: &Frame, order: &[Value], context: Context<'_>)
             None => unbounded(ScalarValue::UInt64(None)),
         })
     };
-    let units = if frame.is_range { WindowFrameUnits::Range } else { WindowFrameUnits::Rows };
+    let is_nested = |key: &Value| matches!(key.data_type, SparkType::Struct(_) | SparkType::Array { .. });
+    let units = match frame.is_range {
+        // DataFusion has no range over such keys. They allow no offsets, so groups of peers mean the same.
+        true if order.iter().any(is_nested) => WindowFrameUnits::Groups,
+        true => WindowFrameUnits::Range,
+        false => WindowFrameUnits::Rows,
+    };
     let lower = bound(&frame.lower, lower, WindowFrameBound::Preceding)?;
     Ok(WindowFrame::new_bounds(units, lower, bound(&frame.upper, upper, WindowFrameBound::Following)?))
 }

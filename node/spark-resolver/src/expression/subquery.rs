@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result, Spans};
 use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::logical_expr::expr::{Exists, InSubquery};
@@ -72,6 +73,18 @@ impl Resolver<'_> {
         let expr = if exprs.len() == 1 { exprs.remove(0) } else { r#struct(exprs) };
         Ok((Expr::InSubquery(InSubquery::new(Box::new(expr), subquery, false)), name))
     }
+}
+
+/// Makes `IN` and `NOT IN` over a subquery false where standard SQL has NULL, as Spark does in a select list.
+pub(crate) fn never_unknown(expr: Expr) -> Result<Expr> {
+    let decide = |part: Expr| {
+        let test = if let Expr::Not(negated) = &part { negated } else { &part };
+        Ok(match test {
+            Expr::InSubquery(_) => Transformed::new(part.is_true(), true, TreeNodeRecursion::Jump),
+            _ => Transformed::no(part),
+        })
+    };
+    expr.transform_down(decide).data()
 }
 
 fn subquery(rows: Resolved) -> Result<Subquery> {

@@ -8,7 +8,7 @@ use shoal_spark_functions::{Kind, Value};
 use shoal_spark_plan::Expression;
 
 use crate::column::{Column, Visibility};
-use crate::expression::{column_name, only_name};
+use crate::expression::{column_name, never_unknown, only_name};
 use crate::project::Computed;
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
@@ -85,7 +85,8 @@ impl Resolver<'_> {
         if matches!(expression, Expression::Star { .. } | Expression::Regex { .. }) {
             return self.expand(expression, scope);
         }
-        let value = self.expression(child, scope)?;
+        let mut value = self.expression(child, scope)?;
+        value.expr = never_unknown(value.expr)?;
         let source = match (child, &value.expr) {
             (Expression::Attribute { .. }, Expr::Column(field)) => scope.columns.iter().find(|it| it.id == field.name),
             _ => None,

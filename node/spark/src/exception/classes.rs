@@ -138,6 +138,7 @@ pub(super) fn of_engine_error(error: &Error, text: &str) -> Option<&'static str>
     Some(match error {
         Error::Invalid { .. } if begins(&["a result is too large", "a sum is too large"]) => "ARITHMETIC_OVERFLOW",
         Error::Invalid { .. } if begins(&["division by zero"]) => "DIVIDE_BY_ZERO",
+        Error::Invalid { .. } if begins(&["a subquery used as a value gave more"]) => "SCALAR_SUBQUERY_TOO_MANY_ROWS",
         Error::NotFound { .. } if begins(&["there is no schema"]) => "SCHEMA_NOT_FOUND",
         Error::NotFound { .. } if begins(&["there is no table", "there is no view"]) && !text.contains('\'') => {
             "TABLE_OR_VIEW_NOT_FOUND"
