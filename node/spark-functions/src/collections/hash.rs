@@ -101,7 +101,8 @@ fn hasher(array: &ArrayRef, hash: Algorithm) -> Result<Hasher> {
             let intervals = array.as_primitive::<IntervalMonthDayNanoType>().clone();
             Box::new(move |seed, at| {
                 let interval = intervals.value(at);
-                hash(hash(seed, &(interval.nanoseconds / 1000).to_le_bytes()), &interval.months.to_le_bytes())
+                let seed = hash(seed, &(interval.nanoseconds / 1000).to_le_bytes());
+                hash(hash(seed, &interval.days.to_le_bytes()), &interval.months.to_le_bytes())
             })
         }
         DataType::Struct(_) => {

@@ -93,6 +93,9 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("UNSUPPORTED_FEATURE", Analysis, "0A000"),
     ("USER_RAISED_EXCEPTION", Runtime, "P0001"),
     ("WRONG_NUM_ARGS", Analysis, "42605"),
+    ("_LEGACY_ERROR_TEMP_2128", Runtime, "22023"),
+    ("_LEGACY_ERROR_TEMP_3242", IllegalArgument, "22023"),
+    ("_LEGACY_ERROR_TEMP_3243", IllegalArgument, "22023"),
 ];
 
 impl Exception {

@@ -9,8 +9,16 @@ use super::{Json, special_double};
 use crate::cast::double_text;
 
 impl Json<'_> {
+    /// Returns the text of a part of parsed JSON. There, unlike in `to_json`, Spark escapes surrogate pairs.
     pub(super) fn compact(&self) -> String {
-        self.text(false)
+        let mut out = String::new();
+        for character in self.text(false).chars() {
+            match character.encode_utf16(&mut [0; 2]) {
+                [high, low] => _ = write!(out, "\\u{high:04X}\\u{low:04X}"),
+                _ => out.push(character),
+            }
+        }
+        out
     }
 
     pub(super) fn text(&self, is_pretty: bool) -> String {
