@@ -23,7 +23,7 @@ pub(super) use functions::FAMILY;
 pub(crate) use functions::TO;
 pub(crate) use infer::{infer, merge, settle};
 pub(crate) use options::{JsonOptions, Mode};
-pub(crate) use parse::{Malformed, Parser};
+pub(crate) use parse::Parser;
 pub(crate) use read::{malformed_record, read_records};
 
 /// A value of JSON.
