@@ -293,6 +293,9 @@ impl<'a> Translator<'a> {
             'G' | 'X' | 'N' => return Err(refusal(format!("\\{letter} in regular expressions"), "")),
             _ => (!letter.is_ascii_alphanumeric()).then_some(letter as u32),
         };
+        if matches!(code, Some(0xD800..0xE000)) {
+            return Err(refusal("half a surrogate pair in a regular expression", "write \\x{10000}-\\x{10FFFF}"));
+        }
         code.and_then(char::from_u32).ok_or_else(|| self.invalid(format!("the escape \\{letter} means no character")))
     }
 
