@@ -15,6 +15,7 @@ mod pattern;
 mod scanner;
 mod steps;
 mod text;
+mod time_of_day;
 mod wall_clock;
 mod windows;
 mod zone;
@@ -37,6 +38,7 @@ pub(crate) const FAMILIES: &[Family] = &[
     formats::FAMILY,
     intervals::FAMILY,
     steps::FAMILY,
+    time_of_day::FAMILY,
     wall_clock::FAMILY,
     windows::FAMILY,
 ];

@@ -11,6 +11,7 @@ use shoal_spark_plan::SparkType;
 
 use super::arguments::{Moment, zone_at};
 use super::calendar::{Date, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, weekday};
+use super::epoch::to_count;
 use super::pattern::{DAYS, MONTHS};
 use super::text::split_local;
 use crate::function::Family;
@@ -73,6 +74,10 @@ fn of_argument(call: &Call<'_>, index: usize, field: &str) -> Result<Expr> {
         return Ok(date_part(lit(field), call.argument(index, &SparkType::Date)?));
     } else if !matches!(field, "hour" | "minute" | "second" | "whole second") {
         return Ok(DATE_FIELD.call_strict(vec![call.argument(index, &SparkType::Date)?, lit(field)], &returns));
+    }
+    if call.arguments[index].data_type == SparkType::Time {
+        let micros = to_count(call.arguments[index].expr.clone(), 1000, true);
+        return Ok(TIME_FIELD.call_strict(vec![micros, lit(field), lit("UTC")], &returns));
     }
     let moment = Moment::of(call, index)?;
     Ok(TIME_FIELD.call_strict(vec![moment.expr, lit(field), moment.zone], &returns))

@@ -76,14 +76,14 @@ const ADD_UNITS: Kernel = Kernel { name: "spark_timestampadd", run: timestamp_ad
 const COUNT_UNITS: Kernel = Kernel { name: "spark_timestampdiff", run: timestamp_diff };
 
 #[derive(Debug, Clone, Copy)]
-enum Unit {
+pub(super) enum Unit {
     Months(i64),
     Days(i64),
     Micros(i64),
 }
 
 impl Unit {
-    fn parse(name: &str) -> Option<Self> {
+    pub(super) fn parse(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
             "year" => Self::Months(12),
             "quarter" => Self::Months(3),

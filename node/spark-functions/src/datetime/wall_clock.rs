@@ -11,7 +11,7 @@ use super::arguments::{flag_at, in_range, is_try, temporal_by_row, zone_of};
 use super::calendar::{Date, MICROS_PER_MINUTE, join, time_of};
 use crate::by_row::Compiled;
 use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Function, Kernel, cast, error, refusal};
+use crate::{Arguments, Call, CastMode, Function, Kernel, cast, error};
 
 use SparkType::{Integer, String as TEXT, Timestamp, TimestampNtz};
 
@@ -40,7 +40,7 @@ pub(super) const FAMILY: Family = Family {
             Ok(CONVERT.call_strict(call.arguments_as([TEXT, TEXT, TimestampNtz])?.into(), &TimestampNtz))
         }),
     ],
-    kernels: &[MAKE_DATE, MAKE_TIMESTAMP, CONVERT],
+    kernels: &[MAKE_DATE, MAKE_TIMESTAMP, JOIN, CONVERT],
 };
 
 const MAKE_DATE: Kernel = Kernel {
@@ -51,20 +51,41 @@ const MAKE_DATE: Kernel = Kernel {
     },
 };
 const MAKE_TIMESTAMP: Kernel = Kernel { name: "spark_make_timestamp", run: make_timestamps };
+const JOIN: Kernel = Kernel {
+    name: "spark_join_date_and_time",
+    run: |arguments| {
+        let (days, times, names) = (arguments.counts(0)?, arguments.counts(1)?, arguments.text(2)?);
+        let mut zones = Compiled::new();
+        temporal_by_row(arguments, flag_at(arguments, 3), |row| {
+            let zone = zones.get(names.value(row), Zone::named)?;
+            in_range(join(days.value(row), times.value(row) / 1000).and_then(|local| zone.to_instant(local)))
+        })
+    },
+};
 const CONVERT: Kernel = Kernel { name: "spark_convert_timezone", run: convert };
 
-fn make_timestamp(call: &Call<'_>, returns: &SparkType) -> Result<Expr> {
+fn make_timestamp(call: &mut Call<'_>, returns: &SparkType) -> Result<Expr> {
     match call.arguments.len() {
         1 => {
             let date = call.context.value(call.argument(0, &SparkType::Date)?, "")?;
             return Ok(cast(date, returns, CastMode::Ansi, call.context)?.expr);
         }
-        2 | 3 => return Err(refusal(format!("{} of a date and a time", call.name), "give the six numbers")),
+        2 | 3 => {
+            call.expect(2..=if *returns == Timestamp { 3 } else { 2 })?;
+            let zone = if call.arguments.len() == 3 { call.argument(2, &TEXT)? } else { zone_of(call, returns) };
+            let (date, time) = (call.argument(0, &SparkType::Date)?, call.argument(1, &SparkType::Time)?);
+            return Ok(JOIN.call(vec![date, time, zone, is_try(call)], returns));
+        }
         _ => call.expect(6..=if *returns == Timestamp { 7 } else { 6 })?,
     }
     let mut arguments = (0..5).map(|index| call.argument(index, &Integer)).collect::<Result<Vec<_>>>()?;
     let zone = if call.arguments.len() == 7 { call.argument(6, &TEXT)? } else { zone_of(call, returns) };
     arguments.extend([call.argument(5, &SparkType::Decimal { precision: 16, scale: 6 })?, zone, is_try(call)]);
+    if call.name == "try_make_timestamp" {
+        // Spark leaves the zone out of this name.
+        let names: Vec<_> = call.arguments.iter().take(6).map(|argument| argument.name.as_str()).collect();
+        call.shown = Some(format!("{}({})", call.name, names.join(", ")));
+    }
     Ok(MAKE_TIMESTAMP.call(arguments, returns))
 }
 
@@ -77,7 +98,7 @@ fn days(arguments: &Arguments<'_>) -> Result<impl Fn(usize) -> Result<i64>> {
     })
 }
 
-fn invalid(what: &str) -> DataFusionError {
+pub(super) fn invalid(what: &str) -> DataFusionError {
     error("DATETIME_FIELD_OUT_OF_BOUNDS.WITHOUT_SUGGESTION", format!("There is no {what}."))
 }
 
