@@ -94,6 +94,13 @@ fn refuse_within_group(call: &Call<'_>) -> Result<()> {
     }
 }
 
+/// Adds `WITHIN GROUP` to the column's name, with the only key and no other direction than `DESC`.
+fn name_with_key(call: &mut Call<'_>, is_descending: bool) {
+    let key = call.modifiers.key_names.first().and_then(|key| key.rsplitn(4, ' ').last()).unwrap_or_default();
+    let direction = if is_descending { " DESC" } else { "" };
+    call.shown = Some(format!("{} WITHIN GROUP (ORDER BY {key}{direction})", call.column_name()));
+}
+
 fn unsupported_clause(call: &Call<'_>, clause: &str) -> DataFusionError {
     let what = format!("Invalid SQL syntax: The function `{}` does not support {clause}.", call.name);
     error("INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX", what)

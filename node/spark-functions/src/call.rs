@@ -29,6 +29,8 @@ pub struct Modifiers {
     pub is_distinct: bool,
     pub ignores_nulls: bool,
     pub within_group: Vec<SortExpr>,
+    /// The text of each key of `within_group`: `age ASC NULLS FIRST`.
+    pub key_names: Vec<String>,
 }
 
 /// The lambdas among the arguments of a call. They can be resolved once the types of their parameters are known.

@@ -40,5 +40,5 @@ pub use function::{higher_order_functions, window_functions};
 pub use kernel::{Arguments, Kernel};
 pub use literal::{literal, literal_at};
 pub use records::{CsvDialect, RecordFormat, discard};
-pub use rows::{cast_by_name, copies, tied_to};
+pub use rows::{cast_by_name, copies};
 pub use value::{Context, Value, error, refusal};

@@ -12,11 +12,10 @@ use shoal_spark_plan::{Settings, SparkType};
 use crate::function::Family;
 use crate::{Arguments, CastMode, Context, Kernel, Value, cast, cast_array};
 
-pub(crate) const FAMILIES: &[Family] = &[Family { functions: &[], kernels: &[BY_NAME, COPIES, TIED] }];
+pub(crate) const FAMILIES: &[Family] = &[Family { functions: &[], kernels: &[BY_NAME, COPIES] }];
 
 const BY_NAME: Kernel = Kernel { name: "spark_cast_by_name", run: run_cast_by_name };
 const COPIES: Kernel = Kernel { name: "spark_copies", run: run_copies };
-const TIED: Kernel = Kernel { name: "spark_tied", run: |arguments| arguments.array(0) };
 
 /// Like [`cast`], but the fields of structs match by name, and missing ones are NULL. The caller checks the types.
 pub fn cast_by_name(value: Value, to: &SparkType, context: Context<'_>) -> Result<Value> {
@@ -31,11 +30,6 @@ pub fn cast_by_name(value: Value, to: &SparkType, context: Context<'_>) -> Resul
 /// Returns an array whose length follows Poisson's distribution, given a uniform number from 0 to 1.
 pub fn copies(drawn: Expr, mean: f64) -> Expr {
     COPIES.call(vec![drawn, lit(mean)], &SparkType::array(SparkType::Boolean))
-}
-
-/// Returns a value unchanged, but so that it cannot be computed before `other`.
-pub fn tied_to(value: Value, other: Expr) -> Expr {
-    TIED.call_strict(vec![value.expr, other], &value.data_type)
 }
 
 fn run_cast_by_name(arguments: &Arguments<'_>) -> Result<ArrayRef> {

@@ -122,7 +122,7 @@ impl<'a> Resolver<'a> {
             &Sample { input, lower, upper, with_replacement, seed, is_split } => {
                 self.sample(input, Share { lower, upper, with_replacement, is_split }, seed)
             }
-            Repartition { input, partitions: _, by } => self.repartition(*input, by),
+            Repartition { input, partitions, by } => self.repartition(*input, *partitions, by),
             Hint { input, name, parameters } => self.hint(*input, name, parameters),
             Same { input } => self.relation(*input),
             Alias { input, alias } => self.alias(*input, alias),

@@ -75,6 +75,8 @@ fn listagg(call: &mut Call<'_>) -> Result<Expr> {
     let arguments = keyed::arguments(call.argument(0, &of)?, delimiter.cast_to(&DataType::Binary)?, order);
     if !order.is_empty() {
         call.name = "listagg";
+        let keys = call.modifiers.key_names.join(", ");
+        call.shown = Some(format!("{} WITHIN GROUP (ORDER BY {keys})", call.column_name()));
     }
     Ok(JOINED.call(arguments, call))
 }

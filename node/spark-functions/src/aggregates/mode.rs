@@ -12,7 +12,7 @@ use datafusion::logical_expr::{Expr, lit};
 use super::distinct::Counts;
 use super::method::{Definition, Method, Setup};
 use super::row_format::RowFormat;
-use super::{aggregate, constant_integer, expect_plain, refuse_ignore_nulls, take_flag};
+use super::{aggregate, constant_integer, expect_plain, name_with_key, refuse_ignore_nulls, take_flag};
 use crate::function::Family;
 use crate::{Call, error};
 
@@ -39,7 +39,12 @@ fn frequent_items(call: &mut Call<'_>) -> Result<Expr> {
 fn mode(call: &mut Call<'_>) -> Result<Expr> {
     refuse_ignore_nulls(call)?;
     match (&call.modifiers.within_group[..], call.arguments.len()) {
-        ([key], 0) => Ok(MODE.call(vec![key.expr.clone(), lit(!key.asc)], call)),
+        ([key], 0) => {
+            let (mode, is_ascending) = (MODE.call(vec![key.expr.clone(), lit(!key.asc)], call), key.asc);
+            // Spark names the opposite direction.
+            name_with_key(call, is_ascending);
+            Ok(mode)
+        }
         ([], _) => {
             call.expect(1..=2)?;
             if take_flag(call, 1)? {

@@ -14,7 +14,7 @@ use shoal_spark_plan::{Literal, SparkType};
 use super::method::{Definition, Method, Setup, put_words, words};
 use super::quantile_summary::QuantileSummary;
 use super::totals::{integer_type, relabel};
-use super::{aggregate, constant, constant_integer, expect_plain, out_of_range, refuse_ignore_nulls};
+use super::{aggregate, constant, constant_integer, expect_plain, name_with_key, out_of_range, refuse_ignore_nulls};
 use crate::function::Family;
 use crate::{Call, CastMode, Value, error};
 
@@ -59,7 +59,7 @@ fn percentile(call: &mut Call<'_>) -> Result<Expr> {
     Ok(CONTINUOUS.call(vec![value, shares(call, 1)?, frequency, lit(false)], call))
 }
 
-fn within_group(call: &Call<'_>, definition: Definition) -> Result<Expr> {
+fn within_group(call: &mut Call<'_>, definition: Definition) -> Result<Expr> {
     refuse_ignore_nulls(call)?;
     call.expect(1..=1)?;
     let [key] = &call.modifiers.within_group[..] else {
@@ -68,7 +68,9 @@ fn within_group(call: &Call<'_>, definition: Definition) -> Result<Expr> {
         return Err(error(&format!("INVALID_WITHIN_GROUP_EXPRESSION.{class}"), what));
     };
     let value = measure(call, &call.context.value(key.expr.clone(), "")?)?;
-    Ok(definition.call(vec![value, shares(call, 0)?, lit(1_i64), lit(!key.asc)], call))
+    let is_descending = !key.asc;
+    name_with_key(call, is_descending);
+    Ok(definition.call(vec![value, shares(call, 0)?, lit(1_i64), lit(is_descending)], call))
 }
 
 fn approximate(call: &mut Call<'_>) -> Result<Expr> {

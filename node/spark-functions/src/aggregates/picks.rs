@@ -48,13 +48,18 @@ fn by_key(call: &mut Call<'_>) -> Result<Expr> {
     expect_plain(call, 2..=3)?;
     let (value, key, is_max) = (call.arguments[0].expr.clone(), orderable(call, 1)?, call.name == "max_by");
     if call.arguments.len() == 2 {
-        return Ok(LAST_BY.call(keyed::arguments(value, false.into(), &[key.sort(is_max, true)]), call));
+        return Ok(at_extreme(value, key, is_max, call));
     }
     let count = constant_integer(call, 2)?;
     if !(1..=TOP_ROWS_MAX).contains(&count) {
         return Err(out_of_range(call, &format!("k must be between 1 and {TOP_ROWS_MAX}")));
     }
-    Ok(lists::TOP.call(keyed::arguments(value, ScalarValue::from(count), &[key.sort(!is_max, true)]), call))
+    Ok(lists::TOP.call(keyed::arguments(value, ScalarValue::from(count), &[key.sort(!is_max, !is_max)]), call))
+}
+
+/// Returns the value at the greatest or the least key. A NULL inside a key is less than all values.
+pub(super) fn at_extreme(value: Expr, key: Expr, is_max: bool, call: &Call<'_>) -> Expr {
+    LAST_BY.call(keyed::arguments(value, false.into(), &[key.sort(is_max, is_max)]), call)
 }
 
 #[derive(Debug)]

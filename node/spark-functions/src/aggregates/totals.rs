@@ -96,7 +96,14 @@ fn regr_avg(call: &Call<'_>, index: usize) -> Result<Expr> {
 
 fn extreme(call: &mut Call<'_>) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
-    engine(call.name, orderable(call, 0)?, call)
+    let value = orderable(call, 0)?;
+    match call.arguments[0].data_type {
+        // To the engine, a NULL inside a value is the greatest.
+        SparkType::Array { .. } | SparkType::Struct(_) => {
+            Ok(super::picks::at_extreme(value.clone(), value, call.name == "max", call))
+        }
+        _ => engine(call.name, value, call),
+    }
 }
 
 fn logical(call: &Call<'_>, name: &str) -> Result<Expr> {

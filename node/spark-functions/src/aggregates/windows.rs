@@ -30,6 +30,10 @@ pub(super) const FAMILY: Family = Family {
         window(&["ntile"], ntile),
         window(&["lag", "lead"], shift),
         window(&["nth_value"], nth_value),
+        // The client sends it for `zipWithIndex`, without a window. The resolver gives it the order of the rows.
+        Function::scalar(&["distributed_sequence_id"], |call| {
+            Ok(cast(position(call, row_number_udwf())?, DataType::Int64) - lit(1_i64))
+        }),
     ],
     kernels: &[],
 };

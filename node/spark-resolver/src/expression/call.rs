@@ -94,10 +94,11 @@ impl Resolver<'_> {
             return Ok((self.grouping_call(syntax.name, arguments, scope)?, Kind::Scalar));
         };
         syntax.check_clauses(function.kind)?;
-        let within_group = syntax.within_group.iter().map(|key| Ok(self.sort_key(key, scope)?.0));
-        let within_group = within_group.collect::<Result<_>>()?;
+        let keys =
+            syntax.within_group.iter().map(|key| self.sort_key(key, scope).map(|(key, value)| (key, value.name)));
+        let (within_group, key_names) = keys.collect::<Result<_>>()?;
         let modifiers =
-            Modifiers { is_distinct: syntax.is_distinct, ignores_nulls: syntax.ignores_nulls, within_group };
+            Modifiers { is_distinct: syntax.is_distinct, ignores_nulls: syntax.ignores_nulls, within_group, key_names };
 
         let schema = Arc::clone(&scope.schema);
         let context = self.context(&schema);

@@ -1,4 +1,4 @@
-//! `repartition`, `coalesce` and hints. They change no rows, since the engine chooses partitions and joins itself.
+//! `repartition`, `coalesce` and hints. The engine chooses partitions and joins itself, unless one partition is wanted.
 
 use datafusion::common::Result;
 use shoal_arrow::error::external;
@@ -14,7 +14,12 @@ use crate::scope::Scope;
 const PARTITIONING_HINTS: [&str; 3] = ["repartition", "repartition_by_range", "rebalance"];
 
 impl Resolver<'_> {
-    pub(crate) fn repartition(&mut self, input: RelationId, keys: &[Expression]) -> Result<Resolved> {
+    pub(crate) fn repartition(
+        &mut self,
+        input: RelationId,
+        count: Option<u32>,
+        keys: &[Expression],
+    ) -> Result<Resolved> {
         // `DISTRIBUTE BY` may name a column that the select list leaves out.
         let input = self.relation_for(input, keys)?;
         let mut scope = Scope::new(&[&input])?;
@@ -24,7 +29,8 @@ impl Resolver<'_> {
                 self.expression(if let Expression::SortOrder(order) = key { &order.child } else { key }, &mut scope)?;
             check_is_plain(&key.expr, &key.name, &scope)?;
         }
-        Ok(input)
+        // Scripts ask for one partition to number rows without gaps, or to see them all in one call of Python.
+        if count == Some(1) { input.slice(0, Some(u64::MAX)) } else { Ok(input) }
     }
 
     pub(crate) fn hint(&mut self, input: RelationId, name: &str, parameters: &[Expression]) -> Result<Resolved> {
@@ -35,6 +41,6 @@ impl Resolver<'_> {
             Expression::Literal(Literal::String(name)) => attribute(name).map_err(external),
             other => Ok(other.clone()),
         });
-        self.repartition(input, &keys.collect::<Result<Vec<_>>>()?)
+        self.repartition(input, None, &keys.collect::<Result<Vec<_>>>()?)
     }
 }

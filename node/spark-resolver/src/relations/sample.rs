@@ -9,7 +9,7 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, cast, lit};
-use shoal_spark_functions::{copies, refusal, shown_text, tied_to};
+use shoal_spark_functions::{barrier, copies, refusal, shown_text};
 use shoal_spark_plan::{Expression, Literal, RelationId};
 
 use super::{OWN_ROWS, constant, illegal_argument, unnest};
@@ -88,20 +88,15 @@ impl Resolver<'_> {
         Ok((drawn, reference(&id)))
     }
 
-    /// Each column is tied to the number, or the optimizer would apply later filters first, which changes positions.
+    /// Each column gets a barrier, or the optimizer would apply later filters first, which changes positions.
     fn draw_by_position(&mut self, input: Resolved, seed: i64, id: &str) -> Result<Resolved> {
         let context = self.context(input.plan.schema());
         let number = context.call("rand", vec![constant(Literal::Long(seed), context)?])?.expr;
-        let input = self.extend(input, vec![(id.to_owned(), number)])?;
-        let mut outputs = Vec::new();
-        for column in &input.columns {
-            outputs.push(Output { column: column.clone(), expr: tied_to(input.value(column)?, reference(id)) });
-        }
-        let kept = crate::column::Column { id: id.to_owned(), ..self.new_column("") };
-        outputs.push(kept.keep());
-        let mut drawn = self.project(input, outputs)?;
-        drawn.columns.retain(|column| column.id != id);
-        Ok(drawn)
+        let guarded =
+            input.columns.iter().map(|column| Output { column: column.clone(), expr: barrier(column.expr()) });
+        let outputs = guarded.collect();
+        let input = self.project(input, outputs)?;
+        self.extend(input, vec![(id.to_owned(), number)])
     }
 
     fn draw_by_content(&mut self, input: Resolved, seed: i64, id: &str) -> Result<Resolved> {

@@ -6,7 +6,7 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Projection, SortExpr, Union, lit,
 };
-use shoal_spark_functions::{Context, Value, cast_by_name, common_type, error};
+use shoal_spark_functions::{Context, Value, barrier, cast_by_name, common_type, error};
 use shoal_spark_plan::{Literal, SetOperation, SetOperator, SparkType, StructField};
 
 use super::{check_comparable, constant, convert, not_among};
@@ -111,11 +111,12 @@ impl Resolver<'_> {
         if !(1..=ORDER_KEYS_MAX).contains(&(left.order.len() + right.order.len())) {
             return Ok(Vec::new());
         }
+        // DataFusion fails to merge sorted inputs whose keys are constant in different places, so barriers hide that.
         let new_key = || reference(&self.new_id("order"));
-        let mut keys = vec![(new_key().sort(true, true), [lit(false), lit(true)])];
+        let mut keys = vec![(new_key().sort(true, true), [false, true].map(|is_right| barrier(lit(is_right))))];
         for (side, input) in [left, right].into_iter().enumerate() {
             for key in &input.order {
-                let null = lit(ScalarValue::try_from(key.expr.get_type(input.plan.schema())?)?);
+                let null = barrier(lit(ScalarValue::try_from(key.expr.get_type(input.plan.schema())?)?));
                 let mut values = [null.clone(), null];
                 values[side] = key.expr.clone();
                 keys.push((key.with_expr(new_key()), values));
@@ -139,7 +140,7 @@ fn name_of(operation: &SetOperation) -> String {
     format!("{:?}", operation.operator).to_uppercase()
 }
 
-/// Like [`common_type`], but the fields of structs match as the columns of the operation do.
+/// Like [`common_type`], but in a union by name the fields of structs match by name too.
 fn united_type(
     one: &SparkType,
     other: &SparkType,
@@ -152,13 +153,12 @@ fn united_type(
             let element = Box::new(united_type(element, other, operation, context)?);
             return Some(Array { element, contains_null: *contains_null || *other_null });
         }
-        (Struct(fields), Struct(others)) => (fields, others),
+        (Struct(fields), Struct(others)) if operation.by_name => (fields, others),
         _ => return common_type(one, other, context),
     };
     let (mut united, mut others) = (Vec::new(), Vec::from_iter(others));
     for field in fields {
-        let is_match =
-            |other: &&StructField| !operation.by_name || context.settings.same_name(&field.name, &other.name);
+        let is_match = |other: &&StructField| context.settings.same_name(&field.name, &other.name);
         united.push(match others.iter().position(is_match).map(|at| others.remove(at)) {
             Some(other) => StructField {
                 data_type: united_type(&field.data_type, &other.data_type, operation, context)?,
