@@ -59,6 +59,41 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-remote",
             "shoal-connectors",
             "shoal-runtime",
+            "shoal-spark-resolver",
+        ],
+    ),
+    ("shoal-spark-plan", &["shoal-types"]),
+    ("shoal-spark-sql", &["shoal-types", "shoal-spark-plan"]),
+    ("shoal-spark-protocol", &["shoal-types", "shoal-spark-plan", "shoal-spark-sql"]),
+    (
+        "shoal-spark-functions",
+        &["shoal-types", "shoal-spark-plan", "shoal-spark-sql", "shoal-arrow", "shoal-optimizer"],
+    ),
+    (
+        "shoal-spark-resolver",
+        &[
+            "shoal-types",
+            "shoal-spark-plan",
+            "shoal-spark-sql",
+            "shoal-spark-functions",
+            "shoal-arrow",
+            "shoal-optimizer",
+            "shoal-engine",
+        ],
+    ),
+    (
+        "shoal-spark",
+        &[
+            "shoal-types",
+            "shoal-spark-plan",
+            "shoal-spark-sql",
+            "shoal-spark-protocol",
+            "shoal-spark-functions",
+            "shoal-spark-resolver",
+            "shoal-arrow",
+            "shoal-engine",
+            "shoal-runtime",
+            "shoal-listener",
         ],
     ),
     ("shoal-listener", &["shoal-types"]),
@@ -109,6 +144,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-sim-cli",
             "shoal-s3",
             "shoal-webhdfs",
+            "shoal-spark",
         ],
     ),
     (
@@ -156,7 +192,19 @@ const ALLOWED: &[(&str, &[&str])] = &[
 const ONLY: [(&str, &[&str]); 4] = [
     ("libp2p", &["shoal-net"]),
     ("ractor", &["shoal-cluster", "shoal-runtime"]),
-    ("datafusion", &["shoal-arrow", "shoal-sql", "shoal-optimizer", "shoal-tables", "shoal-exec", "shoal-engine"]),
+    (
+        "datafusion",
+        &[
+            "shoal-arrow",
+            "shoal-sql",
+            "shoal-optimizer",
+            "shoal-tables",
+            "shoal-exec",
+            "shoal-engine",
+            "shoal-spark-functions",
+            "shoal-spark-resolver",
+        ],
+    ),
     ("redb", &["shoal-store"]),
 ];
 
