@@ -16,7 +16,7 @@ use shoal_spark_plan::SparkType;
 
 pub use arrays::cast_array;
 pub(crate) use numbers::{out_of_range, power_of_ten, rescale};
-pub(crate) use parse::{parse_boolean, parse_decimal, parse_double, parse_long};
+pub(crate) use parse::{parse_decimal, parse_double};
 pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
 pub(crate) use rules::decimal_shape;
 

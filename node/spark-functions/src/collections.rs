@@ -9,7 +9,7 @@ mod extract;
 mod generators;
 mod hash;
 pub(crate) mod json;
-mod keys;
+pub(crate) mod keys;
 mod lambdas;
 mod layout;
 mod limit;

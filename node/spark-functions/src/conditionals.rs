@@ -15,6 +15,7 @@ use datafusion::physical_expr_common::datum::compare_with_eq;
 use shoal_spark_plan::{Literal, SparkType};
 
 use crate::cast::cast_array;
+use crate::collections::keys::keys;
 use crate::function::{Family, Function};
 use crate::operators::{check_is_ordered, comparable};
 use crate::{Arguments, Call, CastMode, Kernel, Value, coerce_all, coercion, error};
@@ -40,10 +41,11 @@ const FAMILY: Family = Family {
         Function::scalar(&["assert_true"], assert_true),
         Function::scalar(&["raise_error"], raise_error),
     ],
-    kernels: &[COALESCE, NULL_IF, IS_NAN, RAISE],
+    kernels: &[COALESCE, LEAST, NULL_IF, IS_NAN, RAISE],
 };
 
 const COALESCE: Kernel = Kernel { name: "spark_coalesce", run: run_coalesce };
+const LEAST: Kernel = Kernel { name: "spark_least_nested", run: run_least };
 const NULL_IF: Kernel = Kernel { name: "spark_null_if", run: run_null_if };
 const IS_NAN: Kernel = Kernel {
     name: "spark_is_nan",
@@ -113,7 +115,19 @@ fn coalesce(call: &Call<'_>) -> Result<Expr> {
         return Ok(if is_nullable { COALESCE.call(exprs, &of) } else { COALESCE.call_not_null(exprs, &of) });
     }
     (0..exprs.len() - 1).try_for_each(|index| call.check_can_repeat(index))?;
+    let exprs: Vec<Expr> = exprs.into_iter().flat_map(alternatives).collect();
     Ok(case(exprs[..exprs.len() - 1].iter().cloned().map(Expr::is_not_null).collect(), exprs))
+}
+
+/// Takes apart the `CASE` of an inner `coalesce`, so that a chain of them does not double with each link.
+fn alternatives(expr: Expr) -> Vec<Expr> {
+    let is_tested = |(test, value): &(Box<Expr>, Box<Expr>)| matches!(&**test, Expr::IsNotNull(of) if of == value);
+    match expr {
+        Expr::Case(Case { expr: None, when_then_expr, else_expr }) if when_then_expr.iter().all(is_tested) => {
+            when_then_expr.into_iter().map(|(_, value)| *value).chain(else_expr.map(|last| *last)).collect()
+        }
+        other => vec![other],
+    }
 }
 
 /// Whether an expression costs next to nothing, and cannot fail.
@@ -195,7 +209,21 @@ fn extreme(call: &Call<'_>, function: &ScalarUDF) -> Result<Expr> {
     if *of == SparkType::Null {
         return Ok(lit(ScalarValue::Null));
     }
-    Ok(function.call(values.into_iter().map(|value| value.expr).collect()))
+    let (of, exprs) = (of.clone(), values.into_iter().map(|value| value.expr).collect());
+    // Inside a value, DataFusion's `least` takes NULL for the greatest.
+    let is_ours = call.name == "least" && of.to_arrow().is_nested();
+    Ok(if is_ours { LEAST.call(exprs, &of) } else { function.call(exprs) })
+}
+
+fn run_least(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let mut least = arguments.array(0)?;
+    for index in 1..arguments.values.len() {
+        let other = arguments.array(index)?;
+        let (old, new) = (keys(&least)?, keys(&other)?);
+        let is_less = |row| other.is_valid(row) && (least.is_null(row) || new.row(row) < old.row(row));
+        least = zip(&(0..arguments.rows).map(|row| Some(is_less(row))).collect(), &other, &least)?;
+    }
+    Ok(least)
 }
 
 fn assert_true(call: &mut Call<'_>) -> Result<Expr> {

@@ -12,7 +12,7 @@ use super::layout::{pool, structs_as};
 use super::lists::{Lists, null_test};
 
 /// Returns a key for each value. Keys are ordered and hashed in the place of their values.
-pub(super) fn keys(values: &ArrayRef) -> Result<Rows> {
+pub(crate) fn keys(values: &ArrayRef) -> Result<Rows> {
     let converter = RowConverter::new(vec![SortField::new(values.data_type().clone())])?;
     Ok(converter.convert_columns(&[normalize(values)?])?)
 }
