@@ -5,12 +5,12 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, AsArray, Decimal128Array, make_array};
 use arrow::datatypes::{DataType, Decimal128Type, Decimal256Type, DecimalType, Int64Type, IntervalUnit, i256};
 use datafusion::common::{Result, internal_datafusion_err, internal_err};
-use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, cast, lit, try_cast, when};
 use shoal_spark_plan::SparkType;
 
+use super::row_format::RowFormat;
 use super::{aggregate, call_of, expect_plain, orderable};
 use crate::function::Family;
 use crate::{Arguments, Call, CastMode, Kernel, Value, error};
@@ -41,13 +41,14 @@ pub(super) const FAMILY: Family = Family {
         aggregate(&["regr_avgy"], |call| regr_avg(call, 0)),
         aggregate(&["regr_avgx"], |call| regr_avg(call, 1)),
     ],
-    kernels: &[MEAN, TRY_MEAN, RELABEL],
+    kernels: &[MEAN, TRY_MEAN, RELABEL, ROW_KEY],
 };
 
 const MEAN: Kernel = Kernel { name: "spark_mean", run: |arguments| mean(arguments, CastMode::Ansi) };
 const TRY_MEAN: Kernel = Kernel { name: "spark_try_mean", run: |arguments| mean(arguments, CastMode::Try) };
 const RELABEL: Kernel =
     Kernel { name: "spark_relabel", run: |arguments| relabel(&arguments.array(0)?, arguments.returns) };
+const ROW_KEY: Kernel = Kernel { name: "spark_row_key", run: row_keys };
 
 fn engine(name: &str, value: Expr, call: &Call<'_>) -> Result<Expr> {
     let function = shoal_optimizer::aggregate_function(name);
@@ -67,13 +68,20 @@ fn if_complete(value: Expr, call: &Call<'_>) -> Result<Expr> {
 fn count(call: &mut Call<'_>) -> Result<Expr> {
     expect_plain(call, 1..=usize::MAX)?;
     let counted = match &call.arguments[..] {
-        [only] => only.expr.clone(),
+        [only] if !(call.modifiers.is_distinct && only.data_type.to_arrow().is_nested()) => only.expr.clone(),
         all if call.modifiers.is_distinct => {
-            if_complete(r#struct(all.iter().map(|given| given.expr.clone()).collect()), call)?
+            if_complete(ROW_KEY.call(all.iter().map(|given| given.expr.clone()).collect(), &SparkType::Binary), call)?
         }
         _ => if_complete(lit(true), call)?,
     };
     Ok(count_of(counted, call))
+}
+
+/// Turns each row into bytes. DataFusion counts a whole batch as the memory of each distinct struct.
+fn row_keys(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+    let columns = (0..arguments.values.len()).map(|index| arguments.array(index)).collect::<Result<Vec<_>>>()?;
+    let types: Vec<_> = columns.iter().map(|column| column.data_type().clone()).collect();
+    Ok(Arc::new(RowFormat::new(&types)?.keys(&columns)?.try_into_binary()?))
 }
 
 fn count_if(call: &mut Call<'_>) -> Result<Expr> {
