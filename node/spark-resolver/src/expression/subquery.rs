@@ -81,10 +81,19 @@ pub(crate) fn never_unknown(expr: Expr) -> Result<Expr> {
         let test = if let Expr::Not(negated) = &part { negated } else { &part };
         Ok(match test {
             Expr::InSubquery(_) => Transformed::new(part.is_true(), true, TreeNodeRecursion::Jump),
+            // Spark first moves the NOT inward, which changes the answer for NULL.
+            Expr::BinaryExpr(_) if matches!(part, Expr::Not(_)) && has_in_subquery(test)? => {
+                let what = "NOT around a condition with IN (subquery) in a select list";
+                return Err(shoal_spark_functions::refusal(what, "negate each term, and write NOT IN"));
+            }
             _ => Transformed::no(part),
         })
     };
     expr.transform_down(decide).data()
+}
+
+fn has_in_subquery(expr: &Expr) -> Result<bool> {
+    expr.exists(|part| Ok(matches!(part, Expr::InSubquery(_))))
 }
 
 fn subquery(rows: Resolved) -> Result<Subquery> {
