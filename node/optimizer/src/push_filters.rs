@@ -10,13 +10,11 @@ use std::sync::Arc;
 use datafusion::common::Result as DfResult;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
-use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::projection::ProjectionExec;
 
-/// Runs DataFusion's filter pushdown on subtrees without joins, unions or volatile projections.
+/// Runs DataFusion's filter pushdown on subtrees without joins or unions.
 #[derive(Debug)]
 pub struct PushFilters {
     plain: FilterPushdown,
@@ -35,7 +33,7 @@ impl PushFilters {
 impl PhysicalOptimizerRule for PushFilters {
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
         plan.transform_down(|node| {
-            if stops_filters(&node) {
+            if forks(&node) {
                 return Ok(Transformed::no(node));
             }
             Ok(Transformed::new(self.plain.optimize(node, config)?, true, TreeNodeRecursion::Jump))
@@ -52,10 +50,7 @@ impl PhysicalOptimizerRule for PushFilters {
     }
 }
 
-/// The pushdown copies each projection's expressions into a filter, even volatile ones. The logical optimizer stops
-/// at those, which is how a front end keeps a long chain of projections from growing exponentially.
-fn stops_filters(plan: &Arc<dyn ExecutionPlan>) -> bool {
+fn forks(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let children = plan.children();
-    let projected = plan.downcast_ref::<ProjectionExec>().map_or(&[][..], ProjectionExec::expr);
-    children.len() > 1 || projected.iter().any(|it| is_volatile(&it.expr)) || children.into_iter().any(stops_filters)
+    children.len() > 1 || children.into_iter().any(forks)
 }
