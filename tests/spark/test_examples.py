@@ -21,6 +21,7 @@ def kill_during_a_job(mesh: Server, name: str) -> None:
     members = json.loads(mesh.run("status", "--json"))["members"]
     pid = next(int(member["pid"]) for member in members if member["name"] == name)
     os.kill(pid, signal.SIGSTOP)
+    # This lets the job reach the stopped peer. The test holds whenever the kill comes.
     time.sleep(1.5)
     os.kill(pid, signal.SIGKILL)
 

@@ -171,7 +171,7 @@ fn kept_metadata(
     }
 }
 
-/// Partitions are told apart by the text of their values, which writers spell alike only for some types.
+/// Refuses partition columns whose values writers spell differently, since partitions are matched by that text.
 fn check_comparable(request: &Request<'_>, metadata: &TableMetadata, schema: &Schema) -> Result<()> {
     for name in &metadata.partition_columns {
         let of = schema.field(request.column(schema, name)?).data_type();

@@ -7,7 +7,7 @@ use shoal_spark_plan::{PythonFunction, Settings};
 /// The class of the errors that `worker.py` reports.
 const ERROR_MARK: &str = "[PYTHON_EXCEPTION] ";
 
-/// Starts the worker. A program has a home of its own, so Python is told where its user's packages are.
+/// The script that starts the worker. It points Python at the user's packages, since a program gets another `HOME`.
 const START: &str = r#"
 python=${PEER_PYSPARK_PYTHON:-python3}
 if ! command -v "$python" >/dev/null; then
