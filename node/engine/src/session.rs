@@ -122,6 +122,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     rules.insert(0, Arc::new(shoal_exec::operators::ClearEquivalences));
     shoal_optimizer::PushFilters::replace(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
+    shoal_optimizer::BoundedInlining::replace(&mut logical_rules);
     JoinOrder::insert(&mut logical_rules);
     logical_rules.push(Arc::new(shoal_optimizer::ReshapeLongConditions));
     let mut state = SessionStateBuilder::new()

@@ -12,6 +12,7 @@
 //! | module | job |
 //! |---|---|
 //! | `analyzer` | corrects logical plans; see [`analyze`] |
+//! | `bounded_inlining` | keeps filters from growing as they move down; see [`BoundedInlining`] |
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
 //! | `functions` | adds and replaces SQL functions; see [`register`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
@@ -21,6 +22,7 @@
 //! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
 
 mod analyzer;
+mod bounded_inlining;
 mod field_access;
 mod functions;
 mod join_order;
@@ -32,6 +34,7 @@ pub mod volatile;
 pub use analyzer::{
     CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, fail_on_overflow,
 };
+pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
 pub use functions::{
     UTC, aggregate_function, comparable_values, normalize, register, register_exact_division, several_rows_error,

@@ -4,17 +4,26 @@
 //! JOIN b` it pushes `a.id IS NULL` into the scan of `b`, if `b` has an `id` too. Version 56 goes
 //! by position. Until then, this rule leaves filters above joins, where the logical optimizer put
 //! them.
+//!
+//! It also copies the expressions of projections into a filter without any bound, so filters stay above long chains of
+//! those too.
 
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::projection::ProjectionExec;
 
-/// Runs DataFusion's filter pushdown on subtrees without joins or unions.
+/// The projections of a subtree may multiply the size of a filter by this much.
+const GROWTH_MAX: usize = 256;
+
+/// Runs DataFusion's filter pushdown on subtrees without joins, unions or long chains of projections.
 #[derive(Debug)]
 pub struct PushFilters {
     plain: FilterPushdown,
@@ -33,7 +42,7 @@ impl PushFilters {
 impl PhysicalOptimizerRule for PushFilters {
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
         plan.transform_down(|node| {
-            if forks(&node) {
+            if !is_short_chain(&node) {
                 return Ok(Transformed::no(node));
             }
             Ok(Transformed::new(self.plain.optimize(node, config)?, true, TreeNodeRecursion::Jump))
@@ -50,7 +59,28 @@ impl PhysicalOptimizerRule for PushFilters {
     }
 }
 
-fn forks(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    let children = plan.children();
-    children.len() > 1 || children.into_iter().any(forks)
+fn is_short_chain(mut plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let mut growth = 1;
+    while growth <= GROWTH_MAX {
+        if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+            growth *= projection.expr().iter().map(|item| growth_by(&item.expr)).max().unwrap_or(1);
+        }
+        match plan.children()[..] {
+            [] => return true,
+            [input] => plan = input,
+            _ => return false,
+        }
+    }
+    false
+}
+
+/// How many columns an expression puts in the place of one. Any computation counts as two, which bounds their number.
+fn growth_by(expr: &Arc<dyn PhysicalExpr>) -> usize {
+    let mut columns = 0;
+    // The closure never fails.
+    let _ = expr.apply(|part| {
+        columns += usize::from(part.downcast_ref::<Column>().is_some());
+        Ok(TreeNodeRecursion::Continue)
+    });
+    if expr.children().is_empty() { 1 } else { columns.max(2) }
 }

@@ -49,7 +49,7 @@ impl Resolver<'_> {
                 fields.push((id.clone(), std::mem::replace(&mut key.expr, reference(&id))));
             }
         }
-        self.growth.bound(&mut fields)?;
+        self.growth.count_fields(&fields)?;
         Ok(Resolved { plan: projection(input.plan, fields)?, columns, order })
     }
 
@@ -88,8 +88,8 @@ impl Resolver<'_> {
         let (ids, mut exprs): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let present = input.plan.schema().columns().into_iter().map(|field| (field.name.clone(), Expr::Column(field)));
         let input = self.compute_below(input, &mut exprs)?;
-        let mut fields: Vec<Computed> = present.chain(ids.into_iter().zip(exprs)).collect();
-        self.growth.bound(&mut fields)?;
+        let fields: Vec<Computed> = present.chain(ids.into_iter().zip(exprs)).collect();
+        self.growth.count_fields(&fields)?;
         Ok(Resolved { plan: projection(input.plan, fields)?, ..input })
     }
 

@@ -47,8 +47,39 @@ async fn thousands_of_unions_are_answered() {
 #[tokio::test]
 async fn nesting_below_the_limits_is_answered() {
     check(&format!("SELECT {} FROM t WHERE x = 2", joined(400, " + ", |_| "x".into())), 800).await;
+    let coalesced = (0..30).fold("nullif(x, 2)".to_owned(), |inner, _| format!("coalesce({inner}, 7) + 1"));
+    check(&format!("SELECT sum({coalesced}) FROM t"), 350).await;
     let ctes = joined(200, ", ", |at| format!("c{} AS (SELECT x + 1 AS x FROM c{at})", at + 1));
     check(&format!("WITH c0 AS (FROM t), {ctes} SELECT max(x) FROM c200"), 209).await;
+}
+
+/// A filter above such a chain would triple with each step, if the columns' expressions were copied into it.
+#[tokio::test]
+async fn chains_that_use_a_column_three_times_are_answered() {
+    const STEPS: usize = 24;
+    let last = |start: i64| (0..STEPS as i64).fold(start, |x, at| if x > at { x - 1 } else { x + 2 });
+    let expected = (0..10).map(last).filter(|x| *x > 23).sum();
+    assert!((0..10).map(last).any(|x| x <= 23) && expected > 0);
+    let chain = |source: &str, step: &str| {
+        let step = |at| {
+            let x = format!("CASE WHEN x > {at} THEN x - 1 ELSE x + 2 END");
+            format!("c{} AS ({})", at + 1, step.replace("{x}", &x).replace("{c}", &format!("c{at}")))
+        };
+        format!("WITH c0 AS ({source}), {}, c AS (FROM c{STEPS})", joined(STEPS, ", ", step))
+    };
+    let plain = chain("FROM t", "SELECT {x} AS x FROM {c}");
+    let outer_join = "SELECT b.x FROM t a LEFT JOIN t b ON a.x = b.x";
+    let groups = "SELECT {x} AS x, sum(n) AS n FROM {c} GROUP BY 1";
+    for sql in [
+        format!("{plain} SELECT sum(x) FROM c WHERE x > 23"),
+        format!("{plain} SELECT sum(x) FROM c JOIN (SELECT x + 24 AS x FROM t) USING (x) WHERE x > 23"),
+        format!("{plain} SELECT sum(x) FROM (FROM c WHERE x > 23 ORDER BY x LIMIT 10)"),
+        format!("{plain} SELECT sum(s) FROM (SELECT x, sum(x) AS s FROM c GROUP BY x) WHERE x > 23"),
+        format!("{} SELECT sum(x) FROM c WHERE x > 23", chain(outer_join, "SELECT {x} AS x FROM {c} WHERE x >= 0")),
+        format!("{} SELECT sum(x * n) FROM c WHERE x > 23", chain("SELECT x, 1 AS n FROM t", groups)),
+    ] {
+        check(&sql, expected).await;
+    }
 }
 
 #[tokio::test]

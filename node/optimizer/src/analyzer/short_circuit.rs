@@ -45,7 +45,7 @@ pub(super) fn guard_node(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>
     )
 }
 
-fn can_fail(expr: &Expr) -> bool {
+pub(crate) fn can_fail(expr: &Expr) -> bool {
     expr.exists(|expr| Ok(matches!(expr, Expr::ScalarFunction(call) if call.name().ends_with(SUFFIX)))).unwrap_or(false)
 }
 
