@@ -11,6 +11,10 @@ use datafusion::logical_expr::{
 };
 
 use super::timestamp_casts::with_unit;
+use crate::bounded_inlining::count_nodes;
+
+/// A larger first argument is computed once, where the others cost nothing and cannot fail.
+const REPEATED_NODES_MAX: usize = 100;
 
 pub(super) fn coalesce() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(Coalesce { plain: core::coalesce() }))
@@ -47,6 +51,14 @@ impl ScalarUDFImpl for Coalesce {
     }
 
     fn simplify(&self, args: Vec<Expr>, info: &SimplifyContext) -> DfResult<ExprSimplifyResult> {
+        // The `CASE` that replaces a call has the first argument twice, so nested calls would double with each level.
+        if let [first, rest @ ..] = &args[..]
+            && rest.iter().all(|arg| matches!(arg, Expr::Column(_) | Expr::Literal(..)))
+            && !rest.is_empty()
+            && count_nodes(first) > REPEATED_NODES_MAX
+        {
+            return Ok(ExprSimplifyResult::Original(args));
+        }
         self.plain.simplify(args, info)
     }
 
