@@ -29,7 +29,8 @@ use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
 use shoal_exec::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
 use shoal_exec::operators::{
-    Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_stable_sorts,
+    Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_hash_aggregates,
+    with_stable_sorts,
 };
 use shoal_exec::programs::{PipeExec, ProgramExec, Runner};
 use shoal_optimizer::volatile;
@@ -246,7 +247,7 @@ impl TaskRunner {
         Arc::new(TaskInputs::new(self.task.inputs.clone(), Arc::clone(&self.io), outputs))
     }
 
-    /// Adds shared hash tables, cancellation, Grace joins and stable sorts to a plan.
+    /// Adds shared hash tables, cancellation, Grace joins, hash aggregates and stable sorts to a plan.
     async fn with_own_operators(
         &self,
         plan: Arc<dyn ExecutionPlan>,
@@ -266,6 +267,7 @@ impl TaskRunner {
             outputs,
             spill_dir,
         )?;
+        let plan = with_hash_aggregates(plan, outputs, spill_dir)?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 

@@ -1,5 +1,6 @@
 //! Physical operators, and the rules that put them into a plan.
 
+mod aggregate;
 mod cancellation;
 mod clear_equivalences;
 mod demote_broadcast;
@@ -10,7 +11,9 @@ mod partitioner;
 mod plain_layout;
 mod rollup;
 mod sort;
+mod streamed_input;
 
+pub use aggregate::with_hash_aggregates;
 pub use cancellation::{CancelOnDrop, Cancellation, with_cancellation};
 pub use clear_equivalences::{ClearEquivalences, ClearEquivalencesExec};
 pub use demote_broadcast::{DemoteBroadcast, may_broadcast};

@@ -12,7 +12,7 @@
 //! ```
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arrow::array::{RecordBatch, UInt32Array};
 use arrow::compute::take_record_batch;
@@ -26,13 +26,13 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 
 use super::demote_broadcast::may_broadcast;
+use super::streamed_input::StreamedInput;
 use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limit_stream, read_local, row_bytes};
 
 /// A build side takes at most the task's memory divided by this. It is copied once, and a task may have several
@@ -134,7 +134,7 @@ impl GraceJoinExec {
     ) -> DfResult<BatchStream> {
         let join = self.join()?;
         let sides =
-            vec![StreamedSide::plan(join.left().schema(), build)?, StreamedSide::plan(join.right().schema(), probe)?];
+            vec![StreamedInput::plan(join.left().schema(), build)?, StreamedInput::plan(join.right().schema(), probe)?];
         Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
     }
 
@@ -235,36 +235,5 @@ impl ExecutionPlan for GraceJoinExec {
         let probe = join.right().execute(partition, Arc::clone(&context))?.boxed();
         let rows = RecordBatchStreamAdapter::new(self.schema(), self.clone().join_sides(build, probe, 0, context));
         Ok(limit_stream(Box::pin(rows), join.fetch(), partition))
-    }
-}
-
-/// Serves a stream of rows, once, as one side of a join.
-struct StreamedSide {
-    schema: SchemaRef,
-    rows: Mutex<Option<BatchStream>>,
-}
-
-impl StreamedSide {
-    fn plan(schema: SchemaRef, rows: BatchStream) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let side = Arc::new(Self { schema: Arc::clone(&schema), rows: Mutex::new(Some(rows)) });
-        Ok(Arc::new(StreamingTableExec::try_new(schema, vec![side], None, [], false, None)?))
-    }
-}
-
-impl fmt::Debug for StreamedSide {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Side")
-    }
-}
-
-impl PartitionStream for StreamedSide {
-    fn schema(&self) -> &SchemaRef {
-        &self.schema
-    }
-
-    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let rows = rows.unwrap_or_else(|| stream::iter([internal_err!("a side of a join is read twice")]).boxed());
-        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), rows))
     }
 }

@@ -1,0 +1,189 @@
+//! A hash aggregate that finds the groups of rows faster than DataFusion's.
+//!
+//! It uses DataFusion's accumulators, and has the same partial states. Groups come out in the order of their first
+//! rows. If the groups of a final aggregate outgrow its memory, DataFusion's operator takes over and spills.
+//!
+//! ```text
+//! before                     after
+//! AggregateExec: gby=[k]     HashAggregateExec
+//!   input                      input
+//! ```
+
+mod direct_index;
+mod group_keys;
+mod hash_index;
+mod key_column;
+mod partial;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::array::RecordBatch;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result as DfResult, internal_datafusion_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::aggregates::{
+    AggregateExec, AggregateInputMode, AggregateMode, AggregateOutputMode, GroupClusteringMode,
+};
+use datafusion::physical_plan::coop::make_cooperative;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use futures::stream::{self, StreamExt, TryStreamExt};
+use shoal_arrow::batches::BatchStream;
+use shoal_arrow::error::external;
+
+use self::partial::aggregate_partially;
+use self::table::GroupTable;
+use super::streamed_input::StreamedInput;
+use crate::exchange::{BucketWriter, Outputs, SpillDir, read_local};
+
+/// Replaces aggregates by integers, decimals, times and texts. Those with grouping sets, a limit or sorted input stay.
+pub fn with_hash_aggregates(
+    plan: Arc<dyn ExecutionPlan>,
+    outputs: &Arc<Outputs>,
+    spill_dir: &Arc<SpillDir>,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|planned| {
+        if !planned.downcast_ref().is_some_and(may_replace) {
+            return Ok(Transformed::no(planned));
+        }
+        let (outputs, spill_dir) = (Arc::clone(outputs), Arc::clone(spill_dir));
+        Ok(Transformed::yes(Arc::new(HashAggregateExec { planned, outputs, spill_dir }) as _))
+    })
+    .data()
+}
+
+fn may_replace(aggregate: &AggregateExec) -> bool {
+    let (keys, schema) = (aggregate.group_expr(), aggregate.schema());
+    !keys.is_empty()
+        && !keys.has_grouping_set()
+        && *aggregate.mode() != AggregateMode::PartialReduce
+        && *aggregate.group_clustering_mode() == GroupClusteringMode::None
+        && aggregate.limit_options().is_none()
+        && schema.fields().iter().take(keys.expr().len()).all(|key| key_column::stored_type(key.data_type()).is_some())
+}
+
+/// Runs in place of the planned aggregate, over the same input.
+#[derive(Debug, Clone)]
+struct HashAggregateExec {
+    planned: Arc<dyn ExecutionPlan>,
+    outputs: Arc<Outputs>,
+    spill_dir: Arc<SpillDir>,
+}
+
+impl HashAggregateExec {
+    fn planned(&self) -> DfResult<&AggregateExec> {
+        self.planned.downcast_ref().ok_or_else(|| internal_datafusion_err!("HashAggregateExec replaces an aggregate"))
+    }
+
+    /// Reads all input, and returns the result of each group.
+    async fn aggregate_fully(self, mut input: BatchStream, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+        let mut table = GroupTable::new(self.planned()?, &context)?;
+        while let Some(batch) = input.try_next().await? {
+            table.add(&batch)?;
+            if !table.reserve_memory()? {
+                return self.hand_over(table, input, context).await;
+            }
+        }
+        drop(input);
+        Ok(stream::iter(table.into_results(self.schema())?).boxed())
+    }
+
+    /// Lets DataFusion merge the states of a full table with those of the remaining rows.
+    async fn hand_over(
+        &self,
+        mut table: GroupTable,
+        rest: BatchStream,
+        context: Arc<TaskContext>,
+    ) -> DfResult<BatchStream> {
+        let (planned, states) = (self.planned()?, Arc::clone(table.state_schema()));
+        let mut writer =
+            BucketWriter::new(Arc::clone(&states), 1, Arc::clone(&self.outputs), Arc::clone(&self.spill_dir));
+        for batch in table.take_states()? {
+            writer.push(0, batch?).map_err(external)?;
+            tokio::task::consume_budget().await;
+        }
+        let stored = read_local(Arc::new(writer.finish().map_err(external)?.0), 0, &states)?;
+        let rest = match planned.mode().input_mode() {
+            AggregateInputMode::Raw => aggregate_partially(table, rest),
+            AggregateInputMode::Partial => {
+                drop(table);
+                rest
+            }
+        };
+        let merge = AggregateExec::try_new(
+            AggregateMode::Final,
+            planned.group_expr().as_final(),
+            planned.aggr_expr().to_vec(),
+            vec![None; planned.aggr_expr().len()],
+            StreamedInput::plan(states, stored.chain(rest).boxed())?,
+            planned.input_schema(),
+        )?;
+        let schema = self.schema();
+        let renamed = move |batch: DfResult<RecordBatch>| -> DfResult<RecordBatch> {
+            Ok(RecordBatch::try_new(Arc::clone(&schema), batch?.columns().to_vec())?)
+        };
+        Ok(merge.execute(0, context)?.map(renamed).boxed())
+    }
+
+    fn over(&self, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let planned = replace_children_if_necessary(Arc::clone(&self.planned), children)?;
+        Ok(Arc::new(Self { planned, ..self.clone() }))
+    }
+}
+
+impl DisplayAs for HashAggregateExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("HashAggregateExec")
+    }
+}
+
+impl ExecutionPlan for HashAggregateExec {
+    fn name(&self) -> &'static str {
+        "HashAggregateExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.planned.properties()
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        self.planned.children()
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn replace_children(
+        self: Arc<Self>,
+        children: Vec<Arc<dyn ExecutionPlan>>,
+        _: ReplaceChildrenOptions,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.over(children)
+    }
+
+    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.over(children)
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let planned = self.planned()?;
+        let input = planned.input().execute(partition, Arc::clone(&context))?.boxed();
+        let rows = match planned.mode().output_mode() {
+            AggregateOutputMode::Partial => aggregate_partially(GroupTable::new(planned, &context)?, input),
+            AggregateOutputMode::Final => {
+                stream::once(self.clone().aggregate_fully(input, context)).try_flatten().boxed()
+            }
+        };
+        Ok(make_cooperative(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows))))
+    }
+}

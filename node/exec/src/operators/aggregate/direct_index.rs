@@ -1,0 +1,111 @@
+//! Finds groups by their position in an array, where all keys are integers of small ranges.
+//!
+//! A row's code is the distance of each key from the start of its range, with their bits side by side.
+
+use super::key_column::{Bounds, KeyColumn};
+
+/// A code has at most this many bits. A larger array is no faster than a hash table.
+const CODE_BITS_MAX: u32 = 22;
+
+/// The group of each code plus one, or zero for none.
+pub(super) struct DirectIndex {
+    ranges: Vec<KeyRange>,
+    entries: Vec<u32>,
+}
+
+/// The `2^bits` values from `start` on, and perhaps NULL, which has the code after theirs.
+#[derive(Clone, Copy)]
+pub(super) struct KeyRange {
+    pub start: i64,
+    pub bits: u32,
+    pub has_null: bool,
+}
+
+impl DirectIndex {
+    /// Returns an empty index for the stored and the loaded keys, if it needs at most `entries_max` entries.
+    pub(super) fn covering(
+        columns: &[Box<dyn KeyColumn>],
+        outgrown: Option<&Self>,
+        entries_max: usize,
+    ) -> Option<Self> {
+        let mut ranges = Vec::new();
+        let mut bits = 0;
+        for (at, column) in columns.iter().enumerate() {
+            let range = KeyRange::covering(column.bounds()?, outgrown.map(|index| index.ranges[at]))?;
+            bits += range.code_bits();
+            if bits > CODE_BITS_MAX || 1 << bits > entries_max {
+                return None;
+            }
+            ranges.push(range);
+        }
+        Some(Self { ranges, entries: vec![0; 1 << bits] })
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        size_of_val(&self.entries[..])
+    }
+
+    /// Sets the groups of the loaded rows, and returns the rows that start new ones after the `known`. Returns
+    /// `None` and changes nothing if a key is out of range.
+    pub(super) fn assign(
+        &mut self,
+        columns: &[Box<dyn KeyColumn>],
+        known: usize,
+        codes: &mut [u64],
+        groups: &mut [usize],
+    ) -> Option<Vec<u32>> {
+        if !self.encode(columns, codes) {
+            return None;
+        }
+        let (entries, mut new_rows) = (&mut self.entries[..], Vec::new());
+        for (row, (code, group)) in codes.iter().zip(groups).enumerate() {
+            let entry = &mut entries[*code as usize];
+            if *entry == 0 {
+                new_rows.push(row as u32);
+                *entry = (known + new_rows.len()) as u32;
+            }
+            *group = *entry as usize - 1;
+        }
+        Some(new_rows)
+    }
+
+    /// Enters the loaded rows as the groups from `first` on. They are distinct and in range.
+    pub(super) fn insert(&mut self, columns: &[Box<dyn KeyColumn>], first: usize, codes: &mut [u64]) {
+        self.encode(columns, codes);
+        for (code, entry) in codes.iter().zip(first as u32 + 1..) {
+            self.entries[*code as usize] = entry;
+        }
+    }
+
+    /// Computes the codes of the loaded rows. Returns whether all keys are in range.
+    fn encode(&self, columns: &[Box<dyn KeyColumn>], codes: &mut [u64]) -> bool {
+        codes.fill(0);
+        columns.iter().zip(&self.ranges).all(|(column, range)| column.encode(*range, codes))
+    }
+}
+
+impl KeyRange {
+    pub(super) fn code_bits(self) -> u32 {
+        self.bits + u32::from(self.has_null)
+    }
+
+    /// Returns a range with the bounds in its middle. One that was outgrown at least doubles, so that it is rarely
+    /// made again.
+    fn covering(bounds: Bounds, old: Option<Self>) -> Option<Self> {
+        let has_null = bounds.has_null;
+        if bounds.min > bounds.max {
+            return Some(Self { start: 0, bits: 0, has_null });
+        }
+        let (min, max) = (i128::from(bounds.min), i128::from(bounds.max));
+        if let Some(old) = old.filter(|old| min >= old.start.into() && max < i128::from(old.start) + (1 << old.bits)) {
+            return Some(Self { has_null, ..old });
+        }
+        let bits = (i128::BITS - (max - min).leading_zeros()).max(old.map_or(0, |old| old.bits + 1));
+        if bits > CODE_BITS_MAX {
+            return None;
+        }
+        let last = (1_i128 << bits) - 1;
+        let start = (min - (last - (max - min)) / 2).clamp(i64::MIN.into(), i128::from(i64::MAX) - last);
+        Some(Self { start: start as i64, bits, has_null })
+    }
+}

@@ -1,0 +1,112 @@
+//! Numbers the distinct keys of rows in the order of their first appearance.
+//!
+//! The numbers depend on the keys alone, whichever index finds them.
+
+use arrow::array::{ArrayRef, UInt32Array};
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use datafusion::common::Result as DfResult;
+
+use super::direct_index::DirectIndex;
+use super::hash_index::HashIndex;
+use super::key_column::{CHUNK_GROUPS, KeyColumn, key_column};
+
+/// A direct index has at most this many entries for each group and each row of a batch.
+const DIRECT_ENTRIES_PER_KEY: usize = 32;
+
+/// The distinct keys so far, and an index over them.
+pub(super) struct GroupKeys {
+    types: Vec<DataType>,
+    columns: Vec<Box<dyn KeyColumn>>,
+    index: Index,
+    len: usize,
+    /// The group of each row of the latest batch.
+    groups: Vec<usize>,
+    /// The hash or the direct code of each row of the latest batch.
+    codes: Vec<u64>,
+}
+
+enum Index {
+    Direct(DirectIndex),
+    Hash(HashIndex),
+}
+
+impl GroupKeys {
+    pub(super) fn new(types: Vec<DataType>) -> DfResult<Self> {
+        let columns = types.iter().map(key_column).collect::<DfResult<_>>()?;
+        let index = Index::Hash(HashIndex::default());
+        Ok(Self { types, columns, index, len: 0, groups: Vec::new(), codes: Vec::new() })
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Returns the memory in use. It follows from the keys, not from the buffers that they came in.
+    pub(super) fn bytes(&self) -> usize {
+        let index = match &self.index {
+            Index::Direct(index) => index.bytes(),
+            Index::Hash(index) => index.bytes(),
+        };
+        let keys: usize = self.columns.iter().map(|column| column.bytes()).sum();
+        index + keys + self.groups.capacity() * size_of::<usize>() + self.codes.capacity() * size_of::<u64>()
+    }
+
+    pub(super) fn groups_of_rows(&self) -> &[usize] {
+        &self.groups
+    }
+
+    /// Finds or adds the group of each row.
+    pub(super) fn assign(&mut self, keys: &[ArrayRef]) -> DfResult<()> {
+        let rows = keys.first().map_or(0, |key| key.len());
+        self.groups.resize(rows, 0);
+        let new_rows = loop {
+            for (column, key) in self.columns.iter_mut().zip(keys) {
+                column.load(key)?;
+            }
+            self.codes.resize(rows, 0);
+            let new_rows = match &mut self.index {
+                Index::Direct(index) => index.assign(&self.columns, self.len, &mut self.codes, &mut self.groups),
+                Index::Hash(index) => index.assign(&self.columns, self.len, &mut self.codes, &mut self.groups),
+            };
+            match new_rows {
+                Some(new_rows) => break UInt32Array::from(new_rows),
+                None => self.make_room(self.len + rows),
+            }
+        };
+        self.len += new_rows.len();
+        self.columns.iter_mut().try_for_each(|column| column.store(&new_rows))
+    }
+
+    /// Removes all groups, and returns their keys chunk by chunk.
+    pub(super) fn take(&mut self) -> DfResult<impl Iterator<Item = DfResult<Vec<ArrayRef>>> + use<>> {
+        let Self { types, columns, len, .. } = std::mem::replace(self, Self::new(self.types.clone())?);
+        let mut chunks: Vec<_> = columns.into_iter().map(|column| column.into_chunks().into_iter()).collect();
+        Ok((0..len.div_ceil(CHUNK_GROUPS)).map(move |_| {
+            let keys = chunks.iter_mut().filter_map(Iterator::next).zip(&types);
+            keys.map(|(key, to)| Ok(if key.data_type() == to { key } else { cast(&key, to)? })).collect()
+        }))
+    }
+
+    /// Makes an index that can take the loaded rows, and `groups` groups in all.
+    fn make_room(&mut self, groups: usize) {
+        let outgrown = match &self.index {
+            Index::Direct(index) => Some(index),
+            Index::Hash(_) => None,
+        };
+        let direct = DirectIndex::covering(&self.columns, outgrown, groups.saturating_mul(DIRECT_ENTRIES_PER_KEY));
+        self.index = match (direct, &mut self.index) {
+            (Some(direct), _) => Index::Direct(direct),
+            (None, Index::Hash(index)) => return index.grow(groups),
+            (None, Index::Direct(_)) => Index::Hash(HashIndex::with_room(groups)),
+        };
+        for (chunk, first) in (0..self.len).step_by(CHUNK_GROUPS).enumerate() {
+            self.columns.iter_mut().for_each(|column| column.load_chunk(chunk));
+            self.codes.resize(CHUNK_GROUPS.min(self.len - first), 0);
+            match &mut self.index {
+                Index::Direct(index) => index.insert(&self.columns, first, &mut self.codes),
+                Index::Hash(index) => index.insert(&self.columns, first, &mut self.codes),
+            }
+        }
+    }
+}
