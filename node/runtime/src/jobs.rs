@@ -18,6 +18,7 @@ mod record;
 pub(crate) mod remote;
 mod rights;
 pub(crate) mod serve;
+mod shared_pins;
 mod standby;
 mod steps;
 mod stored_answer;
@@ -42,17 +43,19 @@ use shoal_cluster::common::gauge::{Gauge, Level};
 use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
+use shoal_job::Relay;
 use shoal_objects::chunks::Chunks;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_types::{
-    Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, KeyLabel, OutputId, ProgramReport, Result,
+    Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, KeyLabel, OutputId, PeerId, ProgramReport, Result,
 };
 
 use crate::jobs::coordinator::{Coordinator, CoordinatorMsg, Start};
 use crate::jobs::follower::Seat;
 use crate::jobs::output::StoredOutputs;
+use crate::jobs::plan_cache::PlanCache;
 use crate::jobs::program_peers::ProgramPeers;
 use crate::jobs::queue::{JobQueue, QUEUED_JOBS_MAX};
 use crate::jobs::record::{Ending, is_expired};
@@ -63,7 +66,7 @@ use crate::jobs::worker::slots::express_slots;
 /// A job that has a coordinator here.
 struct Running {
     actor: ActorRef<CoordinatorMsg>,
-    fragments: BTreeMap<FragmentId, Bytes>,
+    fragments: BTreeMap<FragmentId, (Bytes, Relay)>,
     key: Option<KeyLabel>,
 }
 
@@ -108,6 +111,7 @@ pub(crate) struct Jobs {
     live_stores: OnceLock<steps::LiveStores>,
     inner: Mutex<Inner>,
     standbys: Standbys,
+    fetched_fragments: PlanCache,
     is_stopping: AtomicBool,
     numbers: AtomicU64,
     running_tasks: Level,
@@ -141,6 +145,7 @@ impl Jobs {
             supervisor: OnceLock::new(),
             live_stores: OnceLock::new(),
             inner: Mutex::default(),
+            fetched_fragments: PlanCache::default(),
             standbys: Standbys::default(),
             is_stopping: AtomicBool::new(false),
             numbers: AtomicU64::new(0),
@@ -267,8 +272,11 @@ impl Jobs {
         lock(&self.inner).finished.iter().rfind(|ending| ending.details.summary.id == job).cloned()
     }
 
-    fn fragment(&self, job: JobId, fragment: FragmentId) -> Option<Bytes> {
-        lock(&self.inner).running.get(&job)?.fragments.get(&fragment).cloned()
+    /// A fragment of a job that this peer coordinates, and the peer from which `asker` had better fetch it.
+    fn fragment(&self, job: JobId, fragment: FragmentId, asker: PeerId) -> Option<(Bytes, Option<PeerId>)> {
+        let running = &mut lock(&self.inner).running;
+        let (bytes, relay) = running.get_mut(&job)?.fragments.get_mut(&fragment)?;
+        Some((bytes.clone(), relay.refer(asker, bytes.len())))
     }
 
     fn is_stopping(&self) -> bool {
@@ -320,8 +328,16 @@ impl Jobs {
 
     fn set_fragments(&self, job: JobId, fragments: BTreeMap<FragmentId, Bytes>) {
         if let Some(running) = lock(&self.inner).running.get_mut(&job) {
-            running.fragments = fragments;
+            running.fragments = fragments.into_iter().map(|(id, bytes)| (id, (bytes, Relay::default()))).collect();
         }
+    }
+
+    fn add_fragment(&self, job: JobId, bytes: Bytes) -> FragmentId {
+        let id = FragmentId::of(&bytes);
+        if let Some(running) = lock(&self.inner).running.get_mut(&job) {
+            running.fragments.insert(id, (bytes, Relay::default()));
+        }
+        id
     }
 
     fn jobs_ahead_of(&self, job: JobId) -> usize {

@@ -4,6 +4,7 @@ mod adoption;
 mod deaths;
 mod failures;
 mod races;
+mod shared_pins;
 mod task_placement;
 mod waits;
 
@@ -15,6 +16,7 @@ use shoal_types::{
 };
 
 pub use self::failures::Patience;
+pub use self::task_placement::in_runs;
 use self::task_placement::{Reach, spread};
 use crate::graph::{self, GraphError};
 use crate::stage::Stage;
@@ -134,6 +136,7 @@ pub struct Job {
     /// `None` until the owner tells the time: nothing is delayed without it.
     time: Option<Duration>,
     races: bool,
+    shares_pins: bool,
     patience: Patience,
     /// For each of the latest deaths, the tasks that the peer was running.
     deaths: Vec<Vec<Place>>,
@@ -161,6 +164,7 @@ impl Job {
             phase: Phase::Running,
             time: None,
             races: false,
+            shares_pins: false,
             patience: Patience::None,
             deaths: Vec::new(),
         })
@@ -365,7 +369,7 @@ impl Job {
         let number = task.next_attempt;
         task.next_attempt += 1;
         let output = OutputId { task: self.task_id((at, partition)), attempt: number };
-        let inputs = self.stages[at].inputs.iter().map(|input| self.pins(input.stage().0 as usize)).collect();
+        let inputs = self.pin_inputs(at);
         actions.push(Action::Happened(JobEvent::Started { output, peer }));
         actions.push(Action::Run { output, peer, inputs });
         Attempt { number, peer, since: self.now() }

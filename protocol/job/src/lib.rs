@@ -10,8 +10,10 @@
 
 mod graph;
 mod job;
+mod relay;
 mod stage;
 mod task;
 
 pub use graph::GraphError;
-pub use job::{Action, Event, Job, JobConfig, Patience, Pinned};
+pub use job::{Action, Event, Job, JobConfig, Patience, Pinned, in_runs};
+pub use relay::Relay;

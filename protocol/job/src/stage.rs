@@ -1,10 +1,12 @@
 //! The tasks of a stage, indexed by their state: an event costs no walk over all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_types::{PeerId, StageInput, StagePlan, StageProgress};
 
+use crate::job::Pinned;
 use crate::task::{Task, TaskState};
 
 /// Partitions, in their order.
@@ -26,6 +28,10 @@ pub(crate) struct Stage {
     pub(crate) delayed: Partitions,
     pub(crate) running: Partitions,
     done: usize,
+    /// Counts the outputs that were ever accepted, lost ones too.
+    pub(crate) accepted: u64,
+    /// The pins that its tasks share, with the count of outputs that its inputs had accepted then.
+    pub(crate) shared_pins: Option<(u64, Arc<Pinned>)>,
     /// How long the finished attempts took.
     pub(crate) durations: Vec<Duration>,
 }
@@ -43,6 +49,8 @@ impl Stage {
             delayed: Partitions::new(),
             running: Partitions::new(),
             done: 0,
+            accepted: 0,
+            shared_pins: None,
             durations: Vec::new(),
         };
         (0..stage.tasks.len()).for_each(|partition| stage.index(partition, true));
@@ -52,6 +60,7 @@ impl Stage {
     /// Returns the state before.
     pub(crate) fn set_state(&mut self, partition: usize, state: TaskState) -> TaskState {
         self.index(partition, false);
+        self.accepted += u64::from(matches!(state, TaskState::Done { .. }));
         let before = std::mem::replace(&mut self.tasks[partition].state, state);
         self.index(partition, true);
         before

@@ -26,12 +26,13 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_job::{Action, Event, Job};
+use shoal_job::{Action, Event, Job, Pinned};
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::unnamed::Unnamed;
 use shoal_ports::TaskHandle;
 use shoal_types::{
     Error, FragmentId, JobDetails, JobEvent, JobPlan, JobSummary, JobWork, OutputId, PeerId, ProgramReport, Result,
+    StageId,
 };
 
 use self::delivery::Delivery;
@@ -151,6 +152,8 @@ pub(crate) struct State {
     job: Option<Job>,
     /// Per stage, its fragment and the buckets of its outputs.
     stages: Vec<(FragmentId, bytes::Bytes, u32)>,
+    /// The pins that the tasks of a stage share, and the fragment that holds them.
+    shared_pins: BTreeMap<StageId, (Arc<Pinned>, FragmentId)>,
     /// The peers that allow the job's programs, if it has any.
     permissions: Option<Permissions>,
     program_reports: TaskReports,
@@ -206,6 +209,7 @@ impl Actor for Coordinator {
             planning_failures: 0,
             job: None,
             stages: Vec::new(),
+            shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
@@ -300,7 +304,11 @@ impl State {
                 return;
             }
             match action {
-                Action::Run { output, peer, inputs } => self.run(output, peer, inputs),
+                Action::Run { output, peer, inputs } => {
+                    if let Err(error) = self.run(output, peer, inputs) {
+                        self.fail(error);
+                    }
+                }
                 Action::Abort { output, .. } => {
                     let cancel = self.running.remove(&output);
                     self.cancel_attempts(cancel);

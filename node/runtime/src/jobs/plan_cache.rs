@@ -1,10 +1,12 @@
+//! Fetches the fragments that tasks need, and keeps them for later tasks and for other peers.
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use shoal_cluster::common::{lock, rpc};
-use shoal_ports::Flow;
-use shoal_types::{Error, FlowHeader, FragmentId, Result, TaskSpec, wire};
+use shoal_ports::{Flow, FlowWriter};
+use shoal_types::{Error, FlowHeader, FragmentId, PeerId, Result, TaskSpec, wire};
 use tokio::sync::Mutex as Turns;
 
 use crate::jobs::Jobs;
@@ -12,14 +14,16 @@ use crate::jobs::Jobs;
 /// The longest plan fragment that a worker takes, in bytes.
 const FRAGMENT_BYTES_MAX: u32 = 128 << 20;
 
+/// In the place of a length: the next frame names the peer that has the fragment, or is fetching it.
+const REFERRAL: u32 = u32::MAX;
+
 /// Fragments that are kept for later tasks.
 const FRAGMENTS_MAX: usize = 128;
 
 /// The bytes of all kept fragments. A fragment is large if it carries rows that a client has sent.
 const KEPT_BYTES_MAX: usize = 2 * FRAGMENT_BYTES_MAX as usize;
 
-/// Plan fragments by id. Each is fetched once from a coordinator, however many tasks
-/// need it at once.
+/// Plan fragments by id. Each is fetched once, however many tasks need it at once.
 #[derive(Default)]
 pub(super) struct PlanCache {
     inner: Mutex<Inner>,
@@ -50,6 +54,13 @@ impl PlanCache {
         self.keep(spec.fragment, &bytes);
         drop(turn);
         Ok(bytes)
+    }
+
+    /// A fragment for another peer. Waits if a task here is fetching it.
+    pub(super) async fn once_fetched(&self, id: FragmentId) -> Option<Bytes> {
+        let wanting = self.want(id);
+        let _turn = wanting.turns.lock().await;
+        self.kept(id)
     }
 
     fn kept(&self, id: FragmentId) -> Option<Bytes> {
@@ -91,24 +102,52 @@ impl Drop for Wanting<'_> {
     }
 }
 
+/// A peer's answer to a request for a fragment.
+enum Fetched {
+    Fragment(Bytes),
+    Referral(PeerId),
+}
+
+/// Tells a peer to fetch a fragment from `source`.
+pub(super) async fn refer(mut writer: Box<dyn FlowWriter>, source: PeerId) -> Result<()> {
+    for frame in [wire::encode(&Ok::<_, Error>(REFERRAL))?, wire::encode(&Ok::<_, Error>(source))?] {
+        writer.send(frame).await?;
+    }
+    writer.finish().await
+}
+
 impl Jobs {
     async fn fetch_fragment(&self, spec: &TaskSpec) -> Result<Bytes> {
+        let source = match self.ask_for_fragment(spec.coordinator, spec).await? {
+            Fetched::Fragment(bytes) => return Ok(bytes),
+            Fetched::Referral(source) => source,
+        };
+        if let Ok(Fetched::Fragment(bytes)) = self.ask_for_fragment(source, spec).await {
+            return Ok(bytes);
+        }
+        match self.ask_for_fragment(spec.coordinator, spec).await? {
+            Fetched::Fragment(bytes) => Ok(bytes),
+            // The job was planned again in between.
+            Fetched::Referral(_) => Err(Error::Cancelled),
+        }
+    }
+
+    async fn ask_for_fragment(&self, peer: PeerId, spec: &TaskSpec) -> Result<Fetched> {
         let work = async {
             let header = FlowHeader::FragmentGet { job: spec.output.task.job, fragment: spec.fragment };
-            let flow = self.ports.transport.open(spec.coordinator, wire::encode(&header)?).await?;
-            let Flow { writer, mut reader } = flow;
+            let Flow { writer, mut reader } = self.ports.transport.open(peer, wire::encode(&header)?).await?;
             writer.finish().await?;
-            let length = rpc::first_frame::<u32>(&mut reader, spec.coordinator).await?;
-            if length > FRAGMENT_BYTES_MAX {
-                return Err(Error::BadFrame { what: format!("a plan fragment of {length} bytes") });
+            let bytes = match rpc::first_frame::<u32>(&mut reader, peer).await? {
+                REFERRAL => return rpc::first_frame(&mut reader, peer).await.map(Fetched::Referral),
+                length @ ..=FRAGMENT_BYTES_MAX => rpc::read_exactly(&mut reader, length).await?,
+                length => return Err(Error::BadFrame { what: format!("a plan fragment of {length} bytes") }),
+            };
+            if FragmentId::of(&bytes) != spec.fragment {
+                return Err(Error::BadFrame { what: "a plan fragment that is not what its name says".into() });
             }
-            rpc::read_exactly(&mut reader, length).await
+            Ok(Fetched::Fragment(bytes))
         };
-        let bytes = self.timeout("fetching a plan", self.config.timing.chunk, work).await?;
-        if FragmentId::of(&bytes) != spec.fragment {
-            return Err(Error::BadFrame { what: "a plan fragment that is not what its name says".into() });
-        }
-        Ok(bytes)
+        self.timeout("fetching a plan", self.config.timing.chunk, work).await
     }
 }
 
@@ -191,6 +230,20 @@ mod tests {
         stage.network.has_fragment(&PLAN);
         assert_eq!(third.await.unwrap(), PLAN);
         assert_eq!((stage.network.opened(), stage.wanted()), (3, 0));
+    }
+
+    #[tokio::test]
+    async fn another_peer_waits_for_a_fragment_that_is_on_its_way_and_for_no_other() {
+        let stage = Stage::new();
+        stage.network.opens_when_told();
+        let passed_on = || stage.fragments.once_fetched(FragmentId::of(&PLAN)).boxed();
+        assert_eq!(passed_on().now_or_never(), Some(None));
+        let task = stage.begin(0);
+        let mut waiting = passed_on();
+        assert!((&mut waiting).now_or_never().is_none());
+        stage.network.has_fragment(&PLAN);
+        assert_eq!(futures::join!(task, waiting), (Ok(PLAN), Some(PLAN)));
+        assert_eq!(stage.wanted(), 0);
     }
 
     #[tokio::test]

@@ -19,12 +19,11 @@ use shoal_types::{
     TaskSpec, TaskTerms,
 };
 
-use crate::jobs::Jobs;
 use crate::jobs::output_retention::{CoordinatorReply, RetainedOutputs, RetentionDecision};
-use crate::jobs::plan_cache::PlanCache;
 use crate::jobs::worker::adoption::History;
 use crate::jobs::worker::io::Io;
 use crate::jobs::worker::slots::Slots;
+use crate::jobs::{Jobs, shared_pins};
 
 /// Released jobs that are remembered, so that their late tasks are refused.
 const RELEASED_MAX: usize = 1_024;
@@ -103,7 +102,6 @@ pub(crate) struct Worker;
 
 pub(crate) struct State {
     jobs: Arc<Jobs>,
-    fragments: Arc<PlanCache>,
     slots: Slots<Assignment>,
     running: BTreeMap<OutputId, RunningTask>,
     histories: BTreeMap<JobId, History>,
@@ -165,7 +163,6 @@ impl State {
     pub(crate) fn new(jobs: &Arc<Jobs>) -> Self {
         Self {
             jobs: jobs.clone(),
-            fragments: Arc::default(),
             slots: Slots::new(jobs.slots()),
             running: BTreeMap::new(),
             histories: BTreeMap::new(),
@@ -200,12 +197,12 @@ impl State {
     }
 
     fn start(&mut self, myself: &ActorRef<WorkerMsg>, Assignment { spec, terms, fragment, report }: Assignment) {
-        let (jobs, fragments, myself) = (self.jobs.clone(), self.fragments.clone(), myself.clone());
+        let (jobs, myself) = (self.jobs.clone(), myself.clone());
         let (output, (cancel, cancelled)) = (spec.output, oneshot::channel::<()>());
         let since = jobs.ports.clock.now();
         self.running.insert(output, RunningTask { terms, since, cancel: Some(cancel), report: Some(report) });
         self.jobs.spawn("task", async move {
-            let result = match select(std::pin::pin!(jobs.run_task(spec, fragment, &fragments)), cancelled).await {
+            let result = match select(std::pin::pin!(jobs.run_task(spec, fragment)), cancelled).await {
                 Either::Left((result, _)) => Some(result),
                 Either::Right(_) => None,
             };
@@ -316,15 +313,14 @@ impl State {
 }
 
 impl Jobs {
-    async fn run_task(
-        self: &Arc<Self>,
-        spec: TaskSpec,
-        fragment: Option<Bytes>,
-        cache: &PlanCache,
-    ) -> Result<TaskResult> {
+    async fn run_task(self: &Arc<Self>, mut spec: TaskSpec, fragment: Option<Bytes>) -> Result<TaskResult> {
+        if shared_pins::is_referring(&spec) {
+            let shared = self.fetched_fragments.get(self, &spec).await?;
+            spec = shared_pins::complete(spec, &shared)?;
+        }
         let fragment = match fragment {
             Some(fragment) => fragment,
-            None => cache.get(self, &spec).await?,
+            None => self.fetched_fragments.get(self, &spec).await?,
         };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
@@ -333,6 +329,10 @@ impl Jobs {
         if let Err(error) = &result {
             tracing::info!(%output, job = %output.task.job, %error, "a task failed");
         }
-        Ok(TaskResult { report: result?, programs: io.program_report() })
+        // A coordinator needs only the sums over the buckets, of which there may be thousands.
+        let sum = |counts: &[u64]| vec![counts.iter().fold(0u64, |sum, count| sum.saturating_add(*count))];
+        let report =
+            result.map(|report| TaskReport { rows: sum(&report.rows), bytes: sum(&report.bytes), ..report })?;
+        Ok(TaskResult { report, programs: io.program_report() })
     }
 }

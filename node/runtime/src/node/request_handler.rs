@@ -147,7 +147,7 @@ impl Services {
                 self.chunks.serve_slice(chunk, range, read_end(flow).await?).await
             }
             FlowHeader::FragmentGet { job, fragment } => {
-                self.jobs.serve_fragment(job, fragment, read_end(flow).await?).await
+                self.jobs.serve_fragment(from, job, fragment, read_end(flow).await?).await
             }
             FlowHeader::TaskRun(spec) => {
                 // Its sender does not say whether the task starts processes.

@@ -75,3 +75,15 @@ pub(super) fn spread(mut preferred: Vec<Vec<PeerId>>) -> Vec<Vec<PeerId>> {
     }
     preferred
 }
+
+/// A peer for each of so many tasks, in proportion to the slots, and the same for neighbours. A consumer reads its
+/// producers in their order, so it then needs one transfer from each peer.
+pub fn in_runs(slots: &BTreeMap<PeerId, u32>, tasks: usize) -> Vec<PeerId> {
+    let total = slots.values().map(|slots| u64::from(*slots)).sum::<u64>().max(1);
+    let (mut peers, mut slots_so_far) = (Vec::with_capacity(tasks), 0);
+    for (peer, slots) in slots {
+        slots_so_far += u64::from(*slots);
+        peers.resize((tasks as u64 * slots_so_far / total) as usize, *peer);
+    }
+    peers
+}

@@ -321,3 +321,38 @@ fn any_order_of_deaths_and_ends_leads_to_an_end() {
         assert!(ended, "seed {seed}: {:?}", job.progress());
     }
 }
+
+#[test]
+fn neighbouring_tasks_go_to_the_same_peer_in_proportion_to_its_slots() {
+    let slots = [(peer(1), 1), (peer(2), 0), (peer(3), 3)].into();
+    assert_eq!(in_runs(&slots, 8), [1, 1, 3, 3, 3, 3, 3, 3].map(peer));
+    assert_eq!(in_runs(&BTreeMap::new(), 8), []);
+}
+
+#[test]
+fn long_pins_are_shared_until_an_input_is_made_again() {
+    let stages = vec![stage(40, 3, vec![]), stage(3, 1, vec![StageInput::Partitioned(StageId(0))])];
+    let plan = JobPlan { stages, ..plan() };
+    let mut job = Job::new(JobId::from_bytes([1; 10]), &plan, JobConfig::default(), |_, _| vec![]).unwrap();
+    job.share_long_pins();
+    let mut running = Running::new();
+    let finish_first_stage = |job: &mut Job, running: &mut Running| {
+        while let Some(at) = running.iter().position(|(output, ..)| output.task.stage == StageId(0)) {
+            finish(job, running, at);
+        }
+        assert!(!running.is_empty() && running.iter().all(|(.., pins)| pins.is_empty()));
+        job.shared_pins(StageId(1)).unwrap().clone()
+    };
+    apply(&mut running, job.handle(up(&[(1, 1), (2, 1)])));
+    let first = finish_first_stage(&mut job, &mut running);
+    assert_eq!(first[0].len(), 40);
+    finish(&mut job, &mut running, 0);
+    assert!(std::sync::Arc::ptr_eq(&first, job.shared_pins(StageId(1)).unwrap()));
+
+    running.retain(|(_, on, _)| *on != peer(2));
+    apply(&mut running, job.handle(Event::PeerLost { peer: peer(2) }));
+    finish(&mut job, &mut running, 0);
+    let second = finish_first_stage(&mut job, &mut running);
+    assert!(first[0].iter().any(|pin| pin.holder == peer(2)));
+    assert_eq!(second[0].iter().filter(|pin| pin.holder == peer(1)).count(), 40);
+}

@@ -85,3 +85,40 @@ fn a_thousand_jobs_at_once_wait_their_turn_and_all_end() {
     assert_eq!(report.jobs.len(), 1_000);
     assert!(report.jobs.iter().all(|job| job.tasks == 3), "no job ran twice");
 }
+
+/// The objects are inline, so the first stage's fragment is large enough to be relayed. The second stage shares its
+/// pins, and gets new ones after each death.
+#[test]
+fn a_wide_job_is_right_although_peers_that_pass_its_plan_on_die() {
+    let scenario = Scenario::parse(
+        r#"
+        title = "a wide job"
+        peers = 12
+        duration = "12s"
+        heal = "1m"
+        [hosts]
+        slots = 2
+        [workload]
+        data = "140 kB"
+        object = "2 kB"
+        chunk = "4 KiB"
+        chunk_real = "4 KiB"
+        clients = 0
+        [[workload.job]]
+        at = "1s"
+        input = "data/"
+        groups = 200
+        map = { seconds_per_gb = 400000.0 }
+        reduce = { tasks = 30, seconds_per_gb = 400000.0 }
+        [[fault]]
+        kind = "crash"
+        at = "1002ms"
+        every = "3s"
+        for = "2s"
+        "#,
+    )
+    .unwrap();
+    for seed in 1..3 {
+        assert_eq!(run(scenario.clone(), seed).jobs.len(), 1);
+    }
+}

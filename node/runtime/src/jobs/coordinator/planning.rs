@@ -9,7 +9,7 @@ use shoal_types::{
     Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Result, Salvage, StandbyNote,
 };
 
-use super::task_placement::TaskPlacement;
+use super::task_placement::{self, TaskPlacement};
 use super::{CoordinatorMsg, Origin, Phase, State};
 use crate::jobs::Jobs;
 use crate::jobs::record::{JobRecord, Progress, RecordWriter, Written};
@@ -211,11 +211,15 @@ impl State {
         let (jobs, id) = (self.jobs.clone(), self.record.job);
         let layout = jobs.layout();
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
-        let placement = TaskPlacement { plan, layout: layout.as_deref(), kept, program_peers, coordinator: jobs.me };
+        let slots = jobs.same_build().into_iter().map(|(peer, executor)| (peer, executor.slots)).collect();
+        let runs = task_placement::runs(plan, &slots);
+        let placement =
+            TaskPlacement { plan, layout: layout.as_deref(), kept, runs, program_peers, coordinator: jobs.me };
         let config = JobConfig { first_attempt: self.plan_number() * ATTEMPTS_PER_PLAN, ..JobConfig::default() };
         let job = Job::new(id, plan, config, |stage, partition| placement.preferred_peers(stage, partition));
         let mut job = job.map_err(|error| Error::bug(format!("a plan that cannot be run: {}", error.0)))?;
         job.set_time(jobs.ports.clock.now());
+        job.share_long_pins();
         job.set_patience(self.patience());
         if !self.runs_programs() || self.record.options.races_programs {
             job.allow_races();

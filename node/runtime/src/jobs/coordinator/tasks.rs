@@ -1,16 +1,18 @@
 //! Hands tasks to peers, and tells the scheduler how they end and which peers there are.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
 use shoal_job::{Action, Event, Job, Pinned};
-use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, TaskSpec, TaskTerms};
+use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, Result, TaskSpec, TaskTerms};
 
 use super::run::{Order, Outcome};
 use super::{CoordinatorMsg, State, permissions};
 use crate::jobs::executors::{self, Executor};
 use crate::jobs::record::Progress;
+use crate::jobs::shared_pins;
 use crate::jobs::takeover::is_superseded;
 use crate::jobs::worker::TaskResult;
 
@@ -91,15 +93,34 @@ impl State {
         TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs() }
     }
 
-    pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: Pinned) {
-        let Some((fragment, bytes, buckets)) = self.stages.get(output.task.stage.0 as usize).cloned() else { return };
+    pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: Pinned) -> Result<()> {
+        let Some((fragment, bytes, buckets)) = self.stages.get(output.task.stage.0 as usize).cloned() else {
+            return Ok(());
+        };
         let memory_bytes = match &*self.work {
             JobWork::Query(query) | JobWork::Source { query, .. } => query.task_memory_bytes,
             JobWork::Program { job, .. } => job.task_memory_bytes,
         };
         let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
+        let spec = self.with_shared_pins(spec, peer)?;
         let witness = if peer == self.jobs.me { self.note_for_witness().map(Box::new) } else { None };
         self.give(output, peer, Order::Start { spec: Box::new(spec), terms: self.terms(), fragment: bytes, witness });
+        Ok(())
+    }
+
+    /// Adds the pins that the scheduler has left out. Another peer gets only their name.
+    fn with_shared_pins(&mut self, task: TaskSpec, peer: PeerId) -> Result<TaskSpec> {
+        let stage = task.output.task.stage;
+        let Some(pins) = self.job.as_ref().and_then(|job| job.shared_pins(stage)) else { return Ok(task) };
+        if peer == self.jobs.me {
+            return Ok(TaskSpec { inputs: Pinned::clone(pins), ..task });
+        }
+        let shared = match self.shared_pins.get(&stage) {
+            Some((known, shared)) if Arc::ptr_eq(known, pins) => *shared,
+            _ => self.jobs.add_fragment(self.record.job, shared_pins::encode(&task, pins)?),
+        };
+        self.shared_pins.insert(stage, (pins.clone(), shared));
+        Ok(shared_pins::referring_to(shared, task))
     }
 
     /// Waits for a task that an earlier coordinator has started.

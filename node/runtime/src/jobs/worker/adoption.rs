@@ -1,6 +1,6 @@
 //! What a worker keeps for the next coordinator of a job: finished tasks, and tasks that nobody waits for.
 
-use shoal_types::{Error, JobId, OutputId, PeerId, Result, Salvage, TaskReport};
+use shoal_types::{Error, JobId, OutputId, PeerId, Result, Salvage};
 
 use super::{Report, State, TaskResult};
 use crate::jobs::takeover::superseded;
@@ -15,11 +15,8 @@ pub(super) struct History {
 }
 
 impl History {
-    pub(super) fn add(&mut self, plan: u32, output: OutputId, TaskResult { report, programs }: &TaskResult) {
-        // A coordinator needs only the sums over the buckets.
-        let sum = |counts: &[u64]| vec![counts.iter().fold(0u64, |sum, count| sum.saturating_add(*count))];
-        let report = TaskReport { rows: sum(&report.rows), bytes: sum(&report.bytes), ..*report };
-        self.finished.push((plan, output, TaskResult { report, programs: programs.clone() }));
+    pub(super) fn add(&mut self, plan: u32, output: OutputId, result: &TaskResult) {
+        self.finished.push((plan, output, result.clone()));
     }
 }
 
