@@ -151,6 +151,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-sim",
         &[
             "shoal-types",
+            "shoal-job",
             "shoal-ports",
             "shoal-membership",
             "shoal-placement",

@@ -17,13 +17,15 @@
 //! [`Simulation`] runs one world; [`Swarm`] many of them, on all cores, until
 //! one breaks a promise; [`shrink()`] makes that one small, and a [`Replay`] is the
 //! line that runs it again. [`SwimWorld`] is a mesh of failure detectors alone;
-//! [`detection`] and [`joining`] measure what it takes to notice who goes and who comes.
+//! [`detection`] and [`joining`] measure what it takes to notice who goes and who comes;
+//! [`forecast()`] runs the scheduler alone, through a join of terabytes.
 
 mod compute;
 mod detection;
 mod disk;
 mod executor;
 mod faults;
+mod forecast;
 mod heap;
 mod host;
 mod invariants;
@@ -59,6 +61,7 @@ pub use faults::{
     Duplicate, FaultEntry, FaultKind, Join, Latency, Leave, Loss, Partition, Pause, Reach, Reclaim, Reorder, Role, Rot,
     SlowPeer, Stage, SyncFails, SyncLies, Victims,
 };
+pub use forecast::{Forecast, JoinCourse, LargeJoin, Resource, StageCourse, forecast};
 pub use heap::EventHeap;
 pub use host::Death;
 pub use joining::{JoiningRow, joining};

@@ -6,6 +6,7 @@
 
 mod bench;
 mod detection;
+mod forecast;
 mod joining;
 mod options;
 mod planted_bug;
@@ -33,6 +34,7 @@ use shoal_cli::interrupt::interruptible;
   shoal sim --scenario spot --peers 500 --lose 10% --job my-job.toml --plot out.svg
   shoal sim scenarios spot > mine.toml && shoal sim --scenario mine.toml
   shoal sim swarm --minutes 5
+  shoal sim forecast --size 10TB --peers 500
   shoal sim replay 'scenario=swarm seed=42 faults=3,5'
 
 Ctrl-C ends a run early, and gives the report up to there. A job that is too large for its scenario is reported, but \
@@ -56,6 +58,7 @@ enum SimCommand {
     Bench(bench::BenchArgs),
     Detection(detection::DetectionArgs),
     Joining(joining::JoiningArgs),
+    Forecast(forecast::ForecastArgs),
 }
 
 impl SimArgs {
@@ -78,6 +81,7 @@ impl SimArgs {
                 SimCommand::Bench(args) => args.run().await,
                 SimCommand::Detection(args) => args.run(),
                 SimCommand::Joining(args) => args.run(),
+                SimCommand::Forecast(args) => args.run(),
             }
         };
         interruptible(work, async || {}).await
