@@ -38,6 +38,9 @@ const WANTED_MAX: usize = 65_536;
 /// Leaves of hash trees take this share of what the cache takes, beside it.
 const LEAVES_SHARE: u64 = 8;
 
+/// The names of chunks that were read once take this share of what the cache takes: enough to fill it 16 times.
+const READ_ONCE_SHARE: u64 = 2048;
+
 /// A directory per first byte.
 const SHARDS: usize = 256;
 
@@ -46,6 +49,8 @@ pub(crate) struct Chunks {
     health: Arc<Health>,
     index: Mutex<Index>,
     cache: Cache,
+    /// The names of large chunks that were read whole lately. Such a chunk enters the cache when it is read again.
+    read_once: Cache,
     leaves: Leaves,
     /// Held while an entry of the directory and its line in the index change together.
     shards: Vec<Mutex<Shard>>,
@@ -90,10 +95,12 @@ impl Chunks {
         }
         let index = Index::scan(disk.as_ref(), Layout::REPLICAS).map_err(complain)?;
         let quarantine = Quarantine::open(disk.clone()).map_err(complain)?;
+        let leaves = Leaves::open(disk.clone(), cache_bytes / LEAVES_SHARE, |id| index.get(id).is_some());
         Ok(Self {
             index: Mutex::new(index),
             cache: Cache::new(cache_bytes),
-            leaves: Leaves::new(cache_bytes / LEAVES_SHARE),
+            read_once: Cache::new(cache_bytes / READ_ONCE_SHARE),
+            leaves,
             shards: (0..SHARDS).map(|_| Mutex::default()).collect(),
             loading: (0..SHARDS).map(|_| Mutex::default()).collect(),
             quarantine,
@@ -131,6 +138,8 @@ impl Chunks {
         if kept.is_err() {
             // Best effort: what stays is removed at the next open.
             let _ = self.disk.remove(&tmp);
+        } else if let Err(error) = self.leaves.write(id, bytes) {
+            tracing::debug!(chunk = %id, %error, "the leaves of a chunk were not written");
         }
         kept
     }
@@ -227,27 +236,32 @@ impl Chunks {
     }
 
     /// A whole chunk is read and hashed each time, so that a scrub sees the
-    /// disk. A range comes out of a whole chunk that this process has read and
-    /// verified, and keeps in memory for the next one; once the chunk has left
-    /// memory, a short range is read alone.
+    /// disk. A range comes out of a verified chunk in memory. Otherwise a short
+    /// range is read alone, if the chunk's leaves are known.
     pub(crate) fn get(&self, id: ChunkId, range: Option<(u32, u32)>) -> Result<Option<Bytes>> {
         let Some(range) = range else { return self.read(id) };
         // One that was deleted while it was read may linger in the cache.
         let Some(len) = self.len(id) else { return Ok(None) };
-        if let Some(whole) = self.cache.get(id) {
-            return Ok(Some(cut(&whole, range)));
-        }
         let read = |range| read_range(&*self.open_file(id).ok()?, range).ok();
-        if let Some(part) = self.leaves.part(id, len as usize, range.0 as usize..range.1.min(len) as usize, read) {
+        let without_loading = || match self.cache.get(id) {
+            Some(whole) => Some(cut(&whole, range)),
+            None => self.leaves.part(id, len as usize, range.0 as usize..range.1.min(len) as usize, read),
+        };
+        if let Some(part) = without_loading() {
             return Ok(Some(part));
         }
         let _one_at_a_time = lock(&self.loading[shard_of(id)]);
-        if let Some(whole) = self.cache.get(id) {
-            return Ok(Some(cut(&whole, range)));
+        if let Some(part) = without_loading() {
+            return Ok(Some(part));
         }
         let Some(whole) = self.read_verified(id, |bytes| self.leaves.verify(id, bytes))? else { return Ok(None) };
         let bytes = cut(&whole, range);
-        self.cache.insert(id, whole);
+        // Keeping a chunk takes fresh memory, which costs more than reading it again.
+        if whole.len() < leaves::CHUNK_BYTES_MIN || self.read_once.get(id).is_some() {
+            self.cache.insert(id, whole);
+        } else {
+            self.read_once.insert(id, Bytes::copy_from_slice(id.as_bytes()));
+        }
         Ok(Some(bytes))
     }
 
@@ -343,6 +357,7 @@ impl Chunks {
             }
             return Ok(());
         };
+        self.leaves.remove(id, entry.bytes as usize);
         match self.disk.remove(&path::file(id, entry.copies)) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(self.health.error("cannot remove a chunk", &error));

@@ -124,6 +124,32 @@ fn a_short_range_of_a_chunk_that_left_memory_is_read_and_verified_alone() {
 }
 
 #[test]
+fn the_first_range_of_a_chunk_of_parquet_is_read_alone_even_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut bytes = [b"PAR1".to_vec(), chunk(1).1.repeat(300)].concat();
+    let id = ChunkId::of(&bytes);
+    open(dir.path()).chunk_put(id, &bytes).unwrap();
+    let (name, far) = (id.to_string(), Some((2_000_000, 2_000_100)));
+    let leaves = dir.path().join("leaves").join(&name);
+    bytes[500] ^= 1;
+    std::fs::write(dir.path().join("chunks").join(&name[..2]).join(&name[2..]), &bytes).unwrap();
+    assert_eq!(open(dir.path()).chunk_get(id, far).unwrap().unwrap(), bytes[2_000_000..2_000_100]);
+
+    let mut damaged = std::fs::read(&leaves).unwrap();
+    damaged[0] ^= 1;
+    std::fs::write(&leaves, damaged).unwrap();
+    assert_eq!(open(dir.path()).chunk_get(id, far).unwrap(), None, "without good leaves the whole chunk is verified");
+
+    let store = open(dir.path());
+    assert!(!leaves.exists(), "the leaves of a chunk that is gone stay");
+    bytes[500] ^= 1;
+    store.chunk_put(id, &bytes).unwrap();
+    assert!(leaves.exists());
+    store.chunk_delete(id).unwrap();
+    assert!(!leaves.exists());
+}
+
+#[test]
 fn a_copy_cut_short_or_gone_is_absent() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
