@@ -3,23 +3,34 @@
 //! ```text
 //! ColumnScanExec ─▶ access (row groups, and pages, that a filter cannot rule out)
 //!      │
-//!      └─ a whole row group ─▶ each column from the cache, the others by DataFusion's reader
-//!         some of its pages ─▶ all columns by DataFusion's reader
+//!      ├─ a whole row group ─▶ each column from the cache, the others by decode (or DataFusion's reader, to cast them)
+//!      │  some of its pages ─▶ all columns by DataFusion's reader
+//!      │
+//!      └─ compact batches ─▶ filter ─▶ the rows that are left, in the table's types
 //! ```
 //!
 //! A scan returns the same batches whatever the cache holds. The file and the filter alone decide which rows are read,
-//! and each row group starts a new batch.
+//! and each row group starts a new batch before the filter.
 
 mod access;
 mod cache;
+mod compact;
+mod condition;
+mod decode;
+mod filter;
 mod key_range;
+mod row_group;
 mod scan;
+mod selection;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::filter::FilterExec;
 
 pub use cache::ColumnCache;
 pub use key_range::{KeyRange, has_range, narrowed};
@@ -27,15 +38,18 @@ pub use key_range::{KeyRange, has_range, narrowed};
 use self::scan::ColumnScanExec;
 use crate::snapshot::SnapshotStore;
 
-/// Rewrites a plan's Parquet scans to look for columns in the cache first.
+/// Rewrites a plan's Parquet scans to look for columns in the cache first, and to do the work of filters above them.
 pub fn with_cached_columns(
     plan: Arc<dyn ExecutionPlan>,
     cache: &Arc<ColumnCache>,
     store: &Arc<SnapshotStore>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
-    plan.transform_up(|node| match ColumnScanExec::of(&node, cache, store)? {
-        Some(scan) => Ok(Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>)),
-        None => Ok(Transformed::no(node)),
+    plan.transform_up(|node| {
+        let scan = match node.downcast_ref::<FilterExec>() {
+            Some(filter) => filter.input().downcast_ref::<ColumnScanExec>().and_then(|scan| scan.with_filter(filter)),
+            None => ColumnScanExec::of(&node, cache, store)?,
+        };
+        Ok(scan.map_or(Transformed::no(node), |scan| Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>)))
     })
     .data()
 }

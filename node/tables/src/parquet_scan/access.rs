@@ -58,7 +58,7 @@ pub(super) fn select_row_groups(
 }
 
 /// Returns a file's schema as the reader produces it.
-fn file_columns(source: &ParquetSource, metadata: &ParquetMetaData) -> DfResult<SchemaRef> {
+pub(super) fn file_columns(source: &ParquetSource, metadata: &ParquetMetaData) -> DfResult<SchemaRef> {
     let file = metadata.file_metadata();
     let mut columns = parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())?;
     if let Some(coerced) = apply_file_schema_type_coercions(source.table_schema().file_schema(), &columns) {

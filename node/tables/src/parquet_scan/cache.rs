@@ -4,10 +4,12 @@ use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{ArrayData, ArrayRef};
+use arrow::array::ArrayData;
 use arrow::datatypes::DataType;
 use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+
+use super::compact::CompactArray;
 
 /// A column of a row group takes at most this share of the cache.
 const COLUMN_SHARE: u64 = 8;
@@ -27,7 +29,7 @@ pub(super) struct ColumnKey {
 /// A column of a row group, batch by batch.
 #[derive(Debug, Clone)]
 pub(super) struct DecodedColumn {
-    pub batches: Arc<Vec<ArrayRef>>,
+    pub batches: Arc<Vec<CompactArray>>,
     bytes: u64,
 }
 
@@ -62,7 +64,7 @@ impl ColumnCache {
         self.columns.as_ref()?.get(key)
     }
 
-    pub(super) fn insert(&self, key: ColumnKey, batches: Vec<ArrayRef>, bytes: u64) {
+    pub(super) fn insert(&self, key: ColumnKey, batches: Vec<CompactArray>, bytes: u64) {
         if let Some(columns) = self.columns.as_ref().filter(|_| bytes <= self.column_bytes_max()) {
             columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
         }
@@ -109,7 +111,7 @@ impl RetainedMemory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use arrow::array::{Array, Int64Array, StringViewArray};
+    use arrow::array::{Array, ArrayRef, Int64Array, StringViewArray};
 
     fn key(row_group: usize) -> ColumnKey {
         ColumnKey { file: "f".into(), row_group, name: "a".into(), data_type: DataType::Int64 }
@@ -118,7 +120,7 @@ mod tests {
     fn insert(cache: &ColumnCache, row_group: usize, count: i64) {
         let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values(0..count));
         let bytes = bytes_of(std::slice::from_ref(&numbers));
-        cache.insert(key(row_group), vec![numbers], bytes);
+        cache.insert(key(row_group), vec![CompactArray::Plain(numbers)], bytes);
     }
 
     fn bytes_of(arrays: &[ArrayRef]) -> u64 {

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
+use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use datafusion::datasource::physical_plan::{
@@ -17,17 +17,22 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns};
+use datafusion::physical_expr_common::physical_expr::is_volatile;
+use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::file::metadata::ParquetMetaData;
 use shoal_arrow::batches::BatchStream;
-use shoal_arrow::bloom::RuntimeFilter;
 
 use super::access::select_row_groups;
-use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory};
+use super::cache::{ColumnCache, ColumnKey};
+use super::compact::CompactArray;
+use super::decode::{CompactStream, FileDecoder};
+use super::filter::{Predicate, ScanFilter, coalesce};
 use super::key_range::KeyRange;
+use super::row_group::{CacheName, ColumnMerger, RowGroup};
 use crate::snapshot::SnapshotStore;
 
 /// If the selected pages hold at most this share of a row group's rows, only they are read.
@@ -36,7 +41,7 @@ const PAGES_SHARE: usize = 4;
 /// The remote files of a partition that are opened before their rows are wanted.
 const REMOTE_FILES_AHEAD: usize = 16;
 
-/// Replaces DataFusion's Parquet scan, and reads column by column through the cache.
+/// Replaces DataFusion's Parquet scan and a filter above it, and reads column by column through the cache.
 #[derive(Debug, Clone)]
 pub(super) struct ColumnScanExec {
     reading: Arc<ScanState>,
@@ -53,25 +58,41 @@ struct ScanState {
     store: Arc<SnapshotStore>,
     /// The indexes of the table columns that are read.
     columns: Vec<usize>,
-    /// The schema of those columns. `exprs` computes the scan's output from them.
+    /// The schema of those columns. `exprs` computes the unfiltered columns from them.
     read: SchemaRef,
     exprs: Vec<Arc<dyn PhysicalExpr>>,
+    predicate: Option<Predicate>,
+    /// The unfiltered columns that the scan returns, and their schema.
+    projection: Vec<usize>,
     schema: SchemaRef,
     /// The key ranges of joins, by table column.
     ranges: Vec<(Column, Arc<KeyRange>)>,
-    /// The same ranges, by output column.
-    keys: Vec<(Column, Arc<KeyRange>)>,
+    /// The same ranges, by unfiltered column.
+    keys: Vec<(usize, Arc<KeyRange>)>,
 }
 
 impl ColumnScanExec {
     /// Returns a scan that skips row groups without a key in `range`, or `None` if the column is computed.
     pub(super) fn with_range(&self, column: usize, range: &Arc<KeyRange>) -> Option<Self> {
         let mut reading = ScanState::clone(&self.reading);
+        let column = *reading.projection.get(column)?;
         let read = reading.exprs.get(column)?.downcast_ref::<Column>()?;
         let place = *reading.columns.get(read.index())?;
-        reading.keys.push((Column::new(reading.schema.field(column).name(), column), Arc::clone(range)));
+        reading.keys.push((column, Arc::clone(range)));
         reading.ranges.push((Column::new(read.name(), place), Arc::clone(range)));
         Some(Self { reading: Arc::new(reading), properties: Arc::clone(&self.properties) })
+    }
+
+    /// Returns a scan that does the work of `filter`, whose input this is, if it can.
+    pub(super) fn with_filter(&self, filter: &FilterExec) -> Option<Self> {
+        if self.reading.predicate.is_some() || filter.fetch().is_some() || is_volatile(filter.predicate()) {
+            return None;
+        }
+        let mut reading = ScanState::clone(&self.reading);
+        reading.predicate = Some(Predicate::new(filter.predicate(), &reading.schema));
+        reading.projection = filter.projection().as_deref().map_or(reading.projection, <[usize]>::to_vec);
+        reading.schema = filter.schema();
+        Some(Self { reading: Arc::new(reading), properties: Arc::clone(filter.properties()) })
     }
 
     /// Returns the replacement for `node`, if that is a Parquet scan whose columns can be cached separately.
@@ -109,6 +130,8 @@ impl ColumnScanExec {
             columns,
             read,
             exprs,
+            predicate: None,
+            projection: (0..node.schema().fields().len()).collect(),
             schema: node.schema(),
             ranges: Vec::new(),
             keys: Vec::new(),
@@ -164,10 +187,15 @@ impl ExecutionPlan for ColumnScanExec {
         let is_remote =
             |file: &PartitionedFile| reading.store.snapshot(file.path().as_ref()).is_ok_and(|its| its.is_remote());
         let ahead = if files.iter().any(is_remote) { REMOTE_FILES_AHEAD } else { 1 };
+        let batch_rows = context.session_config().batch_size();
         let batches = stream::iter(files.files().to_vec())
             .map(move |file| Arc::clone(&reading).file(file, Arc::clone(&context)))
             .buffered(ahead)
             .try_flatten();
+        let batches = match self.reading.predicate {
+            Some(_) => coalesce(batches.boxed(), self.schema(), batch_rows),
+            None => batches.try_filter(|batch| std::future::ready(batch.num_rows() > 0)).boxed(),
+        };
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }
@@ -186,9 +214,17 @@ impl ScanState {
             accesses.filter_map(|(at, access)| self.row_group(&name, at, access, &metadata)).collect();
         self.read_ahead(stored, &groups, &metadata);
         let runs = groups.chunk_by(|one, next| one.missing == next.missing && one.is_whole() == next.is_whole());
-        let count = metadata.num_row_groups();
-        let streams: Vec<_> = runs.map(|run| Arc::clone(&self).run(&file, count, run.to_vec(), &context)).collect();
-        Ok(self.apply_runtime_filters(stream::iter(streams).try_flatten().boxed()))
+        let streams: Vec<_> = runs.map(|run| self.run(&file, &metadata, run.to_vec(), &context)).collect();
+        let mut filter = ScanFilter::new(self.predicate.clone(), self.projection.clone(), Arc::clone(&self.schema));
+        for (column, range) in &self.keys {
+            range.bloom.get().into_iter().for_each(|bloom| filter.add_bloom(*column, bloom));
+        }
+        let filtered = move |read: DfResult<Vec<CompactArray>>| {
+            let read = read?;
+            let rows = read.first().map_or(0, |column| column.rows().len());
+            filter.apply(&self.compute(&read, rows)?, rows)
+        };
+        Ok(stream::iter(streams).try_flatten().map(filtered).boxed())
     }
 
     /// Announces the columns that the scan of a remote file will decode.
@@ -202,17 +238,6 @@ impl ScanState {
             let ranges = columns.map(|column| column.byte_range()).map(|(at, bytes)| at..at.saturating_add(bytes));
             self.store.read_ahead(snapshot, &ranges.collect::<Vec<_>>());
         }
-    }
-
-    /// Drops most of the rows that have no join partner.
-    fn apply_runtime_filters(&self, batches: BatchStream) -> BatchStream {
-        let runtime_filter = |(key, range): &(Column, Arc<KeyRange>)| {
-            Some(RuntimeFilter::new(Arc::clone(range.bloom.get()?), vec![Arc::new(key.clone())]))
-        };
-        let mut sieves: Vec<RuntimeFilter> = self.keys.iter().filter_map(runtime_filter).collect();
-        let sifted = batches
-            .map(move |batch| sieves.iter_mut().try_fold(batch?, |batch, runtime_filter| runtime_filter.filter(batch)));
-        sifted.try_filter(|batch| std::future::ready(batch.num_rows() > 0)).boxed()
     }
 
     /// Plans the read of a row group. Returns `None` if no row is selected.
@@ -231,12 +256,17 @@ impl ScanState {
             }
             RowGroupAccess::Selection(_) | RowGroupAccess::Scan => RowGroupAccess::Scan,
         };
-        let (rows, known) = match &access {
-            RowGroupAccess::Selection(pages) => (pages.row_count(), vec![None; self.columns.len()]),
-            _ => (all, self.keys(file, at).map(|key| self.cache.get(&key)).collect()),
+        let (rows, known, unknown) = match &access {
+            RowGroupAccess::Selection(pages) => (pages.row_count(), vec![None; self.columns.len()], Vec::new()),
+            _ => {
+                let known: Vec<_> = self.keys(file, at).map(|key| self.cache.get(&key)).collect();
+                let unknown = self.keys(file, at).zip(&known).filter(|(_, known)| known.is_none()).map(|(key, _)| key);
+                let unknown = unknown.collect();
+                (all, known, unknown)
+            }
         };
         let missing = self.columns.iter().zip(&known).filter(|(_, known)| known.is_none()).map(|(at, _)| *at).collect();
-        (rows > 0).then(|| RowGroup { file: file.clone(), at, rows, access, known, missing })
+        (rows > 0).then_some(RowGroup { at, rows, access, known, missing, missing_keys: unknown })
     }
 
     /// Returns the cache keys of a row group's columns.
@@ -252,27 +282,44 @@ impl ScanState {
 
     /// Reads adjacent row groups for which the cache lacks the same columns.
     fn run(
-        self: Arc<Self>,
+        &self,
         file: &PartitionedFile,
-        count: usize,
+        metadata: &Arc<ParquetMetaData>,
         groups: Vec<RowGroup>,
         context: &Arc<TaskContext>,
-    ) -> DfResult<BatchStream> {
-        if groups.first().is_none_or(|group| group.missing.is_empty()) {
-            let of_group = move |group: RowGroup| {
-                let this = Arc::clone(&self);
+    ) -> DfResult<CompactStream> {
+        let Some(first) = groups.first().filter(|group| !group.missing.is_empty()) else {
+            let of_group = |group: RowGroup| {
                 let batches = group.known.iter().flatten().map(|column| column.batches.len()).max().unwrap_or(0);
-                stream::iter((0..batches).map(move |batch| this.project_batch(group.columns(batch, &[])?)))
+                stream::iter((0..batches).map(move |batch| group.columns(batch, Vec::new())))
             };
             return Ok(stream::iter(groups).flat_map(of_group).boxed());
-        }
-        let decoded = self.decode(file, count, &groups, context)?;
-        let mut joining = ColumnMerger::new(groups.into_iter());
-        Ok(decoded.map(move |batch| self.project_batch(joining.columns(&batch?, &self)?)).boxed())
+        };
+        let decoded = match self.decoder(first, metadata, context) {
+            Some(decoder) => {
+                let reader = self.readers.create_reader(0, file.clone(), None, &ExecutionPlanMetricsSet::new())?;
+                decoder.stream(reader, groups.iter().map(|group| group.at).collect())
+            }
+            None => {
+                let plain = |batch: RecordBatch| batch.columns().iter().cloned().map(CompactArray::Plain).collect();
+                self.decode_and_adapt(file, metadata.num_row_groups(), &groups, context)?.map_ok(plain).boxed()
+            }
+        };
+        let mut merger = ColumnMerger::new(groups, Arc::clone(&self.cache));
+        Ok(decoded.map(move |batch| merger.columns(batch?)).boxed())
     }
 
-    /// Decodes the missing columns of some row groups with DataFusion's reader.
-    fn decode(
+    /// Returns a decoder of the missing columns, if the whole row group is read and the file has them as the table does.
+    fn decoder(&self, group: &RowGroup, metadata: &Arc<ParquetMetaData>, context: &TaskContext) -> Option<FileDecoder> {
+        let stored = self.source.table_schema().file_schema().fields();
+        let fields: Vec<_> =
+            group.missing.iter().map(|at| stored.get(*at).map(AsRef::as_ref)).collect::<Option<_>>()?;
+        let batch_rows = context.session_config().batch_size();
+        group.is_whole().then(|| FileDecoder::new(&self.source, metadata, &fields, batch_rows))?
+    }
+
+    /// Decodes the missing columns of some row groups with DataFusion's reader, which casts and adds columns.
+    fn decode_and_adapt(
         &self,
         file: &PartitionedFile,
         count: usize,
@@ -293,126 +340,22 @@ impl ScanState {
         DataSourceExec::from_data_source(config).execute(0, Arc::clone(context))
     }
 
-    /// Computes an output batch from the columns that were read.
-    fn project_batch(&self, columns: Vec<ArrayRef>) -> DfResult<RecordBatch> {
-        let read = RecordBatch::try_new(Arc::clone(&self.read), columns)?;
-        let rows = read.num_rows();
-        let made = self.exprs.iter().map(|expr| expr.evaluate(&read)?.into_array(rows)).collect::<DfResult<_>>()?;
-        let options = RecordBatchOptions::new().with_row_count(Some(rows));
-        Ok(RecordBatch::try_new_with_options(Arc::clone(&self.schema), made, &options)?)
-    }
-}
-
-/// What the cache calls a file.
-#[derive(Debug, Clone)]
-struct CacheName {
-    stored: Arc<str>,
-    /// For the columns that the table gives the file, which another table or version may give other values.
-    constants: Arc<str>,
-}
-
-/// A row group of which some or all rows are selected.
-#[derive(Debug, Clone)]
-struct RowGroup {
-    file: CacheName,
-    at: usize,
-    /// The number of selected rows.
-    rows: usize,
-    access: RowGroupAccess,
-    /// The cache entry of each column that is read, if there is one.
-    known: Vec<Option<DecodedColumn>>,
-    /// The table indexes of the other columns.
-    missing: Vec<usize>,
-}
-
-impl RowGroup {
-    fn is_whole(&self) -> bool {
-        matches!(self.access, RowGroupAccess::Scan)
-    }
-
-    /// Merges the cached and the newly decoded columns of one batch.
-    fn columns(&self, batch: usize, decoded: &[ArrayRef]) -> DfResult<Vec<ArrayRef>> {
-        let mut decoded = decoded.iter();
-        let column = |known: &Option<DecodedColumn>| match known {
-            Some(column) => column.batches.get(batch).cloned(),
-            None => decoded.next().cloned(),
-        };
-        let columns: Option<Vec<_>> = self.known.iter().map(column).collect();
-        columns.ok_or_else(|| internal_datafusion_err!("columns of a row group have different batches"))
-    }
-}
-
-/// Combines decoded batches with cached columns, and adds the decoded columns to the cache.
-struct ColumnMerger {
-    groups: std::vec::IntoIter<RowGroup>,
-    group: Option<RowGroup>,
-    batches: usize,
-    rows: usize,
-    collected: Vec<ColumnCollector>,
-}
-
-impl ColumnMerger {
-    fn new(groups: std::vec::IntoIter<RowGroup>) -> Self {
-        Self { groups, group: None, batches: 0, rows: 0, collected: Vec::new() }
-    }
-
-    /// Returns all columns of the next batch. Batches never span row groups.
-    fn columns(&mut self, batch: &RecordBatch, reading: &ScanState) -> DfResult<Vec<ArrayRef>> {
-        let group = match self.group.take() {
-            Some(group) => group,
-            None => {
-                let group = self.groups.next();
-                let group = group.ok_or_else(|| internal_datafusion_err!("more rows than a file's row groups have"))?;
-                (self.batches, self.rows) = (0, 0);
-                let keys = reading.keys(&group.file, group.at).zip(&group.known).filter(|(_, known)| known.is_none());
-                let is_kept = group.is_whole();
-                self.collected =
-                    keys.filter(|_| is_kept).map(|(key, _)| ColumnCollector::new(key, &reading.cache)).collect();
-                group
+    /// Computes the unfiltered columns of a batch from those that were read.
+    fn compute(&self, read: &[CompactArray], rows: usize) -> DfResult<Vec<CompactArray>> {
+        let mut expanded = None;
+        let column = |expr: &Arc<dyn PhysicalExpr>| {
+            if let Some(column) = expr.downcast_ref::<Column>().and_then(|column| read.get(column.index())) {
+                return Ok(column.clone());
             }
+            let batch = match expanded.take() {
+                Some(batch) => batch,
+                None => {
+                    let columns = read.iter().map(CompactArray::expand).collect::<Result<_, _>>()?;
+                    RecordBatch::try_new(Arc::clone(&self.read), columns)?
+                }
+            };
+            Ok(CompactArray::Plain(expr.evaluate(expanded.insert(batch))?.into_array(rows)?))
         };
-        for (collected, array) in self.collected.iter_mut().zip(batch.columns()) {
-            collected.push(array);
-        }
-        let columns = group.columns(self.batches, batch.columns())?;
-        (self.batches, self.rows) = (self.batches + 1, self.rows + batch.num_rows());
-        if self.rows > group.rows {
-            return internal_err!("a batch spans row groups");
-        }
-        if self.rows == group.rows {
-            self.collected.drain(..).for_each(|column| column.keep(&reading.cache));
-        } else {
-            self.group = Some(group);
-        }
-        Ok(columns)
-    }
-}
-
-/// Collects a column for the cache, and discards it if it grows too large.
-struct ColumnCollector {
-    key: ColumnKey,
-    batches: Vec<ArrayRef>,
-    held: RetainedMemory,
-    bytes_max: u64,
-}
-
-impl ColumnCollector {
-    fn new(key: ColumnKey, cache: &ColumnCache) -> Self {
-        Self { key, batches: Vec::new(), held: RetainedMemory::default(), bytes_max: cache.column_bytes_max() }
-    }
-
-    fn push(&mut self, array: &ArrayRef) {
-        if self.held.bytes > self.bytes_max {
-            return;
-        }
-        self.held.add(&array.to_data());
-        self.batches.push(Arc::clone(array));
-        if self.held.bytes > self.bytes_max {
-            self.batches = Vec::new();
-        }
-    }
-
-    fn keep(self, cache: &ColumnCache) {
-        cache.insert(self.key, self.batches, self.held.bytes);
+        self.exprs.iter().map(column).collect()
     }
 }

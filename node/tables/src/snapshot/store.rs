@@ -25,7 +25,7 @@ pub const STORE_URL: &str = "shoal://pins";
 const WHOLE_CHUNK_BYTES_MAX: u32 = 1 << 20;
 
 /// Ranges closer than this are merged into one read.
-const COALESCE_BYTES: u64 = 256 << 10;
+const COALESCE_BYTES: u64 = 64 << 10;
 
 /// The ranges of a remote file that one reader requests at the same time.
 const REQUESTS_AT_ONCE: usize = 16;

@@ -1,0 +1,94 @@
+//! The compact forms in which a scan holds, caches and filters the batches of a column.
+//!
+//! Memory that a process touches for the first time costs more than decoding, and a row that a filter drops need never
+//! get its full width. No compact form leaves the scan.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray};
+use arrow::compute::{concat, take};
+use arrow::datatypes::{DataType, Decimal128Type, Int32Type, Int64Type};
+use arrow::error::ArrowError;
+
+/// Some rows of one column.
+#[derive(Debug, Clone)]
+pub(super) enum CompactArray {
+    Plain(ArrayRef),
+    /// Integers or decimals of the given type, as narrower integers.
+    Narrow(ArrayRef, DataType),
+    /// Unsigned keys into values. All batches of a row group share the values, none of which is NULL.
+    Dictionary {
+        keys: ArrayRef,
+        values: ArrayRef,
+    },
+}
+
+impl CompactArray {
+    /// Returns the array that has an element for each row.
+    pub(super) fn rows(&self) -> &ArrayRef {
+        match self {
+            Self::Plain(rows) | Self::Narrow(rows, _) | Self::Dictionary { keys: rows, .. } => rows,
+        }
+    }
+
+    /// Returns the same form with other rows.
+    pub(super) fn with_rows(&self, rows: ArrayRef) -> Self {
+        match self {
+            Self::Plain(_) => Self::Plain(rows),
+            Self::Narrow(_, data_type) => Self::Narrow(rows, data_type.clone()),
+            Self::Dictionary { values, .. } => Self::Dictionary { keys: rows, values: Arc::clone(values) },
+        }
+    }
+
+    /// Returns the rows at `indices`.
+    pub(super) fn take(&self, indices: &dyn Array) -> Result<Self, ArrowError> {
+        Ok(self.with_rows(take(self.rows(), indices, None)?))
+    }
+
+    /// Returns the values in the column's own type.
+    pub(super) fn expand(&self) -> Result<ArrayRef, ArrowError> {
+        match self {
+            Self::Plain(values) => Ok(Arc::clone(values)),
+            Self::Dictionary { keys, values } => take(values, keys, None),
+            Self::Narrow(values, data_type) => widen(values, data_type),
+        }
+    }
+
+    /// Joins parts of a batch. They stay compact if all have the same form.
+    pub(super) fn concat(parts: &[Self]) -> Result<Self, ArrowError> {
+        let (first, is_uniform) = match parts {
+            [only] => return Ok(only.clone()),
+            [first, rest @ ..] => (first, rest.iter().all(|part| part.has_form_of(first))),
+            [] => return Err(ArrowError::InvalidArgumentError("a batch has no rows".into())),
+        };
+        let array = |part: &Self| if is_uniform { Ok(Arc::clone(part.rows())) } else { part.expand() };
+        let arrays = parts.iter().map(array).collect::<Result<Vec<_>, _>>()?;
+        let all = concat(&arrays.iter().map(AsRef::as_ref).collect::<Vec<_>>())?;
+        Ok(if is_uniform { first.with_rows(all) } else { Self::Plain(all) })
+    }
+
+    fn has_form_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Plain(_), Self::Plain(_)) => true,
+            (Self::Narrow(one, _), Self::Narrow(other, _)) => one.data_type() == other.data_type(),
+            (Self::Dictionary { values: one, .. }, Self::Dictionary { values: other, .. }) => Arc::ptr_eq(one, other),
+            _ => false,
+        }
+    }
+}
+
+fn widen(values: &ArrayRef, data_type: &DataType) -> Result<ArrayRef, ArrowError> {
+    let decimals = match (values.data_type(), data_type) {
+        (DataType::Int32, DataType::Int64) => {
+            return Ok(Arc::new(values.as_primitive::<Int32Type>().unary::<_, Int64Type>(i64::from)));
+        }
+        (DataType::Int32, DataType::Decimal128(..)) => {
+            values.as_primitive::<Int32Type>().unary::<_, Decimal128Type>(i128::from)
+        }
+        (DataType::Int64, DataType::Decimal128(..)) => {
+            values.as_primitive::<Int64Type>().unary::<_, Decimal128Type>(i128::from)
+        }
+        (narrow, _) => return Err(ArrowError::CastError(format!("{narrow} is no narrow form of {data_type}"))),
+    };
+    Ok(Arc::new(decimals.with_data_type(data_type.clone())))
+}

@@ -1,0 +1,154 @@
+//! Decodes Parquet's hybrid of run-length encoding and bit packing, which holds dictionary keys and NULL flags.
+
+use bytes::{Buf, Bytes};
+use parquet::errors::Result as ParquetResult;
+
+use super::damaged;
+
+/// Values are packed in groups of this many, so a group has as many bytes as a value has bits.
+const GROUP: usize = 8;
+
+/// Each value of a group can be loaded as eight bytes from a window of this size.
+const WINDOW_BYTES: usize = 40;
+
+pub(super) struct Hybrid {
+    bytes: Bytes,
+    /// The bits of a value, at most 32.
+    width: usize,
+    /// What is left of the present run: repeats of `repeated`, or packed groups.
+    repeats: usize,
+    repeated: u32,
+    groups: usize,
+    /// The values of the last group that have not been asked for.
+    spare: Vec<u32>,
+}
+
+impl Hybrid {
+    pub(super) fn new(bytes: Bytes, width: u8) -> ParquetResult<Self> {
+        if width > 32 {
+            return Err(damaged("has keys of more than 32 bits"));
+        }
+        Ok(Self { bytes, width: width.into(), repeats: 0, repeated: 0, groups: 0, spare: Vec::new() })
+    }
+
+    /// Reads bare bits, as the oldest writers store NULL flags.
+    pub(super) fn of_bits(bytes: Bytes) -> Self {
+        Self { groups: bytes.len(), bytes, width: 1, repeats: 0, repeated: 0, spare: Vec::new() }
+    }
+
+    /// Skips the next `count` values if they are one run of `value`, and returns whether it did.
+    pub(super) fn skip_run(&mut self, value: u32, count: usize) -> ParquetResult<bool> {
+        if !self.spare.is_empty() {
+            return Ok(false);
+        }
+        if self.repeats == 0 && self.groups == 0 {
+            self.begin_run()?;
+        }
+        let is_run = self.repeats >= count && self.repeated == value;
+        if is_run {
+            self.repeats -= count;
+        }
+        Ok(is_run)
+    }
+
+    pub(super) fn read(&mut self, count: usize) -> ParquetResult<Vec<u32>> {
+        let mut values = Vec::with_capacity(count + GROUP);
+        values.append(&mut self.spare);
+        while values.len() < count {
+            let wanted = count - values.len();
+            if self.repeats > 0 {
+                let repeats = self.repeats.min(wanted);
+                values.resize(values.len() + repeats, self.repeated);
+                self.repeats -= repeats;
+            } else if self.groups > 0 {
+                self.unpack(self.groups.min(wanted.div_ceil(GROUP)), &mut values);
+            } else {
+                self.begin_run()?;
+            }
+        }
+        self.spare.extend(values.drain(count..));
+        Ok(values)
+    }
+
+    fn begin_run(&mut self) -> ParquetResult<()> {
+        let length = self.bytes.iter().take(10).position(|byte| *byte < 0x80).ok_or_else(|| damaged("ends early"))? + 1;
+        let header = self.bytes[..length].iter().rev().fold(0u64, |high, byte| high << 7 | u64::from(byte & 0x7f));
+        self.bytes.advance(length);
+        let count = usize::try_from(header >> 1).unwrap_or(usize::MAX);
+        if header & 1 == 1 {
+            self.groups = count;
+            return Ok(());
+        }
+        let value = self.bytes.get(..self.width.div_ceil(8)).ok_or_else(|| damaged("ends early"))?;
+        (self.repeats, self.repeated) = (count, value.iter().rev().fold(0, |high, byte| high << 8 | u32::from(*byte)));
+        self.bytes.advance(self.width.div_ceil(8));
+        Ok(())
+    }
+
+    fn unpack(&mut self, groups: usize, values: &mut Vec<u32>) {
+        let (width, mut rest) = (self.width, &self.bytes[..]);
+        self.groups -= groups;
+        for _ in 0..groups {
+            if let Some(window) = rest.first_chunk() {
+                values.extend_from_slice(&unpack_group(window, width));
+                rest = &rest[width..];
+                continue;
+            }
+            let mut window = [0; WINDOW_BYTES];
+            window[..rest.len()].copy_from_slice(rest);
+            // Some writers cut the last group short.
+            let present = (rest.len() * 8).checked_div(width).map_or(GROUP, |present| present.min(GROUP));
+            values.extend_from_slice(&unpack_group(&window, width)[..present]);
+            rest = &rest[width.min(rest.len())..];
+            if present < GROUP {
+                self.groups = 0;
+                break;
+            }
+        }
+        let read = self.bytes.len() - rest.len();
+        self.bytes.advance(read);
+    }
+}
+
+#[inline(always)]
+fn unpack_group(window: &[u8; WINDOW_BYTES], width: usize) -> [u32; GROUP] {
+    let mask = (1u64 << width) - 1;
+    let mut group = [0; GROUP];
+    for (at, value) in group.iter_mut().enumerate() {
+        let bit = at * width;
+        // The remainder changes nothing, and spares a bounds check.
+        let bytes = window[bit / 8 % 32..].first_chunk().copied().unwrap_or_default();
+        *value = (u64::from_le_bytes(bytes) >> (bit % 8) & mask) as u32;
+    }
+    group
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packed_values_of_every_width_are_read_in_any_steps() {
+        for width in 0..=32usize {
+            let values: Vec<u32> = (0..96u64).map(|at| (at * 0x9e37_79b9 % (1 << width)) as u32).collect();
+            let mut bytes = vec![0; 12 * width];
+            for bit in (0..96 * width).filter(|bit| values[bit / width] >> (bit % width) & 1 == 1) {
+                bytes[bit / 8] |= 1 << (bit % 8);
+            }
+            bytes.insert(0, 12 << 1 | 1);
+            for step in [1, 3, 32, 96] {
+                let mut hybrid = Hybrid::new(bytes.clone().into(), width as u8).unwrap();
+                let read: Vec<u32> = (0..96 / step).flat_map(|_| hybrid.read(step).unwrap()).collect();
+                assert_eq!(read, values, "{width} bits");
+                assert!(hybrid.read(1).is_err());
+            }
+        }
+    }
+
+    #[test]
+    fn a_group_that_is_cut_short_gives_only_the_values_that_it_has() {
+        let hybrid = || Hybrid::new(Bytes::from_static(&[2 << 1, 9, 0xff, 0x7f, 0x21]), 4).unwrap();
+        assert_eq!(hybrid().read(4).unwrap(), [9, 9, 1, 2]);
+        assert!(hybrid().read(5).is_err());
+    }
+}

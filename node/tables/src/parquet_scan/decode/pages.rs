@@ -1,0 +1,202 @@
+//! Decodes the plain and dictionary pages of a flat column into compact arrays.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, UInt8Array, UInt16Array, UInt32Array};
+use arrow::buffer::{BooleanBuffer, NullBuffer};
+use arrow::datatypes::DataType;
+use bytes::Bytes;
+use parquet::basic::Encoding;
+use parquet::column::page::{Page, PageReader};
+use parquet::errors::Result as ParquetResult;
+use parquet::file::metadata::ColumnChunkMetaData;
+
+use super::damaged;
+use super::hybrid::Hybrid;
+use super::plain::{Storage, split_off};
+use crate::parquet_scan::compact::CompactArray;
+
+/// Numbers of eight bytes or more keep a dictionary of up to so many entries. A larger one would crowd the processor's
+/// cache whenever it is expanded.
+const NUMBER_ENTRIES_MAX: usize = 1 << 13;
+
+/// The deprecated encoding `BIT_PACKED`, by its number in the format.
+const BARE_BITS: i32 = 4;
+
+pub(super) struct PageDecoder {
+    pages: Box<dyn PageReader>,
+    storage: Storage,
+    data_type: DataType,
+    is_nullable: bool,
+    dictionary: Option<Dictionary>,
+    page: Option<DataPage>,
+}
+
+enum Dictionary {
+    /// Batches hold keys into these values.
+    Kept(ArrayRef),
+    /// Batches hold the values themselves.
+    Applied(CompactArray),
+}
+
+/// What is left of a data page.
+struct DataPage {
+    rows: usize,
+    /// 1 for a value, 0 for NULL.
+    levels: Option<Hybrid>,
+    values: Values,
+}
+
+enum Values {
+    Plain(Bytes),
+    Keys(Hybrid),
+}
+
+impl PageDecoder {
+    /// Returns how the chunk's values are stored, if this decoder is the one for it.
+    pub(super) fn storage(chunk: &ColumnChunkMetaData, data_type: &DataType) -> Option<Storage> {
+        let is_keys = |encoding: Encoding| matches!(encoding, Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY);
+        let is_plain = |encoding: Encoding| encoding == Encoding::PLAIN;
+        let is_levels = |encoding: Encoding| encoding == Encoding::RLE || encoding as i32 == BARE_BITS;
+        let has_keys = chunk.encodings().any(is_keys);
+        let is_known = (has_keys || chunk.encodings().any(is_plain))
+            && chunk.encodings().all(|encoding| is_keys(encoding) || is_plain(encoding) || is_levels(encoding));
+        let storage = Storage::of(chunk.column_descr(), data_type).filter(|_| is_known)?;
+        // Arrow's reader is faster for plain pages of text, which it does not copy.
+        let is_all_keys = has_keys && chunk.page_encoding_stats_mask().is_none_or(|used| used.encodings().all(is_keys));
+        (storage != Storage::Text || is_all_keys).then_some(storage)
+    }
+
+    pub(super) fn new(pages: Box<dyn PageReader>, storage: Storage, data_type: DataType, is_nullable: bool) -> Self {
+        Self { pages, storage, data_type, is_nullable, dictionary: None, page: None }
+    }
+
+    /// Decodes the next `rows` rows. Fails if the pages have fewer.
+    pub(super) fn read(&mut self, mut rows: usize) -> ParquetResult<CompactArray> {
+        let mut parts = Vec::new();
+        while rows > 0 {
+            let mut page = match self.page.take() {
+                Some(page) => page,
+                None => self.next_page()?.ok_or_else(|| damaged("is missing"))?,
+            };
+            let count = page.rows.min(rows);
+            parts.push(self.read_from(&mut page, count)?);
+            (rows, page.rows) = (rows - count, page.rows - count);
+            self.page = (page.rows > 0).then_some(page);
+        }
+        Ok(CompactArray::concat(&parts)?)
+    }
+
+    /// Whether all rows have been read.
+    pub(super) fn has_ended(&mut self) -> ParquetResult<bool> {
+        Ok(self.page.is_none() && self.next_page()?.is_none())
+    }
+
+    fn read_from(&self, page: &mut DataPage, rows: usize) -> ParquetResult<CompactArray> {
+        let places = page.levels.as_mut().map(|levels| places(levels, rows)).transpose()?.flatten();
+        let count = rows - places.as_ref().map_or(0, arrow::array::Array::null_count);
+        let values = match (&mut page.values, &self.dictionary) {
+            (Values::Plain(bytes), _) => self.storage.read(bytes, count, &self.data_type)?,
+            (Values::Keys(keys), Some(dictionary)) => dictionary.with_keys(keys.read(count)?)?,
+            (Values::Keys(_), None) if count == 0 => self.storage.read(&mut Bytes::new(), 0, &self.data_type)?,
+            (Values::Keys(_), None) => return Err(damaged("has keys and no dictionary")),
+        };
+        Ok(match places {
+            Some(places) => values.take(&places)?,
+            None => values,
+        })
+    }
+
+    /// Returns the next data page that has rows.
+    fn next_page(&mut self) -> ParquetResult<Option<DataPage>> {
+        while let Some(page) = self.pages.get_next_page()? {
+            let (rows, encoding, mut bytes) = (page.num_values() as usize, page.encoding(), page.buffer().clone());
+            let levels = match page {
+                Page::DictionaryPage { .. } => {
+                    self.dictionary = Some(self.dictionary(bytes, rows, encoding)?);
+                    continue;
+                }
+                _ if rows == 0 => continue,
+                Page::DataPage { .. } if !self.is_nullable => None,
+                Page::DataPage { def_level_encoding: Encoding::RLE, .. } => {
+                    let length = bytes::Buf::get_u32_le(&mut split_off(&mut bytes, 1, 4)?);
+                    Some(Hybrid::new(split_off(&mut bytes, length as usize, 1)?, 1)?)
+                }
+                Page::DataPage { def_level_encoding, .. } if def_level_encoding as i32 == BARE_BITS => {
+                    Some(Hybrid::of_bits(split_off(&mut bytes, rows.div_ceil(8), 1)?))
+                }
+                Page::DataPage { .. } => return Err(damaged("has NULLs in an unknown encoding")),
+                Page::DataPageV2 { rep_levels_byte_len, def_levels_byte_len, .. } => {
+                    split_off(&mut bytes, rep_levels_byte_len as usize, 1)?;
+                    let levels = Hybrid::new(split_off(&mut bytes, def_levels_byte_len as usize, 1)?, 1)?;
+                    self.is_nullable.then_some(levels)
+                }
+            };
+            let values = match encoding {
+                Encoding::PLAIN => Values::Plain(bytes),
+                Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY => {
+                    // A page of NULLs may lack even the width of its keys.
+                    let width = bytes::Buf::try_get_u8(&mut bytes).unwrap_or(0);
+                    Values::Keys(Hybrid::new(bytes, width)?)
+                }
+                _ => return Err(damaged("has an encoding that the footer does not list")),
+            };
+            return Ok(Some(DataPage { rows, levels, values }));
+        }
+        Ok(None)
+    }
+
+    fn dictionary(&self, mut bytes: Bytes, entries: usize, encoding: Encoding) -> ParquetResult<Dictionary> {
+        if !matches!(encoding, Encoding::PLAIN | Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY) {
+            return Err(damaged("has a dictionary in an unknown encoding"));
+        }
+        let values = self.storage.read(&mut bytes, entries, &self.data_type)?;
+        // Keys pay if they take at most a quarter of the room of their values.
+        let entries_max = match self.data_type.primitive_width() {
+            None => usize::MAX,
+            Some(8..) => NUMBER_ENTRIES_MAX,
+            Some(_) => 1 << 8,
+        };
+        Ok(if entries <= entries_max { Dictionary::Kept(values.expand()?) } else { Dictionary::Applied(values) })
+    }
+}
+
+impl Dictionary {
+    fn with_keys(&self, keys: Vec<u32>) -> ParquetResult<CompactArray> {
+        let entries = match self {
+            Self::Kept(values) => values.len(),
+            Self::Applied(values) => values.rows().len(),
+        };
+        let end = u32::try_from(entries).unwrap_or(u32::MAX);
+        if keys.iter().fold(false, |is_beyond, key| is_beyond | (*key >= end)) {
+            return Err(damaged("has a key that its dictionary lacks"));
+        }
+        let values = match self {
+            Self::Kept(values) => Arc::clone(values),
+            Self::Applied(values) => return Ok(values.take(&UInt32Array::from(keys))?),
+        };
+        let keys: ArrayRef = match entries {
+            ..=0x100 => Arc::new(UInt8Array::from(keys.iter().map(|key| *key as u8).collect::<Vec<_>>())),
+            0x101..=0x1_0000 => Arc::new(UInt16Array::from(keys.iter().map(|key| *key as u16).collect::<Vec<_>>())),
+            _ => Arc::new(UInt32Array::from(keys)),
+        };
+        Ok(CompactArray::Dictionary { keys, values })
+    }
+}
+
+/// Returns for each of the next rows its place among the stored values, or NULL. Returns `None` if no row is NULL.
+fn places(levels: &mut Hybrid, rows: usize) -> ParquetResult<Option<UInt32Array>> {
+    if levels.skip_run(1, rows)? {
+        return Ok(None);
+    }
+    let mut places = levels.read(rows)?;
+    let nulls = NullBuffer::new(BooleanBuffer::collect_bool(rows, |row| places[row] == 1));
+    if nulls.null_count() == 0 {
+        return Ok(None);
+    }
+    let mut next = 0;
+    for place in &mut places {
+        (*place, next) = (next, next + u32::from(*place == 1));
+    }
+    Ok(Some(UInt32Array::new(places.into(), Some(nulls))))
+}

@@ -1,0 +1,105 @@
+//! Filters the compact batches of a scan, and expands only the rows that are left (late materialisation).
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, RecordBatch, RecordBatchOptions, UInt32Array};
+use arrow::compute::BatchCoalescer;
+use arrow::datatypes::{SchemaRef, UInt32Type};
+use datafusion::common::{DataFusionError, Result as DfResult};
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
+use futures::stream::{self, StreamExt, TryStreamExt};
+use shoal_arrow::batches::BatchStream;
+use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
+
+use super::compact::CompactArray;
+use super::condition::Condition;
+use super::selection::Selection;
+
+/// What a scan does to its batches: the Bloom filters of joins, a predicate and a projection, in this order.
+pub(super) struct ScanFilter {
+    /// Each with the column of its key.
+    blooms: Vec<(usize, RuntimeFilter)>,
+    predicate: Option<Predicate>,
+    projection: Vec<usize>,
+    schema: SchemaRef,
+}
+
+/// A deterministic predicate, and the conditions that `AND` joins in it.
+#[derive(Debug, Clone)]
+pub(super) struct Predicate {
+    whole: Condition,
+    conditions: Vec<Condition>,
+}
+
+impl Predicate {
+    pub(super) fn new(expr: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Self {
+        let conditions = split_conjunction(expr).into_iter().map(|expr| Condition::new(expr, schema)).collect();
+        Self { whole: Condition::new(expr, schema), conditions }
+    }
+
+    fn narrow(&mut self, selection: Selection, columns: &[CompactArray]) -> DfResult<Selection> {
+        let narrow = |selection, condition: &mut Condition| condition.narrow(selection, columns);
+        // A condition may fail on a row that the whole predicate would not have shown it.
+        self.conditions
+            .iter_mut()
+            .try_fold(selection.clone(), narrow)
+            .or_else(|_| self.whole.narrow(selection, columns))
+    }
+}
+
+impl ScanFilter {
+    /// Makes a filter that returns the columns `projection`, which have the given schema.
+    pub(super) fn new(predicate: Option<Predicate>, projection: Vec<usize>, schema: SchemaRef) -> Self {
+        Self { blooms: Vec::new(), predicate, projection, schema }
+    }
+
+    /// Also drops most of the rows whose value in `column` has no join partner.
+    pub(super) fn add_bloom(&mut self, column: usize, bloom: &Arc<BloomFilter>) {
+        self.blooms.push((column, RuntimeFilter::new(Arc::clone(bloom), vec![Arc::new(Column::new("key", 0))])));
+    }
+
+    pub(super) fn apply(&mut self, columns: &[CompactArray], rows: usize) -> DfResult<RecordBatch> {
+        let mut selection = Selection::All(rows);
+        for (key, bloom) in &mut self.blooms {
+            selection = with_partners(selection, &columns[*key], bloom)?;
+        }
+        if let Some(predicate) = &mut self.predicate {
+            selection = predicate.narrow(selection, columns)?;
+        }
+        let columns = selection.apply(&self.projection.iter().map(|at| &columns[*at]).collect::<Vec<_>>())?;
+        let options = RecordBatchOptions::new().with_row_count(Some(selection.count()));
+        Ok(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?)
+    }
+}
+
+/// Narrows a selection that is no mask to the rows whose key may have a join partner.
+fn with_partners(selection: Selection, key: &CompactArray, bloom: &mut RuntimeFilter) -> DfResult<Selection> {
+    let rows = match &selection {
+        Selection::Rows(rows) => rows.clone(),
+        _ => UInt32Array::from((0..selection.candidates() as u32).collect::<Vec<_>>()),
+    };
+    let keys = [("key", selection.gather(key)?.expand()?), ("row", Arc::new(rows) as ArrayRef)];
+    let kept = bloom.filter(RecordBatch::try_from_iter(keys)?)?;
+    if kept.num_rows() == selection.candidates() {
+        return Ok(selection);
+    }
+    Ok(Selection::Rows(kept.column(1).as_primitive::<UInt32Type>().clone()))
+}
+
+/// Joins small batches into batches of `rows` rows, as DataFusion's filter does.
+pub(super) fn coalesce(batches: BatchStream, schema: SchemaRef, rows: usize) -> BatchStream {
+    let coalescer = BatchCoalescer::new(schema, rows).with_biggest_coalesce_batch_size(Some(rows / 2));
+    let next = |(mut batches, mut coalescer): (stream::Fuse<BatchStream>, BatchCoalescer)| async move {
+        while !coalescer.has_completed_batch() && !batches.is_done() {
+            match batches.try_next().await? {
+                Some(batch) => coalescer.push_batch(batch)?,
+                None => coalescer.finish_buffered_batch()?,
+            }
+            // A filter that drops every row must not hold its thread for long.
+            tokio::task::consume_budget().await;
+        }
+        Ok::<_, DataFusionError>(coalescer.next_completed_batch().map(|batch| (batch, (batches, coalescer))))
+    };
+    stream::try_unfold((batches.fuse(), coalescer), next).boxed()
+}

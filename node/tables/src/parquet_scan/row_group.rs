@@ -1,0 +1,127 @@
+//! Combines the cached and the newly decoded columns of row groups, and fills the cache.
+
+use std::sync::Arc;
+
+use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
+use datafusion::datasource::physical_plan::parquet::RowGroupAccess;
+
+use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory};
+use super::compact::CompactArray;
+
+/// What the cache calls a file.
+#[derive(Debug, Clone)]
+pub(super) struct CacheName {
+    pub stored: Arc<str>,
+    /// For the columns that the table gives the file, which another table or version may give other values.
+    pub constants: Arc<str>,
+}
+
+/// A row group of which some or all rows are selected.
+#[derive(Debug, Clone)]
+pub(super) struct RowGroup {
+    pub at: usize,
+    /// The number of selected rows.
+    pub rows: usize,
+    pub access: RowGroupAccess,
+    /// The cache entry of each column that is read, if there is one.
+    pub known: Vec<Option<DecodedColumn>>,
+    /// The table indexes of the other columns.
+    pub missing: Vec<usize>,
+    /// The keys under which those are cached. There are none if only some pages are read.
+    pub missing_keys: Vec<ColumnKey>,
+}
+
+impl RowGroup {
+    pub(super) fn is_whole(&self) -> bool {
+        matches!(self.access, RowGroupAccess::Scan)
+    }
+
+    /// Merges the cached and the newly decoded columns of one batch.
+    pub(super) fn columns(&self, batch: usize, decoded: Vec<CompactArray>) -> DfResult<Vec<CompactArray>> {
+        let mut decoded = decoded.into_iter();
+        let column = |known: &Option<DecodedColumn>| match known {
+            Some(column) => column.batches.get(batch).cloned(),
+            None => decoded.next(),
+        };
+        let columns: Option<Vec<_>> = self.known.iter().map(column).collect();
+        columns.ok_or_else(|| internal_datafusion_err!("columns of a row group have different batches"))
+    }
+}
+
+/// Combines decoded batches with cached columns, and adds the decoded columns to the cache.
+pub(super) struct ColumnMerger {
+    cache: Arc<ColumnCache>,
+    groups: std::vec::IntoIter<RowGroup>,
+    group: Option<RowGroup>,
+    batches: usize,
+    rows: usize,
+    collected: Vec<ColumnCollector>,
+}
+
+impl ColumnMerger {
+    pub(super) fn new(groups: Vec<RowGroup>, cache: Arc<ColumnCache>) -> Self {
+        Self { cache, groups: groups.into_iter(), group: None, batches: 0, rows: 0, collected: Vec::new() }
+    }
+
+    /// Returns all columns of the next batch. Batches never span row groups.
+    pub(super) fn columns(&mut self, decoded: Vec<CompactArray>) -> DfResult<Vec<CompactArray>> {
+        let group = match self.group.take() {
+            Some(group) => group,
+            None => {
+                let group = self.groups.next();
+                let group = group.ok_or_else(|| internal_datafusion_err!("more rows than a file's row groups have"))?;
+                (self.batches, self.rows) = (0, 0);
+                self.collected =
+                    group.missing_keys.iter().map(|key| ColumnCollector::new(key.clone(), &self.cache)).collect();
+                group
+            }
+        };
+        for (collected, array) in self.collected.iter_mut().zip(&decoded) {
+            collected.push(array);
+        }
+        let rows = decoded.first().map_or(0, |column| column.rows().len());
+        let columns = group.columns(self.batches, decoded)?;
+        (self.batches, self.rows) = (self.batches + 1, self.rows + rows);
+        if self.rows > group.rows {
+            return internal_err!("a batch spans row groups");
+        }
+        if self.rows == group.rows {
+            self.collected.drain(..).for_each(|column| column.keep(&self.cache));
+        } else {
+            self.group = Some(group);
+        }
+        Ok(columns)
+    }
+}
+
+/// Collects a column for the cache, and discards it if it grows too large.
+struct ColumnCollector {
+    key: ColumnKey,
+    batches: Vec<CompactArray>,
+    held: RetainedMemory,
+    bytes_max: u64,
+}
+
+impl ColumnCollector {
+    fn new(key: ColumnKey, cache: &ColumnCache) -> Self {
+        Self { key, batches: Vec::new(), held: RetainedMemory::default(), bytes_max: cache.column_bytes_max() }
+    }
+
+    fn push(&mut self, array: &CompactArray) {
+        if self.held.bytes > self.bytes_max {
+            return;
+        }
+        self.held.add(&array.rows().to_data());
+        if let CompactArray::Dictionary { values, .. } = array {
+            self.held.add(&values.to_data());
+        }
+        self.batches.push(array.clone());
+        if self.held.bytes > self.bytes_max {
+            self.batches = Vec::new();
+        }
+    }
+
+    fn keep(self, cache: &ColumnCache) {
+        cache.insert(self.key, self.batches, self.held.bytes);
+    }
+}
