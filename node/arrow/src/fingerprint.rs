@@ -1,5 +1,7 @@
 //! Computes a fingerprint of rows that does not depend on their order.
 
+mod flat_rows;
+
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, RecordBatch};
@@ -15,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_128;
 ///
 /// The order of columns matters, their names do not. How a value is laid out
 /// in memory (plain, view, dictionary) does not matter either; its type
-/// does, and so does every bit of a float. About 20 ns per row and column.
+/// does, and so does every bit of a float. About 10 ns per row and column.
 pub fn fingerprint<'a>(batches: impl IntoIterator<Item = &'a RecordBatch>) -> Result<Fingerprint> {
     let mut summer = Fingerprinter::default();
     for batch in batches {
@@ -42,6 +44,10 @@ impl Fingerprinter {
         if columns.is_empty() {
             let empty = xxh3_128(&[]).wrapping_mul(batch.num_rows() as u128);
             self.sum.sum = self.sum.sum.wrapping_add(empty);
+            return Ok(());
+        }
+        if let Some(sum) = flat_rows::sum_hashes(&columns, batch.num_rows()) {
+            self.sum.sum = self.sum.sum.wrapping_add(sum);
             return Ok(());
         }
         let types: Vec<_> = columns.iter().map(|column| column.data_type().clone()).collect();
