@@ -3,9 +3,11 @@
 //! Rows between stages have no dictionaries, since two producers' dictionaries differ. An answer has no views
 //! either: many Arrow libraries load them but cannot filter, sort or join them.
 
+mod text_views;
+
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::array::{ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use arrow::error::ArrowError;
@@ -48,8 +50,10 @@ pub fn plain_batches(batch: RecordBatch, schema: &SchemaRef) -> Result<Vec<Recor
 }
 
 fn plain_batch(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
-    let plain = |(column, field): (&ArrayRef, &FieldRef)| {
-        if column.data_type() == field.data_type() { Ok(Arc::clone(column)) } else { cast(column, field.data_type()) }
+    let plain = |(column, field): (&ArrayRef, &FieldRef)| match (column.data_type(), field.data_type()) {
+        (from, to) if from == to => Ok(Arc::clone(column)),
+        (DataType::Utf8View, DataType::Utf8) => Ok(Arc::new(text_views::with_offsets(column.as_string_view())?) as _),
+        (_, to) => cast(column, to),
     };
     let columns = batch.columns().iter().zip(schema.fields()).map(plain).collect::<Result<Vec<_>, _>>()?;
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
