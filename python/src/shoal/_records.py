@@ -114,9 +114,10 @@ class Records(io.RawIOBase):
     def _next_record(self) -> memoryview | None:
         """Reads a record, and returns it if it is a frame."""
         kind, length = _HEAD.unpack(self._read_exactly(_HEAD.size))
-        payload = self._read_exactly(length)
         if kind == _FRAME:
-            return memoryview(payload)
+            # Columns stay where they arrive. Arrow's pool reuses its pages; large bytes would each get new ones.
+            return self._fill(memoryview(pa.allocate_buffer(length)).cast("B")) if length else None
+        payload = self._read_exactly(length)
         if kind == _EVENT:
             self._submission._session._refresh_peers()
             self._progress.take(json.loads(payload))
@@ -135,13 +136,16 @@ class Records(io.RawIOBase):
         self._cleanup.close()
 
     def _read_exactly(self, size: int) -> bytes:
+        return bytes(self._fill(memoryview(bytearray(size))))
+
+    def _fill(self, buffer: memoryview) -> memoryview:
         try:
-            data = self._response.read(size)
+            size = self._response.readinto(buffer)
         except (http.client.HTTPException, OSError) as error:
             raise self._submission.gateway.lost(error) from error
-        if len(data) < size:
+        if size < len(buffer):
             raise self._submission.gateway.lost(EOFError("the answer broke off"))
-        return data
+        return buffer
 
 
 class _Received:
