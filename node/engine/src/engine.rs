@@ -165,8 +165,6 @@ impl Engine {
         let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
-        // A recomputed answer is compared frame by frame, so its frames must not depend on its holder.
-        let compression = if kept.is_answer { Some(CompressionType::LZ4_FRAME) } else { compression };
         let mut frames = output_frames(&kept, bucket, compression)?;
         let (to_reader, mut arrived) = mpsc::channel(FRAMES_AHEAD);
         // Encoding costs CPU time, so it runs here and not on the transport's thread. It stops after the last frame,

@@ -42,6 +42,7 @@ async fn check_spilled(task_memory_bytes: u64, sql: &str) -> Answer {
     assert_eq!(in_parts.fingerprint, whole.fingerprint, "{sql}");
     assert!(in_parts.table() == from_disk.table(), "another order: {sql}");
     assert!(in_parts.frames == from_disk.frames, "other frames: {sql}");
+    assert!(in_parts.uncompressed_frames == from_disk.uncompressed_frames, "other uncompressed frames: {sql}");
     whole
 }
 
@@ -87,6 +88,7 @@ async fn an_answer_has_the_same_frames_in_memory_and_on_disk() {
         "SELECT repeat(s, 40), k % 3 = 0 FROM a ORDER BY s",
         "SELECT repeat(s, 40), k, [k, id] FROM (SELECT * FROM a WHERE id % 9 > 0 LIMIT 33333 OFFSET 8)",
         "SELECT k, k % 3 = 0, max(s) FROM a GROUP BY k",
+        "SELECT nullif(k % 3, 0), named_struct('s', CASE WHEN id % 5 > 0 THEN s END, 'b', [k > 3, NULL]) FROM a",
     ] {
         check_spilled(64 << 20, sql).await;
     }

@@ -45,6 +45,7 @@ pub(super) struct Answer {
     pub batches: Vec<RecordBatch>,
     /// The same as they are sent.
     pub frames: Vec<Bytes>,
+    pub uncompressed_frames: Vec<Bytes>,
     pub fingerprint: Fingerprint,
     pub plan: JobPlan,
     pub reports: Vec<TaskReport>,
@@ -219,17 +220,18 @@ impl Mesh {
                 made.push(done.iter().map(|(pin, _)| *pin).collect());
                 reports.extend(done.into_iter().map(|(_, report)| report));
             }
-            let mut frames = Vec::new();
+            let (mut frames, mut uncompressed_frames) = (Vec::new(), Vec::new());
             for pin in made.last().unwrap() {
                 let holder = this.engine_of(pin.holder);
-                let output = match pin.holder == peer(0) {
-                    true => holder.output(pin.output, 0)?,
-                    false => holder.output_nearby(pin.output, 0)?,
-                };
-                let output: Vec<Result<Bytes>> = output.collect().await;
-                // The schema comes once.
-                let again = usize::from(!frames.is_empty());
-                frames.extend(output.into_iter().skip(again).collect::<Result<Vec<_>>>()?);
+                for (frames, output) in [
+                    (&mut frames, holder.output(pin.output, 0)?),
+                    (&mut uncompressed_frames, holder.output_nearby(pin.output, 0)?),
+                ] {
+                    let output: Vec<Result<Bytes>> = output.collect().await;
+                    // The schema comes once.
+                    let again = usize::from(!frames.is_empty());
+                    frames.extend(output.into_iter().skip(again).collect::<Result<Vec<_>>>()?);
+                }
             }
             let (schema, batches) = read_frames(frames.clone())?;
             this.engines.iter().for_each(|engine| engine.release(job));
@@ -237,7 +239,7 @@ impl Mesh {
             let sums = reports[last..].iter().map(|report: &TaskReport| report.fingerprint);
             let fingerprint = sums.reduce(Fingerprint::and).unwrap();
             assert_eq!(fingerprint, crate::fingerprint(&batches)?, "the report is about the rows that arrived");
-            Ok(Answer { schema, batches, frames, fingerprint, plan, reports })
+            Ok(Answer { schema, batches, frames, uncompressed_frames, fingerprint, plan, reports })
         }
         .boxed()
     }

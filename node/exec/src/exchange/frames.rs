@@ -8,6 +8,7 @@ use arrow::error::ArrowError;
 use arrow::ipc::CompressionType;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
 use bytes::Bytes;
+use shoal_arrow::answer_reader::AnswerReader;
 use shoal_types::{Error, Result, wire};
 
 use super::batch_boundaries::with_batch_rows;
@@ -22,6 +23,8 @@ const MESSAGE_BYTES_TARGET: usize = wire::FRAME_BYTES_MAX / 2;
 /// Writes frames of one schema.
 pub struct FrameEncoder {
     writer: StreamWriter<Vec<u8>>,
+    /// The size of the last message. The next one gets a little more room, so that it is not moved while it grows.
+    message_bytes: usize,
 }
 
 impl FrameEncoder {
@@ -34,7 +37,7 @@ impl FrameEncoder {
         let options = IpcWriteOptions::default().try_with_compression(compression).map_err(bug)?;
         let mut writer = StreamWriter::try_new_with_options(Vec::new(), schema, options).map_err(bug)?;
         let schema = frames_of(std::mem::take(writer.get_mut()).into());
-        Ok((Self { writer }, schema))
+        Ok((Self { writer, message_bytes: 0 }, schema))
     }
 
     /// Encodes a batch. An empty batch gives no frames.
@@ -51,10 +54,17 @@ impl FrameEncoder {
             let slice = batch.slice(at, step.min(rows - at));
             // A slice of text would be sent with the text of all rows.
             let slice = if step < rows { compact(&slice).map_err(bug)? } else { slice };
-            self.writer.write(&slice).map_err(bug)?;
-            frames.extend(frames_of(std::mem::take(self.writer.get_mut()).into()));
+            frames.extend(self.encode_message(&slice)?);
         }
         Ok(frames)
+    }
+
+    fn encode_message(&mut self, batch: &RecordBatch) -> Result<Vec<Bytes>> {
+        self.writer.get_mut().reserve((self.message_bytes + self.message_bytes / 8).min(wire::FRAME_BYTES_MAX));
+        self.writer.write(batch).map_err(bug)?;
+        let message = std::mem::take(self.writer.get_mut());
+        self.message_bytes = message.len();
+        Ok(frames_of(message.into()))
     }
 }
 
@@ -89,7 +99,9 @@ pub(super) fn spilled_frames(
     Ok(schema.into_iter().map(Ok).chain(spans.into_iter().map(read)))
 }
 
-/// Returns all frames of a bucket, the schema first, and encodes them lazily. Spilled frames are always compressed.
+/// Returns all frames of a bucket, the schema first, and encodes them lazily.
+///
+/// Spilled frames are compressed, and tasks get them so. An answer has the same frames whether it was spilled or not.
 pub fn output_frames(
     output: &Arc<Output>,
     bucket: u32,
@@ -101,11 +113,30 @@ pub fn output_frames(
     };
     let batches = kept.batches.clone();
     let (mut encoder, _) = FrameEncoder::with_compression(&output.schema, compression)?;
-    let encoded = batches.into_iter().flat_map(move |batch| match encoder.encode(&batch) {
+    let encoded = batches.into_iter().flat_map(move |batch| one_by_one(encoder.encode(&batch)));
+    let mut spilled: Box<dyn Iterator<Item = Result<Bytes>> + Send> = Box::new(spilled_frames(output, bucket)?);
+    if output.is_answer && compression.is_none() && !kept.spans.is_empty() {
+        spilled = Box::new(decompress(spilled, &output.schema)?);
+    }
+    Ok(spilled.chain(encoded))
+}
+
+/// Writes each message of a stream again, without compression.
+fn decompress<I: Iterator<Item = Result<Bytes>>>(
+    frames: I,
+    schema: &SchemaRef,
+) -> Result<impl Iterator<Item = Result<Bytes>> + use<I>> {
+    let ((mut encoder, schema), mut reader) = (FrameEncoder::with_compression(schema, None)?, AnswerReader::new());
+    let mut rewrite =
+        move |frame: Result<Bytes>| reader.push(frame?)?.map_or(Ok(Vec::new()), |batch| encoder.encode_message(&batch));
+    Ok(schema.into_iter().map(Ok).chain(frames.flat_map(move |frame| one_by_one(rewrite(frame)))))
+}
+
+fn one_by_one(frames: Result<Vec<Bytes>>) -> Vec<Result<Bytes>> {
+    match frames {
         Ok(frames) => frames.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
-    });
-    Ok(spilled_frames(output, bucket)?.chain(encoded))
+    }
 }
 
 fn bug(error: ArrowError) -> Error {
@@ -118,7 +149,7 @@ mod tests {
     use shoal_types::wire::FRAME_BYTES_MAX;
 
     use super::*;
-    use shoal_arrow::answer_reader::{AnswerReader, read_frames};
+    use shoal_arrow::answer_reader::read_frames;
 
     #[test]
     fn a_value_longer_than_a_frame_comes_through_in_several() {

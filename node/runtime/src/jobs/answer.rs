@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use serde::{Deserialize, Serialize};
 use shoal_ports::FrameStream;
-use shoal_types::{InputPin, JobEvent, JobId, JobSummary, Result};
+use shoal_types::{Caller, InputPin, JobEvent, JobId, JobSummary, Result};
 
 use crate::jobs::Jobs;
 
@@ -31,14 +32,45 @@ pub struct Answer {
     pub updates: BoxStream<'static, Result<Update>>,
 }
 
+/// Whether the frames of an answer are compressed. All of its holders send the same bytes for each encoding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum AnswerEncoding {
+    Compressed,
+    Uncompressed,
+}
+
+impl AnswerEncoding {
+    /// The number under which a reader asks for the one bucket of an answer in this encoding.
+    const fn bucket(self) -> u32 {
+        match self {
+            Self::Compressed => u32::MAX - 1,
+            Self::Uncompressed => u32::MAX - 2,
+        }
+    }
+
+    /// `None` for a bucket that a task reads.
+    pub(super) fn of_bucket(bucket: u32) -> Option<Self> {
+        [Self::Compressed, Self::Uncompressed].into_iter().find(|encoding| encoding.bucket() == bucket)
+    }
+}
+
 impl Jobs {
+    /// An answer is not compressed if it stays on this machine: all peers are here, and so is a caller without a key.
+    pub(super) fn answer_encoding(&self, caller: &Caller) -> AnswerEncoding {
+        let here = self.config.info.machine;
+        let is_one_machine = self.members.look(|members| {
+            members.entries.values().all(|member| member.info.as_ref().is_none_or(|info| info.machine == here))
+        });
+        if is_one_machine && caller.key().is_none() { AnswerEncoding::Uncompressed } else { AnswerEncoding::Compressed }
+    }
+
     /// The frames of the last stage's outputs, read from their holders. Only the first schema is kept.
-    pub(super) fn answer_frames(self: &Arc<Self>, pins: Vec<InputPin>) -> FrameStream {
+    pub(super) fn answer_frames(self: &Arc<Self>, pins: Vec<InputPin>, encoding: AnswerEncoding) -> FrameStream {
         let jobs = self.clone();
         let open = move |(at, pin): (usize, InputPin)| {
             let jobs = jobs.clone();
             async move {
-                let mut frames = jobs.fetch_output(pin, 0).await?;
+                let mut frames = jobs.fetch_output(pin, encoding.bucket()).await?;
                 if at > 0 {
                     frames.try_next().await?;
                 }

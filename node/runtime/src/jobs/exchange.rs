@@ -18,7 +18,7 @@ impl Jobs {
     /// One bucket of an output, from its holder.
     pub(crate) async fn fetch_output(&self, pin: InputPin, bucket: u32) -> Result<FrameStream> {
         if pin.holder == self.me {
-            return self.ports.compute.output(pin.output, bucket);
+            return self.output_frames(pin.output, bucket, false);
         }
         self.fetch_outputs(pin.holder, vec![pin.output], bucket).await
     }

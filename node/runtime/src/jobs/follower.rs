@@ -25,7 +25,7 @@ use self::link::Link;
 pub(crate) use self::link::{FollowerId, Note, Reply, Seat};
 use self::resumption::Resumption;
 use crate::jobs::Jobs;
-use crate::jobs::answer::{Answer, Update};
+use crate::jobs::answer::{Answer, AnswerEncoding, Update};
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::lookup::Located;
 use crate::jobs::record::Ending;
@@ -46,7 +46,7 @@ pub(super) struct Follower {
     /// The answer, while it is read.
     frames: Option<FrameStream>,
     /// Outputs to read once `frames` has failed.
-    outputs: Option<Vec<InputPin>>,
+    outputs: Option<(Vec<InputPin>, AnswerEncoding)>,
     resumption: Resumption,
     runs_programs: bool,
     has_whole_answer: bool,
@@ -99,9 +99,9 @@ impl Follower {
                 return self.next_after(&ending).await;
             }
             if self.frames.is_none()
-                && let Some(outputs) = self.outputs.take()
+                && let Some((outputs, encoding)) = self.outputs.take()
             {
-                self.begin(self.jobs.answer_frames(outputs));
+                self.begin(self.jobs.answer_frames(outputs, encoding));
             }
             let Some(link) = &mut self.link else {
                 if std::mem::replace(&mut has_searched, true) && !self.jobs.is_stopping() {
@@ -131,8 +131,8 @@ impl Follower {
         match note {
             Some(Note::Event(at_ms, event)) => return Ok(Some(Update::Event(at_ms, event))),
             Some(Note::Answer { .. }) if self.has_whole_answer => self.reply(Reply::Read(Ok(()))),
-            Some(Note::Answer { outputs, runs_programs }) => {
-                (self.outputs, self.runs_programs) = (Some(outputs), runs_programs);
+            Some(Note::Answer { outputs, encoding, runs_programs }) => {
+                (self.outputs, self.runs_programs) = (Some((outputs, encoding)), runs_programs);
             }
             Some(Note::Displaced) => {
                 let what = format!("another client has sent the same request, and gets the answer of job {}", self.job);

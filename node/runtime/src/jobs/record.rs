@@ -17,6 +17,7 @@ use shoal_types::{
 
 pub(crate) use self::writer::{RecordWriter, Written};
 use crate::jobs::Jobs;
+use crate::jobs::answer::AnswerEncoding;
 use crate::jobs::stored_answer::StoredAnswer;
 use crate::jobs::title::without_url_secrets;
 
@@ -38,6 +39,8 @@ pub(crate) struct JobRecord {
     pub(crate) submitted_ms: u64,
     /// Whether it is a write or detached. Then it is recorded before it begins, and its answer is stored.
     pub(crate) is_durable: bool,
+    /// It holds for every coordinator and reader, since an answer is resumed only if its bytes are the same.
+    pub(crate) answer_encoding: AnswerEncoding,
     pub(crate) coordinator: PeerId,
     /// The number of coordinators before this one.
     pub(crate) epoch: u32,

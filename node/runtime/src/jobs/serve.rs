@@ -1,9 +1,10 @@
 //! Sends plans and outputs to the peers that run the tasks of a job.
 
 use shoal_cluster::common::rpc::{send_error, send_with_length};
-use shoal_ports::FlowWriter;
+use shoal_ports::{FlowWriter, FrameStream};
 use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Result};
 
+use crate::jobs::answer::AnswerEncoding;
 use crate::jobs::{Jobs, exchange, plan_cache};
 
 impl Jobs {
@@ -35,10 +36,17 @@ impl Jobs {
         writer: Box<dyn FlowWriter>,
     ) -> Result<()> {
         let is_nearby = self.members.look(|members| members.machine(to)) == Some(self.config.info.machine);
-        let frames = outputs.iter().map(|output| match is_nearby {
-            true => self.ports.compute.output_nearby(*output, bucket),
-            false => self.ports.compute.output(*output, bucket),
-        });
-        exchange::send(frames, writer).await
+        exchange::send(outputs.iter().map(|output| self.output_frames(*output, bucket, is_nearby)), writer).await
+    }
+
+    /// One bucket of an output that is kept here. The reader of an answer names its encoding, wherever it is.
+    pub(super) fn output_frames(&self, output: OutputId, bucket: u32, is_nearby: bool) -> Result<FrameStream> {
+        let compute = &self.ports.compute;
+        match AnswerEncoding::of_bucket(bucket) {
+            Some(AnswerEncoding::Compressed) => compute.output(output, 0),
+            Some(AnswerEncoding::Uncompressed) => compute.output_nearby(output, 0),
+            None if is_nearby => compute.output_nearby(output, bucket),
+            None => compute.output(output, bucket),
+        }
     }
 }

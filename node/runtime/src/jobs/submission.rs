@@ -11,7 +11,7 @@ use shoal_types::{
 };
 
 use crate::jobs::Jobs;
-use crate::jobs::answer::Answer;
+use crate::jobs::answer::{Answer, AnswerEncoding};
 use crate::jobs::coordinator::{Origin, Start};
 use crate::jobs::follower::Follower;
 use crate::jobs::record::{JobRecord, KEY_BYTES, Progress, RecordWriter, Written};
@@ -89,6 +89,7 @@ impl Jobs {
             digest: [0; 32],
             submitted_ms: self.ports.clock.wall_ms(),
             is_durable: false,
+            answer_encoding: AnswerEncoding::Compressed,
             coordinator: self.me,
             epoch: 0,
             progress: Progress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
@@ -130,12 +131,14 @@ impl Jobs {
 
     fn new_record(&self, caller: Caller, work: JobWork, options: JobOptions) -> Result<JobRecord> {
         let submitted_ms = self.ports.clock.wall_ms();
+        let is_durable = self.keeps_records() && (options.is_detached || self.is_write(&work));
         Ok(JobRecord {
             job: self.new_job_id(options.request_id.map(|request| caller.scoped(request))),
             options,
             digest: options.request_id.map(|_| digest(&caller, &work)).transpose()?.unwrap_or_default(),
             submitted_ms,
-            is_durable: self.keeps_records() && (options.is_detached || self.is_write(&work)),
+            is_durable,
+            answer_encoding: if is_durable { AnswerEncoding::Compressed } else { self.answer_encoding(&caller) },
             coordinator: self.me,
             epoch: 0,
             progress: Progress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },

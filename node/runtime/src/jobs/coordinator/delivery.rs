@@ -133,8 +133,9 @@ impl State {
 
     fn deliver(&mut self) {
         let Some(outputs) = self.delivery.outputs.clone() else { return };
+        let encoding = self.record.answer_encoding;
         if !self.delivery.is_stored {
-            let note = Note::Answer { outputs, runs_programs: self.runs_programs() };
+            let note = Note::Answer { outputs, encoding, runs_programs: self.runs_programs() };
             return self.delivery.submitter.into_iter().for_each(|id| self.delivery.tell(id, note.clone()));
         }
         let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);
@@ -144,7 +145,7 @@ impl State {
                 |error: &Error| error.class() == ErrorClass::Retry && !matches!(error, Error::OutputLost { .. });
             loop {
                 tries_left -= 1;
-                match jobs.store_answer(job, epoch, jobs.answer_frames(outputs.clone())).await {
+                match jobs.store_answer(job, epoch, jobs.answer_frames(outputs.clone(), encoding)).await {
                     Err(error) if tries_left > 0 && may_pass(&error) && !matches!(error, Error::DiskFull { .. }) => {
                         tracing::warn!(%error, %job, "could not store the answer of a job yet");
                         jobs.ports.clock.sleep(STORING_PAUSE).await;

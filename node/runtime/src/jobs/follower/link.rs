@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::Flow;
 use shoal_types::{FlowHeader, InputPin, JobEvent, JobId, PeerId, Result, wire};
 
+use crate::jobs::answer::AnswerEncoding;
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::record::Ending;
 use crate::jobs::{Jobs, messages};
@@ -24,6 +25,7 @@ pub(crate) enum Note {
     /// The outputs of the last stage, in their order. It comes again if some were made again.
     Answer {
         outputs: Vec<InputPin>,
+        encoding: AnswerEncoding,
         runs_programs: bool,
     },
     /// A later submitter gets the answer.

@@ -1,10 +1,12 @@
 //! Continues an answer that is read again from its start.
 
-/// A number of frames, and their hash.
+use xxhash_rust::xxh3::Xxh3Default;
+
+/// A number of frames, and their hash. It guards against accidents, and must be faster than the loopback.
 #[derive(Default)]
 struct Prefix {
     frames: u64,
-    hash: Box<blake3::Hasher>,
+    hash: Box<Xxh3Default>,
 }
 
 /// Tells new frames from those that the client has. If a holder dies in the middle, the stage
@@ -29,7 +31,7 @@ impl Resumption {
         prefix.hash.update(frame);
         let Some(again) = &self.again else { return Some(true) };
         if again.frames == self.sent.frames {
-            let is_same = again.hash.finalize() == self.sent.hash.finalize();
+            let is_same = again.hash.digest128() == self.sent.hash.digest128();
             self.again = None;
             return is_same.then_some(false);
         }
