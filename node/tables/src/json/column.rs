@@ -22,6 +22,10 @@ use super::{InferredType, JsonParser, JsonReadError};
 /// At most this many members may become columns after sampling. A file with more is refused.
 const NEW_MEMBERS_MAX: usize = 10_000;
 
+/// The names of at most so many members of an object are remembered, if they have at most so many bytes.
+const KNOWN_NAMES_MAX: usize = 1 << 10;
+const KNOWN_NAME_BYTES_MAX: usize = 1 << 8;
+
 /// Builds a column of one type from JSON values.
 ///
 /// A text column accepts any value as written. Other columns accept only values that they can return unchanged.
@@ -52,6 +56,9 @@ pub(crate) struct MemberColumns {
     columns: Vec<Column>,
     /// The column of the next member, if members come in column order.
     next: usize,
+    /// What stood before each value of the last object, such as `,"id":`, and where that value went. Most objects of a
+    /// file have the same names in the same order.
+    known: Vec<(Vec<u8>, Place)>,
     others: UnknownMembers,
 }
 
@@ -152,6 +159,7 @@ impl Column {
     }
 
     /// Appends the next value of `text`. After an error the column may hold part of it, so truncate the column.
+    #[inline]
     fn push(&mut self, text: &mut JsonParser<'_>) -> Result<(), JsonReadError> {
         let peek = text.peek()?;
         self.push_at(text, peek)
@@ -249,7 +257,7 @@ impl MemberColumns {
             true => Column::taking(&DataType::Null, field.data_type()),
             false => Column::new(field.data_type()),
         };
-        Self { names, places, columns: fields.iter().map(column).collect(), next: 0, others }
+        Self { names, places, columns: fields.iter().map(column).collect(), next: 0, known: Vec::new(), others }
     }
 
     /// Returns the wanted members that were seen and have no column.
@@ -280,12 +288,38 @@ impl MemberColumns {
         Place::Column(at)
     }
 
+    /// Reads up to the value of the object's member number `member`. Returns `None` at the end of the object.
+    #[inline]
+    fn next_place(&mut self, text: &mut JsonParser<'_>, member: usize) -> Result<Option<Place>, JsonReadError> {
+        if let Some((written, place)) = self.known.get(member)
+            && text.skip_known(written)
+        {
+            if let Place::Column(at) = place {
+                self.next = at + 1;
+            }
+            return Ok(Some(*place));
+        }
+        let start = text.at();
+        let Some(name) = (if member == 0 { text.object()? } else { text.next_name()? }) else { return Ok(None) };
+        let place = self.place(name);
+        let written = text.since(start);
+        if member < KNOWN_NAMES_MAX && written.len() <= KNOWN_NAME_BYTES_MAX {
+            if let Some(known) = self.known.get_mut(member) {
+                written.clone_into(&mut known.0);
+                known.1 = place;
+            } else if member == self.known.len() {
+                self.known.push((written.to_vec(), place));
+            }
+        }
+        Ok(Some(place))
+    }
+
     /// Appends the next object as row `row`. Of two members with the same name, the last wins. After an error, truncate
     /// the columns.
     pub(crate) fn push(&mut self, text: &mut JsonParser<'_>, row: usize) -> Result<(), JsonReadError> {
         self.next = 0;
-        let mut next = text.object()?.map(|name| self.place(name));
-        while let Some(place) = next {
+        let mut member = 0;
+        while let Some(place) = self.next_place(text, member)? {
             match place {
                 Place::Column(at) => {
                     let column = &mut self.columns[at];
@@ -302,7 +336,7 @@ impl MemberColumns {
                 Place::Nowhere => text.skip()?,
                 Place::Misfit => return Err(misfit(text.raw()?)),
             }
-            next = text.next_name()?.map(|name| self.place(name));
+            member += 1;
         }
         self.columns.iter_mut().filter(|column| column.len() == row).for_each(Column::push_null);
         Ok(())

@@ -11,6 +11,8 @@ const DEPTH_MAX: usize = 200;
 /// writes.
 pub(crate) struct JsonParser<'t> {
     bytes: &'t [u8],
+    /// The start of `bytes`, as far as it is known to be UTF-8.
+    valid: &'t str,
     at: usize,
     /// The latest string that contained escapes, unescaped.
     unescaped: String,
@@ -31,15 +33,36 @@ type Result<T> = std::result::Result<T, JsonReadError>;
 
 impl<'t> JsonParser<'t> {
     pub(crate) fn new(bytes: &'t [u8]) -> Self {
-        Self { bytes, at: 0, unescaped: String::new() }
+        Self::with_valid(bytes, "")
+    }
+
+    /// Makes a parser that does not check again that `valid`, the start of `bytes`, is UTF-8.
+    #[inline]
+    pub(crate) fn with_valid(bytes: &'t [u8], valid: &'t str) -> Self {
+        Self { bytes, valid, at: 0, unescaped: String::new() }
+    }
+
+    /// Returns the bytes that were read since the offset `start`.
+    pub(crate) fn since(&self, start: usize) -> &'t [u8] {
+        &self.bytes[start..self.at]
+    }
+
+    /// Skips the next bytes if they are `known`, and returns whether it did.
+    #[inline]
+    pub(crate) fn skip_known(&mut self, known: &[u8]) -> bool {
+        let is_next = self.bytes.get(self.at..).is_some_and(|rest| rest.starts_with(known));
+        self.at += if is_next { known.len() } else { 0 };
+        is_next
     }
 
     /// Returns the offset of the next unread byte.
+    #[inline]
     pub(crate) fn at(&self) -> usize {
         self.at
     }
 
     /// Returns the type of the next value.
+    #[inline]
     pub(crate) fn peek(&mut self) -> Result<Peek> {
         Ok(match self.byte()? {
             b'n' => Peek::Null,
@@ -63,6 +86,7 @@ impl<'t> JsonParser<'t> {
     }
 
     /// Reads a number as written.
+    #[inline]
     pub(crate) fn number(&mut self) -> Result<&'t str> {
         let start = self.at;
         self.at += usize::from(self.is_at(b"-"));
@@ -89,13 +113,14 @@ impl<'t> JsonParser<'t> {
         }
     }
 
+    #[inline]
     pub(crate) fn string(&mut self) -> Result<&str> {
         let start = self.at;
         let mut is_escaped = false;
         self.at += 1;
         loop {
             let rest = self.bytes.get(self.at..).unwrap_or_default();
-            let Some(next) = memchr::memchr3(b'"', b'\\', b'\n', rest) else {
+            let Some(next) = find_stop(rest) else {
                 self.at = self.bytes.len();
                 return self.expected("the end of a text in quotes");
             };
@@ -110,6 +135,11 @@ impl<'t> JsonParser<'t> {
         if !is_escaped {
             return Ok(&self.written(start)?[1..self.at - start - 1]);
         }
+        self.unescape(start)
+    }
+
+    /// Returns the text of the string that was just read, from `start`.
+    fn unescape(&mut self, start: usize) -> Result<&str> {
         self.unescaped = serde_json::from_slice(&self.bytes[start..self.at])
             .map_err(|error| JsonReadError::Syntax { what: format!("a text in quotes: {error}"), at: start })?;
         Ok(&self.unescaped)
@@ -146,9 +176,14 @@ impl<'t> JsonParser<'t> {
     }
 
     /// Skips the next value.
+    #[inline]
     pub(crate) fn skip(&mut self) -> Result<()> {
         let peek = self.peek()?;
-        self.skip_at(peek, 0)
+        match peek {
+            Peek::Number => self.number().map(drop),
+            Peek::String => self.string().map(drop),
+            _ => self.skip_at(peek, 0),
+        }
     }
 
     /// Reads the next value as written.
@@ -217,6 +252,7 @@ impl<'t> JsonParser<'t> {
     }
 
     /// Skips whitespace and returns the next byte.
+    #[inline]
     fn byte(&mut self) -> Result<u8> {
         while let Some(byte) = self.bytes.get(self.at) {
             if !matches!(byte, b' ' | b'\t' | b'\r' | b'\n') {
@@ -227,15 +263,16 @@ impl<'t> JsonParser<'t> {
         self.expected("more")
     }
 
+    /// Whether the next byte is one of at most two.
+    #[inline]
     fn is_at(&self, one_of: &[u8]) -> bool {
-        self.bytes.get(self.at).is_some_and(|byte| one_of.contains(byte))
+        self.bytes.get(self.at).is_some_and(|byte| one_of.first() == Some(byte) || one_of.last() == Some(byte))
     }
 
+    #[inline]
     fn digits(&mut self) -> Result<()> {
         let start = self.at;
-        while self.bytes.get(self.at).is_some_and(u8::is_ascii_digit) {
-            self.at += 1;
-        }
+        self.at += self.bytes.get(start..).unwrap_or_default().iter().take_while(|byte| byte.is_ascii_digit()).count();
         if self.at == start { self.expected("a digit") } else { Ok(()) }
     }
 
@@ -247,15 +284,22 @@ impl<'t> JsonParser<'t> {
         Ok(())
     }
 
+    #[inline]
     fn written(&self, start: usize) -> Result<&'t str> {
         self.written_at(start, self.at)
     }
 
+    #[inline]
     fn written_at(&self, start: usize, end: usize) -> Result<&'t str> {
+        self.valid.get(start..end).map_or_else(|| self.validate(start, end), Ok)
+    }
+
+    fn validate(&self, start: usize, end: usize) -> Result<&'t str> {
         std::str::from_utf8(&self.bytes[start..end])
             .map_err(|_| JsonReadError::Syntax { what: "it is not UTF-8".into(), at: start })
     }
 
+    #[cold]
     fn expected<T>(&self, what: &str) -> Result<T> {
         let there = match self.bytes.get(self.at..).unwrap_or_default() {
             [] => "its end".into(),
@@ -264,6 +308,24 @@ impl<'t> JsonParser<'t> {
         };
         Err(JsonReadError::Syntax { what: format!("it should have {what}, and there is {there}"), at: self.at })
     }
+}
+
+/// Returns the offset of the first quote, backslash or newline.
+#[inline]
+fn find_stop(bytes: &[u8]) -> Option<usize> {
+    const ONES: u64 = u64::MAX / 0xff;
+    // Most texts are short, and a call costs more than looking at their bytes eight at a time.
+    for (at, word) in bytes.as_chunks().0.iter().take(2).enumerate() {
+        let equal = |byte: u8| {
+            let zeros = u64::from_le_bytes(*word) ^ (ONES * u64::from(byte));
+            zeros.wrapping_sub(ONES) & !zeros & (ONES << 7)
+        };
+        let stops = equal(b'"') | equal(b'\\') | equal(b'\n');
+        if stops != 0 {
+            return Some(at * 8 + stops.trailing_zeros() as usize / 8);
+        }
+    }
+    memchr::memchr3(b'"', b'\\', b'\n', bytes)
 }
 
 #[cfg(test)]
@@ -324,6 +386,7 @@ mod tests {
         fn whatever_is_written_is_read_and_nothing_that_is_cut_off(written in any_value(), pretty: bool) {
             let written = Value::Object([("v".to_owned(), written)].into_iter().collect());
             let text = if pretty { serde_json::to_string_pretty(&written) } else { serde_json::to_string(&written) }.unwrap();
+            prop_assert_eq!(&value(&mut JsonParser::with_valid(text.as_bytes(), &text)).unwrap(), &written);
             prop_assert_eq!(value(&mut JsonParser::new(text.as_bytes())).unwrap(), written);
             prop_assert_eq!(JsonParser::new(text.as_bytes()).raw().unwrap(), &text);
             for end in 0..text.len() {

@@ -70,6 +70,8 @@ impl JsonDecode {
 
     /// Decodes the complete objects in `text`. Returns the number of bytes consumed.
     fn read(&mut self, text: &[u8], is_last: bool, out: &mut Vec<RecordBatch>) -> Result<usize, ArrowError> {
+        let valid =
+            str::from_utf8(text).or_else(|error| str::from_utf8(&text[..error.valid_up_to()])).unwrap_or_default();
         let mut at = 0;
         loop {
             let start = match self.objects.next(text, at) {
@@ -83,7 +85,7 @@ impl JsonDecode {
                     None => return Ok(self.keep(text, at)),
                 },
             };
-            let mut row = JsonParser::new(&text[start..]);
+            let mut row = JsonParser::with_valid(&text[start..], valid.get(start..).unwrap_or_default());
             let Err(read_error) = self.members.push(&mut row, self.rows) else {
                 at = start + row.at();
                 (self.rows, self.bytes) = (self.rows + 1, self.bytes + row.at());
