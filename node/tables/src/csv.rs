@@ -9,6 +9,7 @@ mod columns;
 mod empties;
 mod options;
 mod records;
+mod simple;
 mod sniffer;
 pub(crate) mod values;
 
@@ -65,10 +66,12 @@ impl Dialect {
     }
 
     /// Returns a field's value, without the space after the delimiter.
+    #[inline]
     pub fn value<'a>(&self, column: usize, field: &'a str) -> &'a str {
         if self.is_spaced && column > 0 { field.strip_prefix(' ').unwrap_or(field) } else { field }
     }
 
+    #[inline]
     pub fn is_null(&self, text: &str) -> bool {
         text.is_empty() || self.nulls.iter().any(|null| null == text)
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, BooleanArray};
+use arrow::array::{Array, BooleanArray, NullBufferBuilder};
 use arrow::array::{ArrayRef, PrimitiveArray, StringViewArray, StringViewBuilder};
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{
@@ -78,6 +78,7 @@ struct Fields<'a> {
 
 impl Fields<'_> {
     /// Returns a record's field, or `None` if it is NULL.
+    #[inline]
     fn get(&self, row: usize) -> Option<&str> {
         let text = self.dialect.value(self.at, self.texts.field(row, self.at));
         if self.dialect.is_null(text) { None } else { Some(text) }
@@ -106,12 +107,16 @@ impl Fields<'_> {
         data_type: &DataType,
         parse: impl Fn(&str) -> Option<T::Native>,
     ) -> Column {
-        match self.values(parse) {
-            Ok(values) => {
-                let values: PrimitiveArray<T> = values.into_iter().collect();
-                Column::Whole(Arc::new(values.with_data_type(data_type.clone())))
-            }
-            Err(row) => Column::Misfit { row },
+        let (mut values, mut nulls) = (Vec::with_capacity(self.rows.len()), NullBufferBuilder::new(self.rows.len()));
+        for row in self.rows {
+            let value = match self.get(*row).map(&parse) {
+                Some(None) => return Column::Misfit { row: *row },
+                value => value.flatten(),
+            };
+            values.push(value.unwrap_or_default());
+            nulls.append(value.is_some());
         }
+        let values = PrimitiveArray::<T>::new(values.into(), nulls.finish());
+        Column::Whole(Arc::new(values.with_data_type(data_type.clone())))
     }
 }

@@ -3,33 +3,47 @@
 use std::ops::Range;
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
-use memchr::memmem;
 use shoal_arrow::batches::BATCH_ROWS;
 
 use super::Dialect;
 use super::empties::{QuoteSyntax, empty_in_quotes};
+use super::simple::{Boundary, SimpleSyntax};
 
-/// The buffer of field ends grows by at least this many entries.
-const FIELDS_STEP: usize = 1 << 10;
+/// One call of the general parser returns at most so many bytes and fields.
+const STEP_BYTES: usize = 1 << 10;
+const STEP_FIELDS: usize = 1 << 6;
 
 /// Parses a byte stream into the fields of records, however the stream is divided.
 ///
-/// Skips blank lines and comments.
+/// Skips blank lines and comments. [Simple](super::simple) records are kept as they were written. The general parser
+/// takes the others, the first one, and those that the stream divides.
 pub(crate) struct Records {
     reader: Reader,
-    /// The fields' bytes, concatenated and unquoted.
+    step_data: Vec<u8>,
+    step_ends: Vec<usize>,
+    simple: Option<SimpleSyntax>,
+    /// Whether the general parser has just ended a record.
+    is_between_records: bool,
+    /// The records' bytes.
     data: Vec<u8>,
-    data_len: usize,
     /// The end of each field in `data`.
     ends: Vec<usize>,
-    ends_len: usize,
-    /// The start in `ends` and `data` of each complete record, and of the next one.
-    starts: Vec<(usize, usize)>,
+    /// Each complete record, and the next one.
+    starts: Vec<Start>,
     /// Set if quoted empty strings differ from NULL. `quoted` then lists those fields.
     empties: Option<QuoteSyntax>,
     quoted: Vec<usize>,
     /// The raw bytes of the incomplete record.
     unended: Vec<u8>,
+}
+
+/// Where a record begins.
+#[derive(Debug, Clone, Copy, Default)]
+struct Start {
+    field: usize,
+    byte: usize,
+    /// Whether it has its delimiters and quotes. Otherwise its fields are unquoted and concatenated.
+    is_as_written: bool,
 }
 
 impl Records {
@@ -43,11 +57,13 @@ impl Records {
         };
         Self {
             reader: builder.build(),
+            step_data: vec![0; STEP_BYTES],
+            step_ends: vec![0; STEP_FIELDS],
+            simple: SimpleSyntax::of(dialect),
+            is_between_records: false,
             data: Vec::new(),
-            data_len: 0,
             ends: Vec::new(),
-            ends_len: 0,
-            starts: vec![(0, 0)],
+            starts: vec![Start::default()],
             empties: QuoteSyntax::of(dialect),
             quoted: Vec::new(),
             unended: Vec::new(),
@@ -57,16 +73,17 @@ impl Records {
     /// Consumes bytes until it holds `max` records. Returns the number of bytes consumed.
     pub(crate) fn push(&mut self, bytes: &[u8], max: usize) -> usize {
         let (mut taken, mut begin) = (0, 0);
-        let may_be_empty = self.empties.is_some_and(|empties| {
-            memmem::find(bytes, &[empties.quote; 2]).is_some() || self.unended.contains(&empties.quote)
-        });
         while taken < bytes.len() && self.len() < max {
-            let before = self.len();
-            taken += self.step(&bytes[taken..]);
-            if self.len() > before {
-                if may_be_empty {
-                    self.note_empties(&bytes[begin..taken]);
+            if let Some(simple) = self.simple.filter(|_| self.is_between_records) {
+                taken += self.push_simple(simple, &bytes[taken..], max);
+                begin = taken;
+                if taken == bytes.len() || self.len() == max {
+                    break;
                 }
+            }
+            taken += self.step(&bytes[taken..]);
+            if self.is_between_records {
+                self.note_empties(&bytes[begin..taken]);
                 self.unended.clear();
                 begin = taken;
             }
@@ -77,11 +94,41 @@ impl Records {
         taken
     }
 
+    /// Consumes complete simple records, until it holds `max`. Returns the number of bytes consumed.
+    fn push_simple(&mut self, simple: SimpleSyntax, bytes: &[u8], max: usize) -> usize {
+        let (base, mut next) = (self.data.len(), self.starts.pop().unwrap_or_default());
+        let Self { ends, starts, .. } = self;
+        simple.split(bytes, |boundary, at| {
+            match boundary {
+                Boundary::FieldEnd => ends.push(base + at),
+                Boundary::BlankLine => next.byte = base + at + 1,
+                Boundary::RecordEnd => {
+                    ends.push(base + at);
+                    starts.push(Start { is_as_written: true, ..next });
+                    (next.field, next.byte) = (ends.len(), base + at + 1);
+                }
+            }
+            starts.len() < max
+        });
+        let taken = next.byte - base;
+        self.ends.truncate(next.field);
+        // Blank lines after the last record are left out, so that a file of them takes no memory.
+        let last_end =
+            self.ends.last().filter(|end| **end >= base && self.starts.last().is_some_and(|last| last.is_as_written));
+        let kept = last_end.map_or(0, |end| (end + 1 - base).min(taken));
+        self.data.extend_from_slice(&bytes[..kept]);
+        self.starts.push(Start { byte: self.data.len(), ..next });
+        taken
+    }
+
     /// Notes which fields of the last record are quoted empty strings. `written` is the raw record, or its tail.
     fn note_empties(&mut self, written: &[u8]) {
         let width = self.width(self.len() - 1);
         let Some(empties) = self.empties.filter(|_| width > 1) else { return };
-        let first = self.starts[self.len() - 1].0;
+        if !written.windows(2).any(|pair| pair == [empties.quote; 2]) && !self.unended.contains(&empties.quote) {
+            return;
+        }
+        let first = self.starts[self.len() - 1].field;
         let quoted = &mut self.quoted;
         let mut note = |field| quoted.push(first + field);
         match self.unended.is_empty() {
@@ -92,39 +139,40 @@ impl Records {
 
     /// Ends the input. An incomplete record becomes the last record.
     pub(crate) fn finish(&mut self) {
-        let before = self.len();
-        // The parser may first ask for more room.
-        for _ in 0..3 {
-            self.step(&[]);
-            if self.len() > before {
-                self.note_empties(&[]);
-                self.unended.clear();
-                return;
-            }
+        self.step(&[]);
+        if self.is_between_records {
+            self.note_empties(&[]);
+            self.unended.clear();
         }
     }
 
+    #[inline]
     pub(crate) fn len(&self) -> usize {
         self.starts.len() - 1
     }
 
     /// Returns the number of fields in a record.
+    #[inline]
     pub(crate) fn width(&self, record: usize) -> usize {
-        self.starts[record + 1].0 - self.starts[record].0
+        self.starts[record + 1].field - self.starts[record].field
     }
 
     /// Returns a field's bytes, which are empty if the record is too short.
     pub(crate) fn field(&self, record: usize, at: usize) -> &[u8] {
-        &self.data[self.range(record, at)]
+        &self.data[self.range(record, at).0]
     }
 
-    fn range(&self, record: usize, at: usize) -> Range<usize> {
-        let ((first, begin), (next, _)) = (self.starts[record], self.starts[record + 1]);
-        let at = first + at;
-        if at >= next {
-            return begin..begin;
+    /// Returns a field's place in `data`, and whether quotes stand around that.
+    #[inline]
+    fn range(&self, record: usize, at: usize) -> (Range<usize>, bool) {
+        let (start, next) = (self.starts[record], self.starts[record + 1]);
+        let field = start.field + at;
+        if field >= next.field {
+            return (start.byte..start.byte, false);
         }
-        (if at == first { begin } else { self.ends[at - 1] })..self.ends[at]
+        let begin = if at == 0 { start.byte } else { self.ends[field - 1] + usize::from(start.is_as_written) };
+        let is_quoted = start.is_as_written && self.simple.is_some_and(|simple| simple.quote == Some(self.data[begin]));
+        (begin + usize::from(is_quoted)..self.ends[field] - usize::from(is_quoted), is_quoted)
     }
 
     pub(crate) fn fields(&self, record: usize) -> impl Iterator<Item = &[u8]> {
@@ -137,7 +185,10 @@ impl Records {
         let all = std::str::from_utf8(bytes);
         let up_to = all.map_or_else(|error| error.valid_up_to(), str::len);
         // Halves of a character on both sides of a separator look like a whole one.
-        let torn = |text: &str| self.ends[..self.starts[self.len()].0].iter().any(|end| !text.is_char_boundary(*end));
+        let torn = |text: &str| {
+            let mut joined = self.starts.windows(2).filter(|pair| !pair[0].is_as_written);
+            joined.any(|pair| self.ends[pair[0].field..pair[1].field].iter().any(|end| !text.is_char_boundary(*end)))
+        };
         match all {
             Ok(text) if !torn(text) => Ok(Texts { records: self, text }),
             _ => {
@@ -149,37 +200,30 @@ impl Records {
 
     /// Returns the size of the complete records in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.starts.last().map_or(0, |(_, end)| *end)
+        self.starts.last().map_or(0, |next| next.byte)
     }
 
     /// Drops the complete records and keeps the incomplete one.
     pub(crate) fn clear(&mut self) {
-        let (fields, bytes) = self.starts.last().copied().unwrap_or_default();
-        self.data.copy_within(bytes..self.data_len, 0);
-        self.ends.copy_within(fields..self.ends_len, 0);
-        self.data_len -= bytes;
-        self.ends_len -= fields;
-        self.starts.truncate(1);
+        let next = self.starts.last().copied().unwrap_or_default();
+        self.data.drain(..next.byte);
+        self.ends.drain(..next.field);
+        self.starts.clear();
+        self.starts.push(Start::default());
         self.quoted.clear();
     }
 
-    /// Calls the parser once. Returns the number of bytes consumed.
+    /// Calls the general parser once. Returns the number of bytes consumed.
     fn step(&mut self, bytes: &[u8]) -> usize {
-        if self.data.len() < self.data_len + bytes.len().max(1) {
-            self.data.resize((self.data_len + bytes.len().max(1)).max(self.data.len() * 2), 0);
-        }
-        if self.ends.len() <= self.ends_len {
-            self.ends.resize((self.ends_len + FIELDS_STEP).max(self.ends.len() * 2), 0);
-        }
-        let (result, read, written, ended) =
-            self.reader.read_record(bytes, &mut self.data[self.data_len..], &mut self.ends[self.ends_len..]);
-        self.data_len += written;
-        self.ends_len += ended;
-        if matches!(result, ReadRecordResult::Record) {
+        let (result, read, written, ended) = self.reader.read_record(bytes, &mut self.step_data, &mut self.step_ends);
+        self.data.extend_from_slice(&self.step_data[..written]);
+        self.ends.extend_from_slice(&self.step_ends[..ended]);
+        self.is_between_records = matches!(result, ReadRecordResult::Record);
+        if self.is_between_records {
             // The parser counts from where the record begins.
-            let (fields, begin) = self.starts.last().copied().unwrap_or_default();
-            self.ends[fields..self.ends_len].iter_mut().for_each(|end| *end += begin);
-            self.starts.push((self.ends_len, self.data_len));
+            let start = self.starts.last().copied().unwrap_or_default();
+            self.ends[start.field..].iter_mut().for_each(|end| *end += start.byte);
+            self.starts.push(Start { field: self.ends.len(), byte: self.data.len(), is_as_written: false });
         }
         read
     }
@@ -193,14 +237,19 @@ pub(crate) struct Texts<'a> {
 
 impl Texts<'_> {
     /// Returns a field, which is empty if the record is too short.
+    #[inline]
     pub(crate) fn field(&self, record: usize, at: usize) -> &str {
-        &self.text[self.records.range(record, at)]
+        &self.text[self.records.range(record, at).0]
     }
 
     /// Whether an empty field was written as a quoted empty string.
     pub(crate) fn is_empty_text(&self, record: usize, at: usize) -> bool {
-        let Records { quoted, starts, .. } = self.records;
-        !quoted.is_empty() && quoted.binary_search(&(starts[record].0 + at)).is_ok()
+        let Records { quoted, starts, empties, .. } = self.records;
+        if starts[record].is_as_written {
+            let (range, is_quoted) = self.records.range(record, at);
+            return is_quoted && range.is_empty() && empties.is_some() && self.records.width(record) > 1;
+        }
+        at < self.records.width(record) && quoted.binary_search(&(starts[record].field + at)).is_ok()
     }
 }
 
@@ -280,7 +329,45 @@ mod tests {
         assert_eq!(line_of(&dialect, b"a,b\r1,2\r3\r", true, 1), Some(3));
     }
 
+    /// Returns each field, and whether it is a quoted empty string.
+    fn parse(mut records: Records, text: &str, piece: usize, at_once: usize) -> Vec<Vec<(String, bool)>> {
+        let mut all = Vec::new();
+        let mut take = |records: &mut Records| {
+            let texts = records.texts().unwrap();
+            let field = |record, at| (texts.field(record, at).to_owned(), texts.is_empty_text(record, at));
+            all.extend(
+                (0..records.len()).map(|record| (0..=records.width(record)).map(|at| field(record, at)).collect()),
+            );
+            records.clear();
+        };
+        for mut piece in text.as_bytes().chunks(piece) {
+            while !piece.is_empty() {
+                piece = &piece[records.push(piece, at_once)..];
+                if records.len() == at_once {
+                    take(&mut records);
+                }
+            }
+        }
+        records.finish();
+        take(&mut records);
+        all
+    }
+
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn simple_records_are_read_as_the_general_parser_reads_them(
+            text in "(a|é|bcdefghijk|,|,|\n|\r\n|\r|\"|,\"\"|,\"x,\ny\"|\n\"z\",){0,90}",
+            piece in prop::sample::select(vec![3, 70, 9999]),
+            at_once in 1usize..9,
+            has_quotes in prop::bool::weighted(0.8),
+        ) {
+            let dialect = Dialect { quote: has_quotes.then_some(b'"'), ..Dialect::new(b',') };
+            let general = Records { simple: None, ..Records::new(&dialect) };
+            prop_assert_eq!(parse(Records::new(&dialect), &text, piece, at_once), parse(general, &text, piece, at_once));
+        }
+
         #[test]
         fn what_is_quoted_is_read_back(rows in prop::collection::vec(prop::collection::vec("[a,\"\r\n]{0,4}", 2..4), 0..6), piece in 1usize..9) {
             let quoted = |field: &String| format!("\"{}\"", field.replace('"', "\"\""));

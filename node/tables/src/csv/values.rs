@@ -105,8 +105,15 @@ pub(crate) fn widen_to_hold(known: &DataType, text: &str, spelling: &ValueFormat
 }
 
 /// Removes the thousands separators from a number. Other text is unchanged.
+#[inline]
 pub(crate) fn strip_thousands<'a>(text: &'a str, spelling: &ValueFormats) -> Cow<'a, str> {
-    let Some(mark) = spelling.thousands.filter(|mark| text.contains(*mark)) else { return Cow::Borrowed(text) };
+    match spelling.thousands {
+        Some(mark) if text.contains(mark) => strip_mark(text, mark, spelling),
+        _ => Cow::Borrowed(text),
+    }
+}
+
+fn strip_mark<'a>(text: &'a str, mark: char, spelling: &ValueFormats) -> Cow<'a, str> {
     let whole = text.trim_ascii().split(spelling.decimal.byte()).next().unwrap_or_default();
     let mut groups = whole.strip_prefix('-').unwrap_or(whole).split(mark);
     let first = groups.next().unwrap_or_default();
@@ -126,7 +133,27 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 }
 
 /// Parses an integer without a plus sign or leading zeros. Ignores surrounding whitespace.
+#[inline]
 pub(crate) fn integer(text: &str) -> Option<i64> {
+    match leading_digits(text.as_bytes(), 0) {
+        (value, digits @ 1..=18) if digits == text.len() && (digits == 1 || !text.starts_with('0')) => {
+            Some(value as i64)
+        }
+        _ => any_integer(text),
+    }
+}
+
+/// Appends the digits at the start of `bytes` to `value`, which may wrap. Also returns their number.
+#[inline]
+fn leading_digits(bytes: &[u8], mut value: u64) -> (u64, usize) {
+    let mut digits = 0;
+    while let Some(digit @ 0..=9) = bytes.get(digits).map(|byte| byte.wrapping_sub(b'0')) {
+        (value, digits) = (value.wrapping_mul(10).wrapping_add(digit.into()), digits + 1);
+    }
+    (value, digits)
+}
+
+fn any_integer(text: &str) -> Option<i64> {
     let text = text.trim_ascii();
     let digits = text.strip_prefix('-').unwrap_or(text);
     let is_plain = match digits.as_bytes() {
@@ -140,7 +167,36 @@ pub(crate) fn integer(text: &str) -> Option<i64> {
 /// Parses a number with an optional fraction and exponent.
 ///
 /// An exponent needs a sign or a preceding fraction, as programs write it: `12E5` is more likely a code.
+#[inline]
 pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
+    (decimal == Decimal::Point).then(|| usual_float(text)).flatten().or_else(|| any_float(text, decimal))
+}
+
+/// Parses numbers such as `-12.5`. Returns `None` for all others.
+#[inline]
+fn usual_float(text: &str) -> Option<f64> {
+    const POWERS: [f64; 15] = [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14];
+    let unsigned = text.strip_prefix('-').unwrap_or(text).as_bytes();
+    let (value, whole) = leading_digits(unsigned, 0);
+    let (value, places) = match &unsigned[whole..] {
+        [] => (value, 0),
+        [b'.', rest @ ..] => {
+            Some(leading_digits(rest, value)).filter(|(_, places)| *places > 0 && *places == rest.len())?
+        }
+        _ => return None,
+    };
+    if !(1..=15).contains(&whole) || whole > 1 && unsigned[0] == b'0' {
+        return None;
+    }
+    if whole + places > 15 {
+        return text.parse().ok();
+    }
+    // Both numbers are exact as floats, so their quotient is rounded correctly (Clinger's fast path).
+    let value = value as i64 as f64 / POWERS[places];
+    Some(if unsigned.len() < text.len() { -value } else { value })
+}
+
+fn any_float(text: &str, decimal: Decimal) -> Option<f64> {
     let text = text.trim_ascii();
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     if matches!(unsigned, "inf" | "Infinity") || matches!(text, "nan" | "NaN") {
@@ -340,6 +396,13 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn usual_numbers_are_read_as_any_others(text in "-?[0-9]{0,20}(\\.[0-9]{0,18})?[e .]?|-?[0-9]{1,8}\\.[0-9]{1,9}") {
+            prop_assert_eq!(integer(&text), any_integer(&text));
+            let (usual, any) = (float(&text, Decimal::Point), any_float(&text, Decimal::Point));
+            prop_assert_eq!(usual.map(f64::to_bits), any.map(f64::to_bits));
+        }
+
         #[test]
         fn a_whole_number_reads_back_as_it_was_written(text in "-?[0-9]{1,20}") {
             if let Some(number) = integer(&text) {
