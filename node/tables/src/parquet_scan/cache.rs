@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 use std::fmt;
-use std::sync::Arc;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use arrow::array::ArrayData;
 use arrow::datatypes::DataType;
@@ -16,6 +17,14 @@ const COLUMN_SHARE: u64 = 8;
 
 /// The cache shrinks and grows in steps of this size.
 const ROOM_STEP_BYTES: u64 = 1 << 20;
+
+/// A column is bulky if it takes more than this for each row, and more than this in all. Fresh memory for it costs more
+/// than decoding it, so it is cached only when it is decoded a second time.
+const LEAN_ROW_BYTES_MAX: u64 = 6;
+const LEAN_BYTES_MAX: u64 = 256 << 10;
+
+/// After so many bulky columns, the cache forgets which it has seen.
+const SEEN_MAX: usize = 1 << 16;
 
 /// Identifies a cached column: the file's snapshot key, the row group, and the column's name and type in the table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -37,6 +46,9 @@ pub(super) struct DecodedColumn {
 /// often.
 pub struct ColumnCache {
     columns: Option<Cache<ColumnKey, DecodedColumn, Bytes>>,
+    /// The hashes of the keys of bulky columns that were offered before.
+    seen: Mutex<HashSet<u64>>,
+    hasher: RandomState,
     bytes_max: u64,
 }
 
@@ -57,7 +69,7 @@ impl ColumnCache {
         let options = options.filter(|_| bytes_max > 0);
         let columns = options
             .map(|options| Cache::with_options(options, Bytes, DefaultHashBuilder::default(), Default::default()));
-        Self { columns, bytes_max }
+        Self { columns, seen: Mutex::default(), hasher: RandomState::new(), bytes_max }
     }
 
     pub(super) fn get(&self, key: &ColumnKey) -> Option<DecodedColumn> {
@@ -65,9 +77,22 @@ impl ColumnCache {
     }
 
     pub(super) fn insert(&self, key: ColumnKey, batches: Vec<CompactArray>, bytes: u64) {
-        if let Some(columns) = self.columns.as_ref().filter(|_| bytes <= self.column_bytes_max()) {
+        let Some(columns) = self.columns.as_ref().filter(|_| bytes <= self.column_bytes_max()) else { return };
+        let rows: u64 = batches.iter().map(|batch| batch.rows().len() as u64).sum();
+        let has_dictionary = matches!(batches.last(), Some(CompactArray::Dictionary { .. }));
+        let is_bulky = !has_dictionary && bytes > LEAN_BYTES_MAX.max(rows * LEAN_ROW_BYTES_MAX);
+        if !is_bulky || self.was_seen(&key) {
             columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
         }
+    }
+
+    /// Notes a key, and returns whether it was noted before.
+    fn was_seen(&self, key: &ColumnKey) -> bool {
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        if seen.len() >= SEEN_MAX {
+            seen.clear();
+        }
+        !seen.insert(self.hasher.hash_one(key))
     }
 
     /// Limits the cache to `room` bytes until the next call.
@@ -152,6 +177,15 @@ mod tests {
         cache.fit_into(u64::MAX);
         fill();
         assert_eq!(held(), 4 << 20);
+    }
+
+    #[test]
+    fn a_bulky_column_is_kept_the_second_time() {
+        let cache = ColumnCache::new(8 << 20);
+        insert(&cache, 0, 100_000);
+        assert!(cache.get(&key(0)).is_none());
+        insert(&cache, 0, 100_000);
+        assert!(cache.get(&key(0)).is_some());
     }
 
     #[test]
