@@ -120,6 +120,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let after_join_selection = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
     rules.insert(after_join_selection, Arc::new(DemoteBroadcast));
     rules.insert(0, Arc::new(shoal_exec::operators::ClearEquivalences));
+    rules.insert(0, Arc::new(shoal_optimizer::RenumberLambdaVariables));
     shoal_optimizer::PushFilters::replace(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
     shoal_optimizer::BoundedInlining::replace(&mut logical_rules);

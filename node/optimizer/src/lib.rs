@@ -16,6 +16,7 @@
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
 //! | `functions` | adds and replaces SQL functions; see [`register`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
+//! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
@@ -26,6 +27,7 @@ mod bounded_inlining;
 mod field_access;
 mod functions;
 mod join_order;
+mod lambda_variables;
 mod long_conditions;
 mod push_filters;
 mod time_windows;
@@ -40,6 +42,7 @@ pub use functions::{
     UTC, aggregate_function, comparable_values, normalize, register, register_exact_division, several_rows_error,
 };
 pub use join_order::JoinOrder;
+pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns, without_alias};
