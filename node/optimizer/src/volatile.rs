@@ -75,6 +75,11 @@ pub fn row_position() -> Expr {
     ScalarUDF::from(SeededFunction::new(ROW_POSITION, UNSEEDED)).call(Vec::new())
 }
 
+/// Whether an expression calls [`row_position`].
+pub fn depends_on_position(expr: &Expr) -> bool {
+    expr.exists(|part| Ok(seeded_call(part).is_some_and(|function| function.name == ROW_POSITION))).unwrap_or(false)
+}
+
 /// Returns a call of `random()`. [`seed_calls`] seeds it.
 pub fn random() -> Expr {
     ScalarUDF::from(SeededFunction::new("random", UNSEEDED)).call(Vec::new())

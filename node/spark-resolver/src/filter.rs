@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use datafusion::common::Result;
+use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
+use shoal_optimizer::volatile::depends_on_position;
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Expression, RelationId};
 
@@ -46,9 +48,15 @@ impl<'a> Resolver<'a> {
         self.filter(input, predicate(value)?)
     }
 
-    pub(crate) fn filter(&mut self, mut input: Resolved, mut condition: Expr) -> Result<Resolved> {
+    /// In `a AND rand(1) < 0.5`, only the rows that pass `a` draw a number.
+    pub(crate) fn filter(&mut self, input: Resolved, condition: Expr) -> Result<Resolved> {
+        let terms = if depends_on_position(&condition) { split_conjunction_owned(condition) } else { vec![condition] };
+        terms.into_iter().try_fold(input, |input, term| self.filter_by(input, term))
+    }
+
+    fn filter_by(&mut self, mut input: Resolved, mut condition: Expr) -> Result<Resolved> {
         // The optimizer moves a condition without columns below anything, even below a Python function of groups.
-        if condition.is_volatile() && !condition.any_column_refs() {
+        if depends_on_position(&condition) || condition.is_volatile() && !condition.any_column_refs() {
             let id = self.new_id("drawn");
             input = self.extend(input, vec![(id.clone(), std::mem::replace(&mut condition, reference(&id)))])?;
         }

@@ -11,7 +11,8 @@ use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition, cast, lit,
 };
-use shoal_spark_functions::depends_on_order;
+use shoal_optimizer::volatile::depends_on_position;
+use shoal_spark_functions::{barrier, depends_on_order};
 
 use crate::column::{Column, Output, Visibility, reference};
 use crate::expression::{has, has_window};
@@ -172,7 +173,13 @@ fn follows_rows(call: &WindowFunction) -> bool {
 }
 
 /// Builds a projection. One below it is merged into it, unless that would compute something twice.
-fn projection(input: LogicalPlan, fields: Vec<Computed>) -> Result<LogicalPlan> {
+fn projection(input: LogicalPlan, mut fields: Vec<Computed>) -> Result<LogicalPlan> {
+    // Without barriers the optimizer would apply later filters first, which changes the positions of rows.
+    if fields.iter().any(|(_, expr)| depends_on_position(expr)) {
+        for (_, expr) in fields.iter_mut().filter(|(_, expr)| !expr.is_volatile()) {
+            *expr = barrier(std::mem::take(expr));
+        }
+    }
     let exprs = fields.iter().map(|(id, expr)| named(expr.clone(), id)).collect();
     let upper = Projection::try_new(exprs, Arc::new(input))?;
     let LogicalPlan::Projection(lower) = upper.input.as_ref() else { return Ok(LogicalPlan::Projection(upper)) };

@@ -9,11 +9,11 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, cast, lit};
-use shoal_spark_functions::{barrier, copies, refusal, shown_text};
+use shoal_spark_functions::{copies, refusal, shown_text};
 use shoal_spark_plan::{Expression, Literal, RelationId};
 
 use super::{OWN_ROWS, constant, illegal_argument, unnest};
-use crate::column::{Output, reference};
+use crate::column::reference;
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
 
@@ -88,14 +88,9 @@ impl Resolver<'_> {
         Ok((drawn, reference(&id)))
     }
 
-    /// Each column gets a barrier, or the optimizer would apply later filters first, which changes positions.
     fn draw_by_position(&mut self, input: Resolved, seed: i64, id: &str) -> Result<Resolved> {
         let context = self.context(input.plan.schema());
         let number = context.call("rand", vec![constant(Literal::Long(seed), context)?])?.expr;
-        let guarded =
-            input.columns.iter().map(|column| Output { column: column.clone(), expr: barrier(column.expr()) });
-        let outputs = guarded.collect();
-        let input = self.project(input, outputs)?;
         self.extend(input, vec![(id.to_owned(), number)])
     }
 
