@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use shoal_types::{QuerySource, Result, wire};
+use shoal_types::{KeyId, QuerySource, Result, wire};
 
 use crate::{Plan, PythonFunction, RelationId, Write};
 
@@ -38,6 +38,8 @@ pub struct Settings {
     pub overwrites_partitions: bool,
     /// The name that `current_user()` gives.
     pub user: String,
+    /// The caller's key. `None` for the peer's owner.
+    pub key: Option<KeyId>,
     /// The functions of `spark.udf.register` that the plan calls, by their names in lower case.
     pub functions: BTreeMap<String, PythonFunction>,
 }
@@ -51,6 +53,7 @@ impl Default for Settings {
             default_format: "parquet".into(),
             overwrites_partitions: false,
             user: "shoal".into(),
+            key: None,
             functions: BTreeMap::new(),
         }
     }

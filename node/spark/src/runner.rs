@@ -36,7 +36,8 @@ impl Runner {
     pub(crate) async fn query(&self, mut plan: Plan, root: RelationId, write: Option<Write>) -> Result<Query> {
         self.session.bind(&mut plan)?;
         let title = title(self.session.state().config.given("spark.app.name"), &plan, write.as_ref());
-        let settings = Settings { functions: self.session.functions_of(&plan)?, ..self.session.settings() };
+        let (functions, key) = (self.session.functions_of(&plan)?, self.peer.caller().key().map(|key| key.id));
+        let settings = Settings { functions, key, ..self.session.settings() };
         let mut query = Query { plan, root, settings, write, title };
         while let Some(values) = values_query(&query)? {
             let batches = self.run(&values, None).await?.collect().await?;

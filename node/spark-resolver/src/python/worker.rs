@@ -35,9 +35,11 @@ pub(super) fn pipe(
     let mut request = format!("{}\n", json!({ "time_zone": settings.time_zone, "functions": functions })).into_bytes();
     calls.iter().for_each(|(function, _)| request.extend_from_slice(&function.command));
     let names: Vec<_> = calls.iter().map(|(function, _)| function.name.as_str()).collect();
+    // A function can leave anything behind in its process. Only equal commands share one, so each key has its own.
+    let caller = settings.key.map_or("the owner".into(), |key| format!("the key {key}"));
     Pipe {
         title: format!("the Python function {}", names.join(", ")),
-        command: r#"eval "$SPARK_WORKER""#.into(),
+        command: format!(r#"eval "$SPARK_WORKER" # for {caller}"#),
         environment: vec![("SPARK_WORKER".into(), START.into()), ("WORKER".into(), include_str!("worker.py").into())],
         inherited: ["PYSPARK_PYTHON", "PYTHONPATH", "PYTHONUSERBASE", "HOME"].map(Into::into).into(),
         error_mark: ERROR_MARK.into(),
