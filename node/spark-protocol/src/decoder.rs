@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 use shoal_spark_plan::{EXPRESSION_DEPTH_MAX, Options, Plan, RelationId, spark_error, unsupported, with_stack};
+use shoal_spark_sql::Variables;
 use shoal_types::{Error, Result};
 
 use crate::messages::MapEntry;
@@ -14,6 +15,7 @@ const EXPRESSIONS_MAX: usize = 2_000_000;
 
 pub(crate) struct Decoder<'a> {
     pub plan: &'a mut Plan,
+    pub variables: Variables<'a>,
     /// The relations so far, by the client's ids, with their encodings. A client repeats a DataFrame at each use.
     pub relations: BTreeMap<i64, (RelationId, Bytes)>,
     pub relation_depth: usize,
@@ -22,8 +24,8 @@ pub(crate) struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    pub(crate) fn new(plan: &'a mut Plan) -> Self {
-        Self { plan, relations: BTreeMap::new(), relation_depth: 0, expression_depth: 0, expressions: 0 }
+    pub(crate) fn new(plan: &'a mut Plan, variables: Variables<'a>) -> Self {
+        Self { plan, variables, relations: BTreeMap::new(), relation_depth: 0, expression_depth: 0, expressions: 0 }
     }
 
     /// Decodes one level of an expression or a literal.

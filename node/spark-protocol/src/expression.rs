@@ -4,7 +4,7 @@ use bytes::Bytes;
 use shoal_spark_plan::{
     Expression, Frame, FrameBound, Literal, PythonFunction, SortOrder, SubqueryKind, Window, unsupported,
 };
-use shoal_spark_sql::{parse_expression, parse_name, parse_type};
+use shoal_spark_sql::{parse_expression, parse_name, parse_type, substitute};
 use shoal_types::Result;
 
 use crate::data_type::decode_type;
@@ -45,7 +45,9 @@ impl Decoder<'_> {
                 let name = parse_name(&call.function_name)?.join(".").to_lowercase();
                 Expression::call(&name, self.expressions(call.arguments)?)
             }
-            Kind::ExpressionString(text) => parse_expression(&text.expression, self.plan)?,
+            Kind::ExpressionString(text) => {
+                parse_expression(&substitute(&text.expression, self.variables)?, self.plan)?
+            }
             Kind::UnresolvedStar(star) => {
                 let target = star.unparsed_target.as_deref().and_then(|target| target.strip_suffix(".*"));
                 let target = target.map(parse_name).transpose()?.unwrap_or_default();

@@ -5,7 +5,7 @@ mod sources;
 
 use bytes::Bytes;
 use shoal_spark_plan::{PLAN_DEPTH_MAX, RelationId, RelationKind, Statement, with_stack};
-use shoal_spark_sql::{Bindings, parse_statement};
+use shoal_spark_sql::{Bindings, parse_statement, substitute};
 use shoal_types::Result;
 
 use crate::catalog::catalog_command;
@@ -90,7 +90,7 @@ impl Decoder<'_> {
             bindings.named.push((key, self.expression(value)?));
         }
         bindings.positional.extend(self.expressions(sql.pos_arguments)?);
-        parse_statement(&sql.query, &bindings, self.plan)
+        parse_statement(&substitute(&sql.query, self.variables)?, &bindings, self.plan)
     }
 }
 

@@ -23,6 +23,7 @@ mod query;
 mod select;
 mod statement;
 mod token;
+mod variables;
 mod window;
 
 #[cfg(test)]
@@ -32,6 +33,7 @@ use shoal_spark_plan::{Expression, Plan, RelationId, SparkType, Statement, Struc
 use shoal_types::Result;
 
 use self::parser::Parser;
+pub use self::variables::{Variables, substitute};
 
 /// A text has at most this many bytes. So have the parts that it repeats, such as parameters and named windows.
 pub const TEXT_BYTES_MAX: usize = 4 << 20;

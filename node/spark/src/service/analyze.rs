@@ -8,7 +8,6 @@ use shoal_spark_protocol::encode_type;
 use shoal_spark_sql::{parse_schema, parse_type};
 use shoal_types::Result;
 
-use super::execute::decode;
 use super::{Client, address};
 use crate::messages::analyze::{AnalyzePlanRequest, AnalyzePlanResponse, SemanticHash, StorageLevel};
 use crate::messages::{Empty, Encoded, Flag, Text, Texts};
@@ -31,11 +30,11 @@ impl Client {
             let text = schema_text::tree(&runner.fields_of(tree.plan).await?, levels.unwrap_or(usize::MAX));
             response.tree_string = Some(Text { text });
         } else if let Some(plan) = request.is_local {
-            let (plan, root) = relation(plan.bytes).await?;
+            let (plan, root) = runner.relation(plan.bytes).await?;
             let is_set = matches!(plan[root].kind, RelationKind::Local { .. } | RelationKind::Uploaded { .. });
             response.is_local = Some(Flag { is_set });
         } else if let Some(plan) = request.is_streaming {
-            response.is_streaming = Some(relation(plan.bytes).await.map(|_| Flag { is_set: false })?);
+            response.is_streaming = Some(runner.relation(plan.bytes).await.map(|_| Flag { is_set: false })?);
         } else if let Some(plan) = request.input_files {
             let description = runner.describe(&runner.query_of(plan.bytes).await?, DescriptionDetail::Files).await?;
             response.input_files = Some(Texts { texts: description.files });
@@ -74,16 +73,16 @@ impl Client {
     }
 }
 
-async fn relation(plan: Bytes) -> Result<(Plan, RelationId)> {
-    match decode(plan).await? {
-        (plan, Statement::Query(root)) => Ok((plan, root)),
-        (_, Statement::Command(_)) => Err(unsupported("analyzing a command", "collect its rows first")),
-    }
-}
-
 impl Runner {
+    async fn relation(&self, plan: Bytes) -> Result<(Plan, RelationId)> {
+        match self.decode(plan).await? {
+            (plan, Statement::Query(root)) => Ok((plan, root)),
+            (_, Statement::Command(_)) => Err(unsupported("analyzing a command", "collect its rows first")),
+        }
+    }
+
     async fn query_of(&self, plan: Bytes) -> Result<Query> {
-        let (plan, root) = relation(plan).await?;
+        let (plan, root) = self.relation(plan).await?;
         self.query(plan, root, None).await
     }
 

@@ -54,13 +54,17 @@ fn request_id(session: &str, operation: &str) -> RequestId {
     RequestId::from_bytes(id)
 }
 
-/// Decodes a plan on a thread that may block: a large one takes a while.
-pub(super) async fn decode(bytes: Bytes) -> Result<(Plan, Statement)> {
-    let decoded = tokio::task::spawn_blocking(|| {
-        let mut plan = Plan::default();
-        decode_plan(bytes, &mut plan).map(|statement| (plan, statement))
-    });
-    decoded.await.map_err(|error| Error::bug(format!("decoding a plan broke off: {error}")))?
+impl Runner {
+    /// Decodes a plan on a thread that may block: a large one takes a while.
+    pub(super) async fn decode(&self, bytes: Bytes) -> Result<(Plan, Statement)> {
+        let session = self.session.clone();
+        let decoded = tokio::task::spawn_blocking(move || {
+            let (mut plan, variables) =
+                (Plan::default(), |key: &str| session.state().config.given(key).map(String::from));
+            decode_plan(bytes, &variables, &mut plan).map(|statement| (plan, statement))
+        });
+        decoded.await.map_err(|error| Error::bug(format!("decoding a plan broke off: {error}")))?
+    }
 }
 
 /// It sends nothing before the first rows: only a client that has had no response may send its plan again.
@@ -71,7 +75,7 @@ struct Execution {
 
 impl Execution {
     async fn run(self, bytes: Bytes, origin: Origin) -> Result<()> {
-        let (plan, statement) = decode(bytes.clone()).await?;
+        let (plan, statement) = self.runner.decode(bytes.clone()).await?;
         let command = match statement {
             Statement::Command(command) => command,
             // `spark.sql` only checks a query. It comes again as a relation, with each action.

@@ -30,6 +30,7 @@ pub(super) const KEYS: &[(&str, &str, Rule)] = &[
     (IDLE_TIME, "60m", IdleTime),
     (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
     (TIME_ZONE, "UTC", Zone),
+    ("spark.sql.variable.substitute", "true", Boolean),
     // These would change answers.
     (ANSI, "true", Fixed),
     ("spark.databricks.delta.schema.autoMerge.enabled", "false", Fixed),
