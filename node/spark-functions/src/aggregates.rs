@@ -62,7 +62,9 @@ pub(crate) fn window_implementations() -> Vec<Arc<WindowUDF>> {
 /// Whether a call gives another value if its rows come in another order. Its `order_by` then says which.
 pub fn depends_on_order(call: &AggregateFunction) -> bool {
     let name = call.func.name();
-    let follows_order = [picks::FIRST, picks::LAST, lists::LIST, lists::JOINED].iter().any(|known| known.name == name);
+    let follows_order = [picks::FIRST, picks::LAST, lists::LIST, lists::LIST_WITH_NULLS, lists::JOINED]
+        .iter()
+        .any(|known| known.name == name);
     follows_order && !call.params.distinct && call.params.order_by.is_empty()
 }
 

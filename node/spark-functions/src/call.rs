@@ -28,6 +28,7 @@ pub struct Call<'a> {
 pub struct Modifiers {
     pub is_distinct: bool,
     pub ignores_nulls: bool,
+    pub respects_nulls: bool,
     pub within_group: Vec<SortExpr>,
     /// The text of each key of `within_group`: `age ASC NULLS FIRST`.
     pub key_names: Vec<String>,

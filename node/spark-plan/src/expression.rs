@@ -49,6 +49,8 @@ pub enum Expression {
     },
     /// `call IGNORE NULLS`.
     IgnoreNulls(Box<Expression>),
+    /// `call RESPECT NULLS`.
+    RespectNulls(Box<Expression>),
     NamedArgument {
         name: String,
         value: Box<Expression>,

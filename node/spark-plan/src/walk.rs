@@ -78,7 +78,10 @@ impl Expression {
                 pending.extend([&**one, other])
             }
             WithinGroup { call, order } => pending.extend(order.iter().map(|key| &key.child).chain([&**call])),
-            IgnoreNulls(child) | NamedArgument { value: child, .. } | Lambda { body: child, .. } => pending.push(child),
+            IgnoreNulls(child)
+            | RespectNulls(child)
+            | NamedArgument { value: child, .. }
+            | Lambda { body: child, .. } => pending.push(child),
             Alias { child, .. } | Cast { child, .. } => pending.push(child),
             SortOrder(key) => pending.push(&key.child),
             Window(window) => {

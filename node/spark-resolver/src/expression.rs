@@ -83,7 +83,9 @@ impl Resolver<'_> {
                 let settings = self.settings;
                 self.python_expression(&settings.functions[name], arguments, scope)
             }
-            Function { .. } | Filtered { .. } | WithinGroup { .. } | IgnoreNulls(_) => self.call(expression, scope),
+            Function { .. } | Filtered { .. } | WithinGroup { .. } | IgnoreNulls(_) | RespectNulls(_) => {
+                self.call(expression, scope)
+            }
             Window(window) => self.window_call(window, scope),
             Subquery { relation, kind } => self.subquery(*relation, kind, scope),
             Python { function, arguments } => self.python_expression(function, arguments, scope),

@@ -18,14 +18,14 @@ impl Parser<'_> {
             Some(call) => call,
             None => self.plain_call(name)?,
         };
-        let mut ignores_nulls = self.ignores_nulls();
+        let inner_nulls = self.null_treatment();
         self.expect(")")?;
         let order = self.after("WITHIN GROUP ( ORDER BY", |parser| parser.closed(Self::sort_orders))?;
         let condition = self.after("FILTER ( WHERE", |parser| parser.closed(Self::expression))?;
-        ignores_nulls |= self.ignores_nulls();
-        self.deepen(usize::from(ignores_nulls) + usize::from(order.is_some()) + usize::from(condition.is_some()))?;
-        if ignores_nulls {
-            call = Expression::IgnoreNulls(Box::new(call));
+        let nulls = self.null_treatment().or(inner_nulls);
+        self.deepen(usize::from(nulls.is_some()) + usize::from(order.is_some()) + usize::from(condition.is_some()))?;
+        if let Some(treatment) = nulls {
+            call = treatment(Box::new(call));
         }
         if let Some(order) = order {
             call = Expression::WithinGroup { call: Box::new(call), order };
@@ -125,7 +125,10 @@ impl Parser<'_> {
         self.tokens_ahead().filter(|token| token.is(text)).count()
     }
 
-    fn ignores_nulls(&mut self) -> bool {
-        self.eat_any(&["IGNORE NULLS", "RESPECT NULLS"]) == Some("IGNORE NULLS")
+    fn null_treatment(&mut self) -> Option<fn(Box<Expression>) -> Expression> {
+        Some(match self.eat_any(&["IGNORE NULLS", "RESPECT NULLS"])? {
+            "IGNORE NULLS" => Expression::IgnoreNulls,
+            _ => Expression::RespectNulls,
+        })
     }
 }

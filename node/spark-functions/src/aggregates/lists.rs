@@ -26,17 +26,26 @@ pub(super) const FAMILY: Family = Family {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[LIST, SET, JOINED, TOP];
+pub(super) const DEFINITIONS: &[Definition] = &[LIST, SET, LIST_WITH_NULLS, SET_WITH_NULLS, JOINED, TOP];
 
 pub(super) const LIST: Definition = Definition::new::<List>("spark_collect_list", without_nulls).never_null();
 const SET: Definition = Definition::new::<List>("spark_collect_set", without_nulls).never_null().always_distinct();
+
+/// For `RESPECT NULLS`. Their option is true.
+pub(super) const LIST_WITH_NULLS: Definition =
+    Definition::new::<List>("spark_list_with_nulls", with_nulls).never_null();
+const SET_WITH_NULLS: Definition =
+    Definition::new::<List>("spark_set_with_nulls", with_nulls).never_null().always_distinct();
 
 /// Its option is the delimiter.
 pub(super) const JOINED: Definition = Definition::new::<List>("spark_listagg", |types| types[0].clone());
 
 /// Its option is the number of values. It skips the rows whose key is NULL.
-pub(super) const TOP: Definition =
-    Definition::new::<List>("spark_top_by", |types| DataType::new_list(types[0].clone(), true));
+pub(super) const TOP: Definition = Definition::new::<List>("spark_top_by", with_nulls);
+
+fn with_nulls(types: &[DataType]) -> DataType {
+    DataType::new_list(types[0].clone(), true)
+}
 
 fn without_nulls(types: &[DataType]) -> DataType {
     DataType::new_list(types[0].clone(), types[0].is_null())
@@ -44,7 +53,7 @@ fn without_nulls(types: &[DataType]) -> DataType {
 
 fn collect_list(call: &mut Call<'_>) -> Result<Expr> {
     call.name = "collect_list";
-    collect(call, LIST)
+    collect(call, LIST, LIST_WITH_NULLS)
 }
 
 fn collect_set(call: &mut Call<'_>) -> Result<Expr> {
@@ -52,13 +61,18 @@ fn collect_set(call: &mut Call<'_>) -> Result<Expr> {
         let what = format!("Cannot resolve \"{}\": the input cannot have the type \"MAP\".", call.column_name());
         return Err(error("DATATYPE_MISMATCH.UNSUPPORTED_INPUT_TYPE", what));
     }
-    collect(call, SET)
+    collect(call, SET, SET_WITH_NULLS)
 }
 
-fn collect(call: &Call<'_>, into: Definition) -> Result<Expr> {
+fn collect(call: &mut Call<'_>, plain: Definition, with_nulls: Definition) -> Result<Expr> {
     refuse_within_group(call)?;
     call.expect(1..=1)?;
-    Ok(into.call(keyed::arguments(call.arguments[0].expr.clone(), false.into(), &[]), call))
+    let keeps_nulls = call.modifiers.respects_nulls;
+    if keeps_nulls {
+        call.shown = Some(format!("{} RESPECT NULLS", call.column_name()));
+    }
+    let arguments = keyed::arguments(call.arguments[0].expr.clone(), keeps_nulls.into(), &[]);
+    Ok(if keeps_nulls { with_nulls } else { plain }.call(arguments, call))
 }
 
 fn listagg(call: &mut Call<'_>) -> Result<Expr> {
@@ -91,6 +105,7 @@ struct List {
 #[derive(Debug)]
 enum Shape {
     All,
+    AllWithNulls,
     Top(usize),
     Joined(Vec<u8>),
 }
@@ -104,13 +119,18 @@ impl Method for List {
         let shape = match setup.constant(OPTION)? {
             ScalarValue::Binary(delimiter) => Shape::Joined(delimiter.clone().unwrap_or_default()),
             ScalarValue::Int64(Some(count)) => Shape::Top(*count as usize),
+            ScalarValue::Boolean(Some(true)) => Shape::AllWithNulls,
             _ => Shape::All,
         };
         Ok(Self { format: KeyedFormat::new(setup)?, shape, returns: setup.returns.clone() })
     }
 
     fn counted(&self, columns: &[ArrayRef]) -> Option<NullBuffer> {
-        columns[if matches!(self.shape, Shape::Top(_)) { FIRST_KEY } else { 0 }].logical_nulls()
+        match self.shape {
+            Shape::All | Shape::Joined(_) => columns[0].logical_nulls(),
+            Shape::Top(_) => columns[FIRST_KEY].logical_nulls(),
+            Shape::AllWithNulls => None,
+        }
     }
 
     fn read(&self, columns: &[ArrayRef]) -> Result<KeyedRows> {
@@ -125,7 +145,7 @@ impl Method for List {
     fn encode(&self, state: &mut Vec<u8>, out: &mut Vec<u8>) {
         match self.shape {
             Shape::Top(_) => self.in_order(state).into_iter().for_each(|(key, value)| put_pair(out, key, value)),
-            Shape::All | Shape::Joined(_) => out.extend_from_slice(state),
+            Shape::All | Shape::AllWithNulls | Shape::Joined(_) => out.extend_from_slice(state),
         }
     }
 
@@ -149,7 +169,8 @@ impl Method for List {
             return Ok(cast(&join(&values, &lengths, delimiter)?, &self.returns)?);
         }
         let nulls = is_top.then(|| lengths.iter().map(|length| *length > 0).collect());
-        let item = Field::new_list_field(values.data_type().clone(), is_top || values.data_type().is_null());
+        let has_nulls = !matches!(self.shape, Shape::All) || values.data_type().is_null();
+        let item = Field::new_list_field(values.data_type().clone(), has_nulls);
         Ok(Arc::new(ListArray::try_new(Arc::new(item), OffsetBuffer::from_lengths(lengths), values, nulls)?))
     }
 

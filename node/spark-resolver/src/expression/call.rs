@@ -38,6 +38,7 @@ struct Syntax<'e> {
     arguments: &'e [Expression],
     is_distinct: bool,
     ignores_nulls: bool,
+    respects_nulls: bool,
     within_group: &'e [SortOrder],
     filter: Option<&'e Expression>,
 }
@@ -97,8 +98,8 @@ impl Resolver<'_> {
         let keys =
             syntax.within_group.iter().map(|key| self.sort_key(key, scope).map(|(key, value)| (key, value.name)));
         let (within_group, key_names) = keys.collect::<Result<_>>()?;
-        let modifiers =
-            Modifiers { is_distinct: syntax.is_distinct, ignores_nulls: syntax.ignores_nulls, within_group, key_names };
+        let Syntax { is_distinct, ignores_nulls, respects_nulls, .. } = syntax;
+        let modifiers = Modifiers { is_distinct, ignores_nulls, respects_nulls, within_group, key_names };
 
         let schema = Arc::clone(&scope.schema);
         let context = self.context(&schema);
@@ -150,6 +151,7 @@ impl<'e> Syntax<'e> {
                 Expression::Filtered { call, condition } => (expression, syntax.filter) = (call, Some(&**condition)),
                 Expression::WithinGroup { call, order } => (expression, syntax.within_group) = (call, order),
                 Expression::IgnoreNulls(call) => (expression, syntax.ignores_nulls) = (call, true),
+                Expression::RespectNulls(call) => (expression, syntax.respects_nulls) = (call, true),
                 _ => {
                     let what = "Only an aggregate or a window function takes OVER, FILTER or IGNORE NULLS.";
                     return Err(error("UNSUPPORTED_EXPR_FOR_WINDOW", what));

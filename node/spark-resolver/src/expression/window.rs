@@ -73,7 +73,8 @@ fn function_of(mut expression: &Expression) -> (&str, &[Expression], bool) {
             Expression::Function { name, arguments, is_distinct } => return (name, arguments, *is_distinct),
             Expression::Filtered { call, .. }
             | Expression::WithinGroup { call, .. }
-            | Expression::IgnoreNulls(call) => call,
+            | Expression::IgnoreNulls(call)
+            | Expression::RespectNulls(call) => call,
             _ => return ("", &[], false),
         };
     }
