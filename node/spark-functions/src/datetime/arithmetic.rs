@@ -69,10 +69,7 @@ pub(crate) fn arithmetic(call: &mut Call<'_>, operator: &str, mode: CastMode) ->
 fn shift(call: &mut Call<'_>, index: usize, subtracts: bool, mode: CastMode) -> Result<Expr> {
     use SparkType::{Date, DayTimeInterval, Null, String, Timestamp};
     let (point, step) = (&call.arguments[index], &call.arguments[1 - index]);
-    // Types of intervals have no fields here, so only a literal's name tells INTERVAL DAY.
-    let literal = step.name.trim_start_matches("(- ").trim_end_matches(')').strip_prefix("INTERVAL '");
-    let days = literal.and_then(|literal| literal.strip_suffix("' DAY"));
-    let is_days = point.data_type == Date && days.is_some_and(|days| days.parse::<i64>().is_ok());
+    let is_days = point.data_type == Date && step.data_type == DayTimeInterval && is_interval_day(step, call)?;
     if mode == CastMode::Ansi {
         let (from, by) = (&point.name, &step.name);
         call.shown = Some(match (is_days, subtracts) {
@@ -98,6 +95,30 @@ fn shift(call: &mut Call<'_>, index: usize, subtracts: bool, mode: CastMode) -> 
     arguments.push(zone_of(call, &returns));
     let shifted = call.context.value(call_in_mode(&SHIFT_TIMESTAMP, arguments, &returns, mode), "")?;
     Ok(if point.data_type == String { cast(shifted, &String, mode, call.context)?.expr } else { shifted.expr })
+}
+
+/// Whether Spark's type of an interval is INTERVAL DAY, with which a date stays a date.
+///
+/// Types of intervals have no fields here, so only the way in which it was made tells that.
+fn is_interval_day(step: &Value, call: &Call<'_>) -> Result<bool> {
+    let name = step.name.trim_start_matches("(- ");
+    let literal = name.trim_end_matches(')').strip_prefix("INTERVAL '").and_then(|rest| rest.split_once("' "));
+    Ok(match &step.expr {
+        _ if let Some((_, fields)) = literal.filter(|(_, fields)| !fields.contains('\'')) => fields == "DAY",
+        _ if name.starts_with("make_dt_interval(") => false,
+        Expr::Literal(ScalarValue::DurationMicrosecond(Some(micros)), _) if micros % MICROS_PER_DAY != 0 => false,
+        Expr::ScalarFunction(made) if made.name() == intervals::SCALE.name && name == step.name => false,
+        Expr::ScalarFunction(made)
+            if made.name() == SUBTRACT.name
+                && let Some(end) = made.args.first() =>
+        {
+            call.context.value(end.clone(), "")?.data_type == SparkType::Date
+        }
+        _ => {
+            let what = format!("a date plus or minus \"{}\", an interval that may be of whole days", step.name);
+            return Err(refusal(what, "for a timestamp cast the date to one; for a date use date_add with datediff"));
+        }
+    })
 }
 
 fn call_in_mode(kernel: &Kernel, arguments: Vec<Expr>, returns: &SparkType, mode: CastMode) -> Expr {

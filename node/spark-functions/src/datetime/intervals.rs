@@ -25,7 +25,7 @@ pub(super) const FAMILY: Family = Family {
 };
 
 const ADD: Kernel = Kernel { name: "spark_add_intervals", run: add_intervals };
-const SCALE: Kernel = Kernel { name: "spark_scale_interval", run: scale_intervals };
+pub(super) const SCALE: Kernel = Kernel { name: "spark_scale_interval", run: scale_intervals };
 const ABSOLUTE: Kernel = Kernel {
     name: "spark_absolute_interval",
     run: |arguments| {
