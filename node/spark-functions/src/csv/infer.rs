@@ -41,7 +41,10 @@ pub(crate) fn infer<'a>(
         Some(pattern) => pattern.parse(text, options.zone).is_some(),
         None => parse_timestamp(text, options.zone).is_some(),
     };
-    let type_of = |text: &str| match text {
+    let type_of = |text: &str, so_far: &SparkType| match text {
+        // After a date, `2020` is a year. Before one it is a number, and the column becomes text.
+        _ if *so_far == SparkType::Date && is_date(text) => SparkType::Date,
+        _ if matches!(so_far, SparkType::Date | SparkType::Timestamp) && is_timestamp(text) => SparkType::Timestamp,
         _ if text.parse::<i32>().is_ok() => SparkType::Integer,
         _ if text.parse::<i64>().is_ok() => SparkType::Long,
         _ if let Some(precision) = whole_digits(text) => SparkType::Decimal { precision, scale: 0 },
@@ -56,7 +59,7 @@ pub(crate) fn infer<'a>(
             types.push(SparkType::Null);
         }
         if let Some(text) = field.filter(|text| types[at] != SparkType::String && *text != options.null_value) {
-            types[at] = merge(&types[at], &type_of(&text));
+            types[at] = merge(&types[at], &type_of(&text, &types[at]));
         }
     }
     Ok(())
