@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::TableFile;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{Reference, TableSnapshot};
-use shoal_types::{Error, QuerySource, Result, is_web_url};
+use shoal_types::{Error, QuerySource, Result, is_remote_url, is_web_url};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::prepared_query::check_file_count;
@@ -60,7 +60,7 @@ impl Catalog<'_> {
         let mut files = Vec::new();
         for pattern in &reference.patterns {
             let mut found = match self.files_at_or_below(pattern).await {
-                Err(Error::NotFound { .. }) if self.has_hidden_files(pattern).await => Vec::new(),
+                Err(Error::NotFound { .. }) if self.is_folder(pattern).await => Vec::new(),
                 Err(cause @ Error::NotFound { .. }) => return Err(listing.missing(pattern, cause)),
                 found => found?,
             };
@@ -95,9 +95,15 @@ impl Catalog<'_> {
         }
     }
 
-    /// Whether a folder without rows exists, as one with nothing but `_SUCCESS` does.
-    async fn has_hidden_files(&self, folder: &str) -> bool {
+    /// Whether a folder without rows exists: an empty one, or one with nothing but `_SUCCESS`.
+    async fn is_folder(&self, folder: &str) -> bool {
         let Ok(store) = self.store() else { return false };
-        store.list(folder.trim_end_matches('/'), None).await.is_ok_and(|files| !files.is_empty())
+        let folder = folder.trim_end_matches('/');
+        if store.list(folder, None).await.is_ok_and(|files| !files.is_empty()) {
+            return true;
+        }
+        let (parent, name) = folder.rsplit_once('/').unwrap_or(("", folder));
+        let parent = if parent.is_empty() && folder.starts_with('/') { "/" } else { parent };
+        !is_remote_url(folder) && store.folders(parent).await.is_ok_and(|all| all.iter().any(|it| it == name))
     }
 }
