@@ -3,6 +3,7 @@
 //! The engine stores and commits. Here the rows get the columns that it takes: those of the table, or for CSV, JSON and
 //! text one column of lines.
 
+mod comments;
 mod files;
 mod table;
 mod target;
@@ -13,6 +14,8 @@ use shoal_engine::{TableRequest, WriteRequest};
 use shoal_spark_functions::{Value, discard, error};
 use shoal_spark_plan::{Query, Settings, Write};
 
+pub(crate) use self::comments::stored_metadata;
+use self::comments::with_comments;
 use self::target::{Layout, Target};
 use crate::read::check_distinct;
 use crate::resolver::Resolver;
@@ -38,7 +41,7 @@ impl Resolver<'_> {
     /// Returns the plan of what a query writes.
     pub(crate) fn written(&mut self, query: &Query, write: &Write) -> Result<LogicalPlan> {
         let rows = self.relation(query.root)?.sorted().only_visible()?;
-        let (values, plan) = (rows.values()?, rows.plan);
+        let (values, plan, columns) = (rows.values()?, rows.plan, rows.columns);
         if values.is_empty() {
             return Err(error("EMPTY_SCHEMA_NOT_SUPPORTED_FOR_DATASOURCE", "Rows without columns cannot be written."));
         }
@@ -48,9 +51,11 @@ impl Resolver<'_> {
                 .build();
         };
         match layout {
-            Layout::Table(table) => self.table_rows(write, &table, plan, values),
+            Layout::Table(table) => with_comments(self.table_rows(write, &table, plan, values)?, &columns),
             Layout::Files(format) => {
-                let (data, partitions) = split_partitions(values, write, self.settings)?;
+                let (data, mut partitions) = split_partitions(values, write, self.settings)?;
+                // Folders are spelled as in `partitionBy`, and those of a table as its columns.
+                partitions.iter_mut().zip(&write.partition_by).for_each(|(value, name)| value.name.clone_from(name));
                 self.file_rows(&format, plan, data, partitions)
             }
         }

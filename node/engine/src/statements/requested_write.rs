@@ -139,9 +139,14 @@ async fn plan_table(
 }
 
 fn new_metadata(request: &Request<'_>, write: &WriteRequest, given: &Schema) -> Result<TableMetadata> {
-    let schema = Schema::new(given.fields().iter().map(|field| storable_field(field)).collect::<Result<Vec<_>>>()?);
+    let schema = Schema::new(given.fields().iter().map(|field| new_column(field)).collect::<Result<Vec<_>>>()?);
     let as_declared = |name: &String| Ok(schema.field(request.column(&schema, name)?).name().clone());
     TableMetadata::new(&request.id, &schema, write.partition_by.iter().map(as_declared).collect::<Result<_>>()?)
+}
+
+/// Returns the column that a table gets for a field. Of its metadata, Delta keeps the comment.
+fn new_column(field: &Field) -> Result<Field> {
+    Ok(storable_field(field)?.with_metadata(field.metadata().clone()))
 }
 
 /// Returns the definition of a table, with those of `added` that it lacks.
@@ -161,7 +166,7 @@ fn kept_metadata(
     let mut fields: Vec<Field> = schema.fields().iter().map(|field| Field::clone(field)).collect();
     for field in added.iter().flat_map(|added| added.fields()) {
         if find_column(&schema, field.name()).is_none() {
-            fields.push(storable_field(field)?);
+            fields.push(new_column(field)?);
         }
     }
     if fields.len() == schema.fields().len() {

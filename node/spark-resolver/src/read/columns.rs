@@ -17,13 +17,15 @@ use super::source::{Files, Format};
 use crate::column::{Column, Output, reference};
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
+use crate::write::stored_metadata;
 
 impl Resolver<'_> {
     /// Returns the rows of a table with a schema, if there is one.
     pub(crate) fn stored(&mut self, table: &Table) -> Result<Option<Resolved>> {
         let Some(scan) = table.scan()? else { return Ok(None) };
         let column = |field: &FieldRef| {
-            let column = StructField::of(field).map_err(external)?;
+            let mut column = StructField::of(field).map_err(external)?;
+            column.metadata = column.metadata.or_else(|| stored_metadata(field));
             let value = as_type(field, &column.data_type);
             Ok((column, value))
         };
