@@ -139,7 +139,8 @@ async fn check_query(sql: &str, keys: u64, partitions: usize, memory_bytes: usiz
     assert_eq!(env.memory_pool.reserved(), 0);
 }
 
-const SUMS: &str = "SELECT t, k, count(*), sum(v), min(t), sum(8 / v) FILTER (v > 0), max(v) FILTER (v > 9) FROM rows";
+const SUMS: &str =
+    "SELECT t, k, count(*), sum(v), min(t), sum(8 / v) FILTER (WHERE v > 0), max(v) FILTER (WHERE v > 9) FROM rows";
 
 #[tokio::test]
 async fn results_equal_those_of_datafusion() {
@@ -156,5 +157,5 @@ async fn rows_that_pass_through_give_the_same_results() {
 
 #[tokio::test]
 async fn groups_that_outgrow_the_memory_are_spilled() {
-    check_query("SELECT k, count(*), sum(v) FILTER (v > 1) FROM rows GROUP BY k", 1 << 40, 1, 1 << 20).await;
+    check_query("SELECT k, count(*), sum(v) FILTER (WHERE v > 1) FROM rows GROUP BY k", 1 << 40, 1, 1 << 20).await;
 }
