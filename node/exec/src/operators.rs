@@ -6,6 +6,7 @@ mod clear_equivalences;
 mod demote_broadcast;
 mod grace_join;
 mod key_prefix;
+mod key_words;
 mod ordered_coalesce;
 mod partitioner;
 mod plain_layout;

@@ -10,6 +10,7 @@
 //! ```
 
 mod buffer;
+mod packed;
 
 use std::fmt;
 use std::sync::Arc;

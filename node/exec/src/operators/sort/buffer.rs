@@ -1,4 +1,6 @@
 //! A stable sort of rows in memory.
+//!
+//! Keys of numbers and short texts are packed into integers. Other keys are encoded as comparable bytes.
 
 use std::sync::Arc;
 
@@ -13,8 +15,10 @@ use datafusion::physical_expr::expressions::Column;
 use futures::stream::{self, StreamExt};
 use shoal_arrow::batches::BatchStream;
 
+use super::packed::PackedKeys;
 use crate::exchange::{compact, row_bytes, value_bytes};
 use crate::operators::key_prefix::{KeyPrefix, PREFIX_BYTES};
+use crate::operators::key_words::value_words;
 
 /// The memory that sorting needs for each row, besides its values.
 pub const SORTED_ROW_BYTES: usize = size_of::<SortEntry>();
@@ -35,7 +39,11 @@ pub(super) struct SortBuffer {
     batches: Vec<RecordBatch>,
     /// The keys of each batch.
     keys: Vec<Vec<ArrayRef>>,
+    /// The number of words in each key, while all keys can be packed.
+    words: Option<Vec<usize>>,
+    /// An entry for each row, once keys cannot be packed.
     entries: Vec<SortEntry>,
+    rows: usize,
     row_bytes: usize,
     encoded_key_bytes: usize,
     has_long_keys: bool,
@@ -49,7 +57,9 @@ impl SortBuffer {
             converter: RowConverter::new(sort_fields(ordering, schema)?)?,
             batches: Vec::new(),
             keys: Vec::new(),
+            words: Some(vec![0; ordering.len()]),
             entries: Vec::new(),
+            rows: 0,
             row_bytes: 0,
             encoded_key_bytes: 0,
             has_long_keys: false,
@@ -58,7 +68,7 @@ impl SortBuffer {
 
     /// Returns the memory held, measured by values alone. Sorting takes up to as much again.
     pub(super) fn bytes(&self) -> usize {
-        (self.row_bytes + self.entries.len() * SORTED_ROW_BYTES).max(self.encoded_key_bytes)
+        (self.row_bytes + self.rows * SORTED_ROW_BYTES).max(self.encoded_key_bytes)
     }
 
     pub(super) fn push(&mut self, batch: RecordBatch) -> DfResult<()> {
@@ -75,30 +85,41 @@ impl SortBuffer {
             }
             keys.push(values);
         }
-        // Each batch takes memory, so there are far fewer than u32::MAX.
-        let number = self.batches.len() as u32;
-        for (key, row) in self.converter.convert_columns(&keys)?.iter().zip(0..) {
-            self.encoded_key_bytes += key.data().len();
-            self.has_long_keys |= key.data().len() > PREFIX_BYTES;
-            self.entries.push(SortEntry { prefix: KeyPrefix::of(key), batch: number, row });
-        }
+        let unencoded = if self.words.is_some() { 0 } else { self.keys.len() };
+        self.words = self.words.take().and_then(|words| {
+            words.into_iter().zip(&keys).map(|(words, values)| Some(words.max(value_words(values)?))).collect()
+        });
+        self.rows += batch.num_rows();
         self.batches.push(batch);
         self.keys.push(keys);
+        if self.words.is_none() {
+            (unencoded..self.keys.len()).try_for_each(|batch| self.add_entries(batch))?;
+        }
+        Ok(())
+    }
+
+    fn add_entries(&mut self, batch: usize) -> DfResult<()> {
+        for (key, row) in self.converter.convert_columns(&self.keys[batch])?.iter().zip(0..) {
+            self.encoded_key_bytes += key.data().len();
+            self.has_long_keys |= key.data().len() > PREFIX_BYTES;
+            // Each batch takes memory, so there are far fewer than u32::MAX.
+            self.entries.push(SortEntry { prefix: KeyPrefix::of(key), batch: batch as u32, row });
+        }
         Ok(())
     }
 
     /// Sorts the rows, and returns them in batches of `batch_rows`.
     pub(super) fn sort_rows(mut self, batch_rows: usize, memory: &MemoryReservation) -> DfResult<BatchStream> {
-        self.entries.sort_unstable();
-        if self.has_long_keys && self.entries.windows(2).any(|pair| pair[0].prefix == pair[1].prefix) {
-            memory.grow(self.encoded_key_bytes);
-            self.break_ties()?;
-            memory.shrink(self.encoded_key_bytes);
-        }
-        let Self { schema, batches, entries, .. } = self;
-        let sorted = (0..entries.len()).step_by(batch_rows).map(move |first| {
-            let rows = entries[first..].iter().take(batch_rows);
-            let rows: Vec<_> = rows.map(|entry| (entry.batch as usize, entry.row as usize)).collect();
+        let positions = match self.words.take() {
+            Some(words) => {
+                PackedKeys::new(&self.keys, self.ordering.iter().map(|key| key.options).zip(words)).sort_rows()
+            }
+            None => self.sort_entries(memory)?,
+        };
+        let Self { schema, batches, .. } = self;
+        let sorted = (0..positions.len()).step_by(batch_rows).map(move |first| {
+            let rows = positions[first..].iter().take(batch_rows);
+            let rows: Vec<_> = rows.map(|position| ((position >> 32) as usize, *position as u32 as usize)).collect();
             if schema.fields().is_empty() {
                 let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
                 return Ok(RecordBatch::try_new_with_options(Arc::clone(&schema), Vec::new(), &options)?);
@@ -106,6 +127,17 @@ impl SortBuffer {
             Ok(interleave_record_batch(&batches.iter().collect::<Vec<_>>(), &rows)?)
         });
         Ok(stream::iter(sorted).boxed())
+    }
+
+    /// Returns the rows in key order, in the form of [`PackedKeys::sort_rows`].
+    fn sort_entries(&mut self, memory: &MemoryReservation) -> DfResult<Vec<u64>> {
+        self.entries.sort_unstable();
+        if self.has_long_keys && self.entries.windows(2).any(|pair| pair[0].prefix == pair[1].prefix) {
+            memory.grow(self.encoded_key_bytes);
+            self.break_ties()?;
+            memory.shrink(self.encoded_key_bytes);
+        }
+        Ok(self.entries.iter().map(|entry| u64::from(entry.batch) << 32 | u64::from(entry.row)).collect())
     }
 
     /// Sorts rows with equal prefixes by their full keys.
@@ -165,7 +197,7 @@ mod tests {
         #[test]
         fn keys_around_the_length_of_a_prefix_are_sorted_stably(
             keys in prop::collection::vec(
-                (prop::option::of("(a{6}){0,4}[\\x00aé]{0,3}"), prop::option::of(-2..2_i64)),
+                (prop::option::of("(a{6}){0,6}[\\x00aé]{0,3}"), prop::option::of(-2..2_i64)),
                 0..80,
             ),
             descending: bool,
