@@ -215,10 +215,6 @@ impl PlanningContext<'_> {
     }
 
     async fn physical_plan(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
-        if distributable::has_filtered_windows(&logical).map_err(planning_error)? {
-            let why = "a window function leaves out some rows, which the encoding of a plan does not say";
-            return Err(Fallback::SingleTask(why.into()));
-        }
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
         Ok(physical_rules::coalesce_probe_side(plan)

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use datafusion::common::DataFusionError;
 use datafusion::execution::cache::cache_manager::{CacheManagerConfig, FileMetadataCache};
@@ -150,6 +150,12 @@ pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
         SessionStateBuilder::new().with_config(settings()).with_runtime_env(env).with_default_features().build();
     register_functions(&mut state);
     state
+}
+
+/// Returns the engine's own functions, for code that has no session.
+pub(crate) fn functions() -> &'static SessionState {
+    static STATE: LazyLock<SessionState> = LazyLock::new(|| running_state(Arc::default()));
+    &STATE
 }
 
 fn register_functions(state: &mut SessionState) {

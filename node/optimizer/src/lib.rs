@@ -21,6 +21,7 @@
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
 //! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
+//! | `window_calls` | makes window calls encodable; see [`with_explicit_window_calls`] |
 
 mod analyzer;
 mod bounded_inlining;
@@ -32,6 +33,7 @@ mod long_conditions;
 mod push_filters;
 mod time_windows;
 pub mod volatile;
+mod window_calls;
 
 pub use analyzer::{
     CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, fail_on_overflow,
@@ -46,3 +48,4 @@ pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns, without_alias};
+pub use window_calls::{ExplicitWindowFunction, FilteredAggregate, with_explicit_window_calls};

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use arrow::datatypes::Schema;
 use bytes::Bytes;
 use datafusion::common::{Result as DfResult, Statistics, internal_datafusion_err, internal_err};
-use datafusion::execution::TaskContext;
+use datafusion::execution::{FunctionRegistry, TaskContext};
+use datafusion::functions_window::all_default_window_functions;
 use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, Volatility, WindowUDF};
 use datafusion::physical_expr::{Partitioning, PhysicalExpr};
 use datafusion::physical_plan::ExecutionPlan;
@@ -24,7 +25,7 @@ use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
 use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
 use shoal_exec::operators::{ClearEquivalencesExec, RollupExec};
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, Runner, Work};
-use shoal_optimizer::{fail_on_overflow, volatile};
+use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, fail_on_overflow, volatile};
 use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
 use shoal_tables::scan::{RecordScan, RecordScanExec};
 use shoal_tables::snapshot::SnapshotStore;
@@ -34,7 +35,11 @@ use shoal_types::{StageId, TaskId, wire};
 use super::Planner;
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
 use crate::front_end::FunctionTables;
+use crate::session;
 use crate::writer::{WriteExec, WriteStep};
+
+/// The first byte of the reference to a function that wraps another for a window. The reference to that one ends it.
+const WRAPPED: u8 = 3;
 
 /// Encodes Shoal's nodes, and binds decoded ones to a task's store, inputs and seed.
 #[derive(Debug)]
@@ -258,21 +263,33 @@ impl PhysicalExtensionCodec for ShoalCodec {
     }
 
     fn try_encode_udaf(&self, function: &AggregateUDF, buf: &mut Vec<u8>) -> DfResult<()> {
-        self.functions.aggregate.encode(function, buf);
+        let filtered = FilteredAggregate::of(function).inspect(|_| buf.push(WRAPPED));
+        self.functions.aggregate.encode(filtered.map_or(function, |filtered| &filtered.plain), buf);
         Ok(())
     }
 
     fn try_decode_udaf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<AggregateUDF>> {
-        self.functions.aggregate.decode(name, buf)
+        match buf {
+            [WRAPPED] => session::functions().udaf(name).map(FilteredAggregate::over),
+            [WRAPPED, plain @ ..] => self.functions.aggregate.decode(name, plain).map(FilteredAggregate::over),
+            _ => self.functions.aggregate.decode(name, buf),
+        }
     }
 
     fn try_encode_udwf(&self, function: &WindowUDF, buf: &mut Vec<u8>) -> DfResult<()> {
-        self.functions.window.encode(function, buf);
+        let explicit = ExplicitWindowFunction::of(function);
+        buf.extend(explicit.iter().flat_map(|explicit| [WRAPPED, explicit.ignores_nulls.into()]));
+        self.functions.window.encode(explicit.map_or(function, |explicit| &explicit.plain), buf);
         Ok(())
     }
 
     fn try_decode_udwf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<WindowUDF>> {
-        self.functions.window.decode(name, buf)
+        let [WRAPPED, ignores_nulls, plain @ ..] = buf else { return self.functions.window.decode(name, buf) };
+        let plain = match all_default_window_functions().into_iter().find(|function| function.name() == name) {
+            Some(function) if plain.is_empty() => function,
+            _ => self.functions.window.decode(name, plain)?,
+        };
+        Ok(ExplicitWindowFunction::over(plain, *ignores_nulls != 0))
     }
 
     fn try_encode_higher_order_function(&self, function: &HigherOrderUDF, buf: &mut Vec<u8>) -> DfResult<()> {

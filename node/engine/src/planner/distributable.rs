@@ -3,13 +3,9 @@
 //! An operator qualifies if each of its partitions depends on one partition of each input, or on a broadcast build
 //! side.
 
-use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::{FileScanConfig, ParquetSource};
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::logical_expr::expr::NullTreatment;
-use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use shoal_arrow::batches::has_dictionary;
@@ -122,25 +118,4 @@ fn collect<'a>(plan: &'a dyn ExecutionPlan, words: &mut Vec<&'a str>) {
     if !word.is_empty() {
         words.push(word);
     }
-}
-
-/// Whether a window function skips rows by `FILTER`, `IGNORE NULLS` or `DISTINCT`. The plan encoding loses these.
-pub(super) fn has_filtered_windows(plan: &LogicalPlan) -> DfResult<bool> {
-    let narrows = |expr: &Expr| match expr {
-        Expr::WindowFunction(function) => {
-            let params = &function.params;
-            params.filter.is_some() || params.distinct || params.null_treatment == Some(NullTreatment::IgnoreNulls)
-        }
-        _ => false,
-    };
-    let mut found = false;
-    plan.apply_with_subqueries(|node| {
-        if let LogicalPlan::Window(window) = node {
-            for expr in &window.window_expr {
-                found |= expr.exists(|expr| Ok(narrows(expr)))?;
-            }
-        }
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    Ok(found)
 }

@@ -16,7 +16,7 @@ use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalN
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
 use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
-use shoal_optimizer::CompareFloats;
+use shoal_optimizer::{CompareFloats, with_explicit_window_calls};
 
 /// Returns a plan that sends the rows of `input` through a program, which answers with the columns `answer`.
 ///
@@ -46,7 +46,7 @@ impl QueryPlanner for PipePlanner {
         session: &dyn Session,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Self)]);
-        planner.create_physical_plan(&CompareFloats::rewrite(plan)?, session).await
+        planner.create_physical_plan(&with_explicit_window_calls(CompareFloats::rewrite(plan)?)?, session).await
     }
 }
 
