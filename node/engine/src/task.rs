@@ -5,6 +5,7 @@ mod build_sides;
 mod join_keys;
 mod memory;
 mod per_stage;
+pub(crate) mod windows;
 
 pub(crate) use budget::Budget;
 pub(crate) use build_sides::BuildSides;
@@ -268,6 +269,7 @@ impl TaskRunner {
             spill_dir,
         )?;
         let plan = with_hash_aggregates(plan, outputs, spill_dir)?;
+        let plan = windows::with_own_windows(plan, context, outputs, spill_dir)?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 

@@ -13,6 +13,7 @@ mod plain_layout;
 mod rollup;
 mod sort;
 mod streamed_input;
+mod window;
 
 pub use aggregate::with_hash_aggregates;
 pub use cancellation::{CancelOnDrop, Cancellation, with_cancellation};
@@ -24,3 +25,4 @@ pub use partitioner::Partitioner;
 pub use plain_layout::{plain_batches, plain_schema};
 pub use rollup::{RollupExec, with_rollups};
 pub use sort::{SORTED_ROW_BYTES, with_stable_sorts};
+pub use window::{Frame, FrameAggregate, FrameEdge, FrameValue, WindowExec, WindowFunction};

@@ -37,6 +37,7 @@ pub(crate) use normalize::normalize_nan;
 pub use normalize::{comparable_values, normalize};
 pub(crate) use only_value::only_value;
 pub use only_value::several_rows_error;
+pub use sliding::FrameAggregator;
 pub(crate) use timestamp_casts::{
     TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit,
 };

@@ -41,7 +41,8 @@ pub use analyzer::{
 pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
 pub use functions::{
-    UTC, aggregate_function, comparable_values, normalize, register, register_exact_division, several_rows_error,
+    FrameAggregator, UTC, aggregate_function, comparable_values, normalize, register, register_exact_division,
+    several_rows_error,
 };
 pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;

@@ -5,18 +5,21 @@
 //! queue of two stacks, whose results depend on the values in the frame alone. A row costs a
 //! constant time on average, whatever the size of the frame.
 
+mod frames;
 mod moments;
 mod percentile;
+mod queue;
 
+pub use frames::FrameAggregator;
 pub(super) use moments::{STATISTICS, with_sliding_frames};
 pub(super) use percentile::sliding_percentile;
-
-use std::fmt::Debug;
 
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::datatypes::Float64Type;
 use datafusion::common::{Result as DfResult, ScalarValue, internal_err};
 use datafusion::logical_expr::Accumulator;
+
+use self::queue::{Queue, Summary};
 
 pub(super) fn sliding_sum() -> Box<dyn Accumulator> {
     SlidingAccumulator::boxed(|total: Total| (total.count > 0).then_some(total.sum))
@@ -26,12 +29,10 @@ pub(super) fn sliding_average() -> Box<dyn Accumulator> {
     SlidingAccumulator::boxed(|total: Total| (total.count > 0).then(|| total.sum / total.count as f64))
 }
 
-/// What an aggregate keeps of some rows. The default is that of no rows.
-trait Summary: Copy + Default + Debug + Send + Sync + 'static {
+/// A summary of floats.
+trait FloatSummary: Summary {
     /// Summarizes one row by its first and its last argument.
     fn of(first: f64, last: f64) -> Self;
-
-    fn merge(self, later: Self) -> Self;
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -40,11 +41,14 @@ struct Total {
     count: u64,
 }
 
-impl Summary for Total {
+impl FloatSummary for Total {
     fn of(value: f64, _: f64) -> Self {
         Self { sum: value, count: 1 }
     }
+}
 
+impl Summary for Total {
+    #[inline]
     fn merge(self, later: Self) -> Self {
         Self { sum: self.sum + later.sum, count: self.count + later.count }
     }
@@ -52,46 +56,29 @@ impl Summary for Total {
 
 #[derive(Debug)]
 struct SlidingAccumulator<S> {
-    /// The older rows, the oldest last. Each entry summarizes its row and the newer ones of this stack.
-    older: Vec<S>,
-    /// The newer rows, each by itself.
-    newer: Vec<S>,
-    all_newer: S,
+    queue: Queue<S>,
     finish: fn(S) -> Option<f64>,
 }
 
-impl<S: Summary> SlidingAccumulator<S> {
+impl<S: FloatSummary> SlidingAccumulator<S> {
     fn boxed(finish: fn(S) -> Option<f64>) -> Box<dyn Accumulator> {
-        Box::new(Self { older: Vec::new(), newer: Vec::new(), all_newer: S::default(), finish })
-    }
-
-    fn pop(&mut self) {
-        if self.older.is_empty() {
-            let mut behind = S::default();
-            for row in self.newer.drain(..).rev() {
-                behind = row.merge(behind);
-                self.older.push(behind);
-            }
-            self.all_newer = S::default();
-        }
-        self.older.pop();
+        Box::new(Self { queue: Queue::default(), finish })
     }
 }
 
-impl<S: Summary> Accumulator for SlidingAccumulator<S> {
+impl<S: FloatSummary> Accumulator for SlidingAccumulator<S> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
         let [first, last] = [values.first(), values.last()].map(|values| values?.as_primitive_opt::<Float64Type>());
         let (Some(first), Some(last)) = (first, last) else { return internal_err!("a sliding frame takes floats") };
         for (first, last) in first.iter().zip(last) {
             let row = first.zip(last).map_or_else(S::default, |(first, last)| S::of(first, last));
-            self.newer.push(row);
-            self.all_newer = self.all_newer.merge(row);
+            self.queue.push(row);
         }
         Ok(())
     }
 
     fn retract_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
-        (0..values[0].len()).for_each(|_| self.pop());
+        (0..values[0].len()).for_each(|_| self.queue.pop());
         Ok(())
     }
 
@@ -100,8 +87,7 @@ impl<S: Summary> Accumulator for SlidingAccumulator<S> {
     }
 
     fn evaluate(&mut self) -> DfResult<ScalarValue> {
-        let all = self.older.last().copied().unwrap_or_default().merge(self.all_newer);
-        Ok(ScalarValue::Float64((self.finish)(all)))
+        Ok(ScalarValue::Float64((self.finish)(self.queue.summary())))
     }
 
     fn state(&mut self) -> DfResult<Vec<ScalarValue>> {
@@ -113,6 +99,6 @@ impl<S: Summary> Accumulator for SlidingAccumulator<S> {
     }
 
     fn size(&self) -> usize {
-        size_of_val(self) + (self.older.capacity() + self.newer.capacity()) * size_of::<S>()
+        size_of_val(self) + self.queue.heap_bytes()
     }
 }

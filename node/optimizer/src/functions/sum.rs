@@ -119,7 +119,7 @@ fn state_type(to: &DataType) -> DataType {
     }
 }
 
-fn too_large(to: &DataType) -> datafusion::common::DataFusionError {
+pub(super) fn too_large(to: &DataType) -> datafusion::common::DataFusionError {
     let (name, hint) = match to {
         DataType::Int64 => ("BIGINT", "sum(cast(… AS DECIMAL(38, 0))) holds 38 digits"),
         DataType::UInt64 => ("BIGINT UNSIGNED", "sum(cast(… AS DECIMAL(38, 0))) holds 38 digits"),

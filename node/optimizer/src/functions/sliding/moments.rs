@@ -11,7 +11,7 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, ReversedUDAF, Signature,
 };
 
-use super::{SlidingAccumulator, Summary, sliding_percentile};
+use super::{FloatSummary, SlidingAccumulator, Summary, sliding_percentile};
 
 type Finish = fn(Moments) -> Option<f64>;
 
@@ -53,13 +53,15 @@ struct Moments {
     xy: f64,
 }
 
-impl Summary for Moments {
+impl FloatSummary for Moments {
     fn of(y: f64, x: f64) -> Self {
         let deviation = |value: f64| if value.is_finite() { 0.0 } else { f64::NAN };
         let (yy, xx) = (deviation(y), deviation(x));
         Self { count: 1.0, mean_y: y, mean_x: x, yy, xx, xy: yy + xx }
     }
+}
 
+impl Summary for Moments {
     /// Merges by the pairwise formula of Chan, Golub and LeVeque.
     fn merge(self, later: Self) -> Self {
         if self.count == 0.0 || later.count == 0.0 {
