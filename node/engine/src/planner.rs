@@ -21,6 +21,7 @@ mod distributable;
 mod equivalences;
 mod evaluator;
 mod fragment;
+mod group_top;
 mod iceberg_table;
 mod infer_missing_columns;
 mod logical_plan;
@@ -219,6 +220,7 @@ impl PlanningContext<'_> {
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
         Ok(physical_rules::coalesce_probe_side(plan)
             .and_then(physical_rules::spill_large_top_k)
+            .and_then(group_top::with_group_tops)
             .and_then(with_rollups)
             .map_err(planning_error)?)
     }

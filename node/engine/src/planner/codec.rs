@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
 use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
-use shoal_exec::operators::{ClearEquivalencesExec, RollupExec};
+use shoal_exec::operators::{ClearEquivalencesExec, GroupTop, GroupTopExec, RollupExec};
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, Runner, Work};
 use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, fail_on_overflow, volatile};
 use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
@@ -154,6 +154,7 @@ enum Node {
     DeltaScan(DeltaScan),
     Write(Box<WriteStep>),
     Pipe { pipe: Pipe, answer: Vec<u8> },
+    GroupTop { groups: Vec<Vec<u8>>, order: EncodedOrdering, ranks: u32, is_dense: bool },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -189,6 +190,11 @@ impl PhysicalExtensionCodec for ShoalCodec {
             Node::ClearEquivalences
         } else if node.downcast_ref::<RollupExec>().is_some() {
             Node::Rollup
+        } else if let Some(GroupTopExec { top, .. }) = node.downcast_ref() {
+            let expr = |expr: &_| Ok(proto.physical_expr_to_proto(expr, self)?.encode_to_vec());
+            let groups = top.groups.iter().map(expr).collect::<DfResult<_>>()?;
+            let order = EncodedOrdering::encode(&[top.order.clone()].into(), &expr)?;
+            Node::GroupTop { groups, order, ranks: top.ranks as u32, is_dense: top.is_dense }
         } else if let Some(exec) = node.downcast_ref::<ProgramExec>() {
             self.is_once.store(true, Ordering::Relaxed);
             Node::Work(Work::clone(&exec.work))
@@ -230,6 +236,21 @@ impl PhysicalExtensionCodec for ShoalCodec {
                 Some(rollup) => Ok(Arc::new(rollup)),
                 None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
             },
+            Node::GroupTop { groups, order, ranks, is_dense } => {
+                let [input] = inputs else { return internal_err!("GroupTopExec has one input") };
+                let (schema, decode) = (input.schema(), PhysicalPlanDecodeContext::new(context, self));
+                let expr = |bytes: &[u8]| {
+                    let node = protobuf::PhysicalExprNode::decode(bytes).map_err(decode_error)?;
+                    proto.proto_to_physical_expr(&node, &schema, &decode)
+                };
+                let groups = groups.iter().map(|bytes| expr(bytes)).collect::<DfResult<_>>()?;
+                let top =
+                    GroupTop { groups, order: order.decode(&expr)?.first().clone(), ranks: ranks as usize, is_dense };
+                match GroupTopExec::over(Arc::clone(input), top) {
+                    Some(exec) => Ok(Arc::new(exec)),
+                    None => internal_err!("GroupTopExec cannot compare its keys"),
+                }
+            }
             Node::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
             Node::Write(step) => match inputs {
                 [input] => Ok(Arc::new(WriteExec::new(step.into(), Arc::clone(input), self.runner.clone()))),

@@ -27,6 +27,7 @@ const KNOWN: &[(&str, &str)] = &[
     ("ExchangeReadExec", "read"),
     ("FilterExec", "filter"),
     ("GlobalLimitExec", "limit"),
+    ("GroupTopExec", "top rows"),
     ("HashJoinExec", "join"),
     ("LazyMemoryExec", "series"),
     ("LocalLimitExec", "limit"),
