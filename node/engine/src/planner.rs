@@ -197,6 +197,7 @@ impl Planner {
         let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
         let is_time_independent = !has_pipes && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let plan = context.physical_plan(logical).await?;
+        let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
         let by_ranges = match matches!(sink, Sink::Answer) {
             true => Box::pin(range_sort::plan_range_sort(&context, &plan, task_memory_bytes)).await?,
             false => None,

@@ -26,6 +26,7 @@ use shoal_types::{StageId, StageInput};
 use super::assign_partitions::{self, AssignedStage};
 use super::distributable;
 use super::fragment::JoinKeys;
+use super::range_sort::has_ranges_in_order;
 use super::semi_join_reduction::SemiJoinReduction;
 
 /// A task merges at most this many producers, since it holds some rows of each in memory.
@@ -118,7 +119,8 @@ impl StageCutter {
         if let (Some(merge), [child]) = (plan.downcast_ref::<SortPreservingMergeExec>(), &children[..])
             && partitions(child) > 1
         {
-            let (gather, fetch) = (Gather::Merge(merge.expr().clone()), merge.fetch());
+            let gather = if has_ranges_in_order(merge) { Gather::InOrder } else { Gather::Merge(merge.expr().clone()) };
+            let fetch = merge.fetch();
             return self.gather(with_local_limit(child, fetch), gather, fetch, plan.properties());
         }
         let node = replace_children_if_necessary(Arc::clone(plan), children).map_err(error_text)?;

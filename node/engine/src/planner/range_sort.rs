@@ -8,6 +8,9 @@
 //!   SortExec: [k]                   RepartitionExec: Range(k)
 //!     scan                            scan
 //! ```
+//!
+//! A window without partitions gets its rows sorted in the same way. Its merge stays in the plan, and becomes a reader
+//! of one range after the other.
 
 use std::sync::Arc;
 
@@ -16,6 +19,7 @@ use arrow::compute::{cast, concat_batches};
 use arrow::datatypes::DataType;
 use arrow::row::{RowConverter, SortField};
 use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result as DfResult, ScalarValue, SplitPoint};
 use datafusion::functions::unicode::left;
 use datafusion::physical_expr::expressions::lit;
@@ -26,7 +30,9 @@ use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
-use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs, StatisticsContext, displayable};
+use datafusion::physical_plan::{
+    ExecutionPlan, ExecutionPlanProperties, StatisticsArgs, StatisticsContext, displayable,
+};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::planning_error;
 use shoal_exec::exchange::VIEW_BYTES;
@@ -35,6 +41,7 @@ use shoal_types::Result;
 
 use super::cut_into_stages::partitions;
 use super::{Fallback, PlanningContext};
+use crate::task::windows::sorted_window;
 
 /// With fewer sorted partitions than this, one task merges them.
 const PARTITIONS_MIN: usize = 8;
@@ -79,6 +86,45 @@ pub(super) async fn plan_range_sort(
     plan: &Arc<dyn ExecutionPlan>,
     task_memory_bytes: u64,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>, Fallback> {
+    let Some(ranges) = choose_ranges(context, plan, task_memory_bytes).await? else { return Ok(None) };
+    Ok(Some(with_ranges(plan, &ranges, false).map_err(planning_error)?))
+}
+
+/// Partitions the sorts below windows without partitions by range, where that pays.
+pub(super) async fn with_ranged_windows(
+    context: &PlanningContext<'_>,
+    mut plan: Arc<dyn ExecutionPlan>,
+    task_memory_bytes: u64,
+) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
+    let mut inputs = Vec::new();
+    plan.apply(|node| {
+        inputs.extend(sorted_window(node.as_ref()).map(|(_, input)| Arc::clone(input)));
+        Ok(TreeNodeRecursion::Continue)
+    })
+    .map_err(planning_error)?;
+    for input in inputs {
+        let Some(ranges) = choose_ranges(context, &input, task_memory_bytes).await? else { continue };
+        let replaced = plan.transform_down(|node| match Arc::ptr_eq(&node, &input) {
+            true => with_ranges(&node, &ranges, true).map(Transformed::yes),
+            false => Ok(Transformed::no(node)),
+        });
+        plan = replaced.map_err(planning_error)?.data;
+    }
+    Ok(plan)
+}
+
+/// Whether the partitions of a merge's input follow each other in its order, so that they need only be concatenated.
+pub(super) fn has_ranges_in_order(merge: &SortPreservingMergeExec) -> bool {
+    let Partitioning::Range(ranges) = merge.input().output_partitioning() else { return false };
+    merge.expr().starts_with(ranges.ordering())
+}
+
+/// Samples the input of a plan's final sort, and returns ranges for it if they pay.
+async fn choose_ranges(
+    context: &PlanningContext<'_>,
+    plan: &Arc<dyn ExecutionPlan>,
+    task_memory_bytes: u64,
+) -> Result<Option<Partitioning>, Fallback> {
     let Some(sort) = last_sort(plan, false).filter(|sort| is_large_scan(sort.input())) else {
         return Ok(None);
     };
@@ -94,8 +140,7 @@ pub(super) async fn plan_range_sort(
     if split_points.len() + 1 < RANGES_MIN {
         return Ok(None);
     }
-    let ranges = Partitioning::Range(RangePartitioning::try_new(keys, split_points).map_err(planning_error)?);
-    Ok(Some(with_ranges(plan, &ranges).map_err(planning_error)?))
+    Ok(Some(Partitioning::Range(RangePartitioning::try_new(keys, split_points).map_err(planning_error)?)))
 }
 
 /// Finds the sort of the whole answer: at the root, below only its merge and projections.
@@ -197,16 +242,21 @@ fn split_points(
     points.into_iter().map(|row| DfResult::<Vec<_>>::map(point(row), SplitPoint::new)).collect()
 }
 
-/// Removes the final merge, and puts a range repartition below the sort.
-fn with_ranges(plan: &Arc<dyn ExecutionPlan>, ranges: &Partitioning) -> DfResult<Arc<dyn ExecutionPlan>> {
+/// Puts a range repartition below the sort, and removes the final merge unless `keeps_merge`.
+fn with_ranges(
+    plan: &Arc<dyn ExecutionPlan>,
+    ranges: &Partitioning,
+    keeps_merge: bool,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
     if let Some(sort) = plan.downcast_ref::<SortExec>() {
         let by_range = RepartitionExec::try_new(Arc::clone(sort.input()), ranges.clone())?;
         return replace_children_if_necessary(Arc::clone(plan), vec![Arc::new(by_range)]);
     }
-    let children: DfResult<Vec<_>> = plan.children().into_iter().map(|child| with_ranges(child, ranges)).collect();
+    let children: DfResult<Vec<_>> =
+        plan.children().into_iter().map(|child| with_ranges(child, ranges, keeps_merge)).collect();
     let mut children = children?;
     match plan.downcast_ref::<SortPreservingMergeExec>() {
-        Some(_) if children.len() == 1 => Ok(children.swap_remove(0)),
+        Some(_) if children.len() == 1 && !keeps_merge => Ok(children.swap_remove(0)),
         _ => replace_children_if_necessary(Arc::clone(plan), children),
     }
 }
