@@ -45,8 +45,10 @@ mod text_columns;
 
 use std::sync::Arc;
 
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::cache::cache_manager::FileMetadataCache;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
 use shoal_exec::operators::with_rollups;
@@ -196,6 +198,7 @@ impl Planner {
         let (planning, title) = (Arc::clone(planning), title_of(query.parsed.text()));
         let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
         let is_time_independent = !has_pipes && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
+        let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;
         let plan = context.physical_plan(logical).await?;
         let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
         let by_ranges = match matches!(sink, Sink::Answer) {
@@ -204,7 +207,7 @@ impl Planner {
         };
         let planned = match by_ranges {
             Some(plan) => context.cut_into_job(plan, true)?,
-            None => context.cut_into_job(sink.over(plan, None).map_err(planning_error)?, false)?,
+            None => context.cut_into_job(sink.over(plan, None).map_err(planning_error)?, is_unordered)?,
         };
         Ok(Planned { is_time_independent, ..planned })
     }
@@ -241,6 +244,12 @@ impl PlanningContext<'_> {
         let (engine, stages) = (self.planner.version.clone(), distinct.stages);
         Ok(Planned { job: JobPlan { title: self.title.clone(), stages, engine }, displays, is_time_independent: false })
     }
+}
+
+/// Whether a query has windows and asks for no order. Its partitions are then sorted, but need not be merged.
+fn is_sorted_only_for_windows(plan: &LogicalPlan) -> DfResult<bool> {
+    let is_sort = |node: &LogicalPlan| matches!(node, LogicalPlan::Sort(_) | LogicalPlan::Distinct(Distinct::On(_)));
+    Ok(plan.exists(|node| Ok(matches!(node, LogicalPlan::Window(_))))? && !plan.exists(|node| Ok(is_sort(node)))?)
 }
 
 /// Returns a job's title: the beginning of its query.
