@@ -78,4 +78,6 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    # PySpark takes a program without a file for one of its doctests.
+    __file__ = "pyspark_queries.py"
     main()
