@@ -43,6 +43,11 @@ impl Kernel {
         self.typed(returns.to_arrow(), Nulls::OfArguments).call(arguments)
     }
 
+    /// Returns a call whose result may be NULL, and is where an argument is. A filter on it makes an outer join inner.
+    pub(crate) fn call_passing_nulls(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
+        self.typed(returns.to_arrow(), Nulls::AtLeastOfArguments).call(arguments)
+    }
+
     /// Returns a call whose result is never NULL.
     pub fn call_not_null(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
         self.typed(returns.to_arrow(), Nulls::Never).call(arguments)
@@ -99,6 +104,7 @@ impl Arguments<'_> {
 enum Nulls {
     Anywhere,
     OfArguments,
+    AtLeastOfArguments,
     Never,
 }
 
@@ -145,11 +151,15 @@ impl ScalarUDFImpl for TypedKernel {
 
     fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
         let is_nullable = match self.nulls {
-            Nulls::Anywhere => true,
+            Nulls::Anywhere | Nulls::AtLeastOfArguments => true,
             Nulls::OfArguments => arguments.arg_fields.iter().any(|field| field.is_nullable()),
             Nulls::Never => false,
         };
         Ok(Arc::new(Field::new(self.kernel.name, self.returns.clone(), is_nullable)))
+    }
+
+    fn is_strict(&self) -> bool {
+        self.nulls == Nulls::AtLeastOfArguments
     }
 
     /// An array may be large. As a literal it would be part of the plan, and be copied for each row unchecked.

@@ -158,7 +158,7 @@ fn avg(call: &Call<'_>, mode: CastMode) -> Result<Expr> {
 fn average(value: Value, mode: CastMode, call: &Call<'_>) -> Result<Expr> {
     let mean = |summed: Expr, counted: Expr, returns| {
         let kernel = if mode == CastMode::Try { TRY_MEAN } else { MEAN };
-        Ok(kernel.call(vec![engine("sum", summed, call)?, count_of(counted, call)], &returns))
+        Ok(kernel.call_passing_nulls(vec![engine("sum", summed, call)?, count_of(counted, call)], &returns))
     };
     let Value { expr, data_type, .. } = value;
     match data_type {
