@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, ArrowNativeTypeOp, AsArray, PrimitiveArray};
+use arrow::array::{Array, ArrayRef, ArrowNativeTypeOp, AsArray, Decimal128Array, PrimitiveArray};
 use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
 use arrow::datatypes::*;
@@ -129,6 +129,13 @@ impl Operands {
             let failure = |a, b| overflow::<Int64Type>(text(a, b));
             return Ok(Arc::new(self.each::<Decimal128Type, Int64Type>(compute, failure)?));
         };
+        let is_whole_product = self.operation == Operation::Multiply && result == left + right;
+        if is_whole_product
+            && precision == DECIMAL128_MAX_PRECISION
+            && let Some(products) = short_products(self.left.as_primitive(), self.right.as_primitive())
+        {
+            return Ok(Arc::new(products.with_data_type(returns.clone())));
+        }
         let (scales, bound) = (Scales { left, right, result }, power_of_ten(precision.into()).unwrap_or(i128::MAX));
         let compute = |a, b| scales.compute(self.operation, a, b).filter(|value| -bound < *value && *value < bound);
         let values =
@@ -165,6 +172,17 @@ impl Operands {
     }
 }
 
+/// Multiplies without checks, if all factors have 64 bits. Their products have at most 38 digits.
+fn short_products(left: &Decimal128Array, right: &Decimal128Array) -> Option<Decimal128Array> {
+    let (mut products, mut are_short) = (vec![0; left.len()], true);
+    for ((product, &left), &right) in products.iter_mut().zip(&left.values()[..]).zip(&right.values()[..]) {
+        let (low_left, low_right) = (left as i64 as i128, right as i64 as i128);
+        are_short &= (low_left == left) & (low_right == right);
+        *product = low_left * low_right;
+    }
+    are_short.then(|| Decimal128Array::new(products.into(), NullBuffer::union(left.nulls(), right.nulls())))
+}
+
 fn overflow<T: ArrowPrimitiveType>(what: String) -> DataFusionError {
     let is_short = matches!(T::DATA_TYPE, DataType::Int8 | DataType::Int16);
     let class = if is_short { "BINARY_ARITHMETIC_OVERFLOW" } else { "ARITHMETIC_OVERFLOW" };
@@ -192,5 +210,30 @@ fn change_signs(arguments: &Arguments<'_>, keeps_positive: bool) -> Result<Array
         DataType::Float64 => change::<Float64Type>(&array, keeps_positive),
         DataType::Decimal128(..) => change::<Decimal128Type>(&array, keeps_positive),
         other => internal_err!("{other} has no sign"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_products_are_those_of_the_long_way() {
+        let extremes = [i64::MIN, -1, 0, 1, i64::MAX];
+        let spread = (1..40_i64).map(|at| at.wrapping_mul(0x5851_f42d_4c95_7f2d) >> at);
+        let factors: Vec<_> = extremes.into_iter().chain(spread).map(|it| Some(i128::from(it))).chain([None]).collect();
+        let pairs = factors.iter().flat_map(|left| factors.iter().map(move |right| (*left, *right)));
+        let left: Decimal128Array = pairs.clone().map(|pair| pair.0).collect();
+        let right: Decimal128Array = pairs.map(|pair| pair.1).collect();
+        for (start, rows) in [(0, left.len()), (7, 100), (3, 0)] {
+            let (left, right) = (left.slice(start, rows), right.slice(start, rows));
+            let long_way = |(left, right): (Option<i128>, Option<i128>)| {
+                let product = Scales { left: 2, right: 2, result: 4 }.compute(Operation::Multiply, left?, right?);
+                product.filter(|product| Decimal128Type::is_valid_decimal_precision(*product, 38))
+            };
+            assert!(short_products(&left, &right).unwrap().iter().eq(left.iter().zip(&right).map(long_way)));
+        }
+        let (long, one) = (Decimal128Array::from(vec![1 << 63]), Decimal128Array::from(vec![1]));
+        assert!(short_products(&long, &one).is_none() && short_products(&one, &long).is_none());
     }
 }
