@@ -19,13 +19,21 @@ pub(crate) struct Decoder<'a> {
     /// The relations so far, by the client's ids, with their encodings. A client repeats a DataFrame at each use.
     pub relations: BTreeMap<i64, (RelationId, Bytes)>,
     pub relation_depth: usize,
+    plan_ids: BTreeMap<i64, i64>,
     expression_depth: usize,
     expressions: usize,
 }
 
 impl<'a> Decoder<'a> {
     pub(crate) fn new(plan: &'a mut Plan, variables: Variables<'a>) -> Self {
-        Self { plan, variables, relations: BTreeMap::new(), relation_depth: 0, expression_depth: 0, expressions: 0 }
+        let (relations, plan_ids) = Default::default();
+        Self { plan, variables, relations, relation_depth: 0, plan_ids, expression_depth: 0, expressions: 0 }
+    }
+
+    /// Numbers the client's DataFrames from 0. So a plan that is built again is the same, and is planned once.
+    pub(crate) fn renumber(&mut self, plan_id: Option<i64>) -> Option<i64> {
+        let next = self.plan_ids.len() as i64;
+        Some(*self.plan_ids.entry(plan_id?).or_insert(next))
     }
 
     /// Decodes one level of an expression or a literal.

@@ -32,7 +32,8 @@ impl Decoder<'_> {
                 return Err(unsupported("metadata columns", ""));
             }
             Kind::UnresolvedAttribute(column) => {
-                Expression::Attribute { name: parse_name(&column.unparsed_identifier)?, plan_id: column.plan_id }
+                let plan_id = self.renumber(column.plan_id);
+                Expression::Attribute { name: parse_name(&column.unparsed_identifier)?, plan_id }
             }
             Kind::UnresolvedNamedLambdaVariable(variable) => {
                 Expression::Attribute { name: variable.name_parts, plan_id: None }
@@ -51,9 +52,10 @@ impl Decoder<'_> {
             Kind::UnresolvedStar(star) => {
                 let target = star.unparsed_target.as_deref().and_then(|target| target.strip_suffix(".*"));
                 let target = target.map(parse_name).transpose()?.unwrap_or_default();
-                Expression::Star { target, plan_id: star.plan_id, except: Vec::new() }
+                Expression::Star { target, plan_id: self.renumber(star.plan_id), except: Vec::new() }
             }
             Kind::UnresolvedRegex(messages::UnresolvedRegex { col_name, plan_id }) => {
+                let plan_id = self.renumber(plan_id);
                 match col_name.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
                     Some(pattern) => Expression::Regex { pattern: pattern.into(), plan_id },
                     None => Expression::Attribute { name: parse_name(&col_name)?, plan_id },

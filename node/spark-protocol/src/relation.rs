@@ -66,11 +66,13 @@ impl Decoder<'_> {
             other => {
                 // Spark draws a seed where the client gives none. This one is the same each time the DataFrame runs.
                 let kind = self.operator(other, plan_id.unwrap_or_default())?;
+                let plan_id = self.renumber(plan_id);
                 return self.plan.add_with_plan_id(kind, plan_id).map(Statement::Query);
             }
         };
         match inner {
             Statement::Query(input) => {
+                let plan_id = self.renumber(plan_id);
                 self.plan.add_with_plan_id(RelationKind::Same { input }, plan_id).map(Statement::Query)
             }
             command @ Statement::Command(_) => Ok(command),

@@ -1,6 +1,7 @@
 //! Resolves the relations of a plan, each from its inputs.
 
 use std::cell::Cell;
+use std::mem::{replace, take};
 
 use datafusion::common::{DFSchema, Result};
 use datafusion::execution::session_state::SessionState;
@@ -147,9 +148,10 @@ impl<'a> Resolver<'a> {
     }
 
     fn view(&mut self, name: &[String], plan: &'a Plan, root: RelationId) -> Result<Resolved> {
-        let around = (std::mem::replace(&mut self.plan, plan), std::mem::take(&mut self.outer));
+        // Nothing around it can name what is inside, and its plan numbers DataFrames by itself.
+        let around = (replace(&mut self.plan, plan), take(&mut self.outer), take(&mut self.wanted));
         let view = self.relation(root);
-        (self.plan, self.outer) = around;
+        (self.plan, self.outer, self.wanted) = around;
         let mut view = view?;
         view.columns.retain(Column::is_visible);
         for column in &mut view.columns {

@@ -92,8 +92,7 @@ impl Runner {
 
     /// Plans with the same steps have the same hash. Like Spark's, it may miss that other plans mean the same.
     async fn hash_of(&self, plan: Bytes) -> Result<[u8; 32]> {
-        let mut query = self.query_of(plan).await?;
-        query.plan.relations_mut().for_each(|(_, relation)| relation.plan_id = None);
+        let query = self.query_of(plan).await?;
         Ok(blake3::hash(&query.to_source()?.bytes).into())
     }
 }
