@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
-use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{DFSchema, Result};
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{
-    Expr, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition, cast, lit,
+    Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition, cast,
+    lit,
 };
 use shoal_optimizer::volatile::depends_on_position;
 use shoal_spark_functions::{barrier, depends_on_order};
@@ -181,7 +182,7 @@ fn projection(input: LogicalPlan, mut fields: Vec<Computed>) -> Result<LogicalPl
         }
     }
     let exprs = fields.iter().map(|(id, expr)| named(expr.clone(), id)).collect();
-    let upper = Projection::try_new(exprs, Arc::new(input))?;
+    let upper = wide_projection(exprs, Arc::new(input))?;
     let LogicalPlan::Projection(lower) = upper.input.as_ref() else { return Ok(LogicalPlan::Projection(upper)) };
     let Some(definitions) = definitions(lower, &fields) else { return Ok(LogicalPlan::Projection(upper)) };
     let substitute = |part: Expr| match part.try_as_col().and_then(|used| definitions.get(used.name.as_str())) {
@@ -191,6 +192,26 @@ fn projection(input: LogicalPlan, mut fields: Vec<Computed>) -> Result<LogicalPl
     let exprs = fields.into_iter().map(|(id, expr)| Ok(named(expr.transform_up(substitute).data()?, &id)));
     let (exprs, input) = (exprs.collect::<Result<_>>()?, Arc::clone(&lower.input));
     Projection::try_new_with_schema(exprs, input, Arc::clone(&upper.schema)).map(LogicalPlan::Projection)
+}
+
+/// Like [`Projection::try_new`], which searches all fields of the input for each column that is passed on.
+fn wide_projection(exprs: Vec<Expr>, input: Arc<LogicalPlan>) -> Result<Projection> {
+    let below = input.schema();
+    if !below.functional_dependencies().is_empty() {
+        return Projection::try_new(exprs, input);
+    }
+    let unqualified = below.iter().filter(|(qualifier, _)| qualifier.is_none());
+    let by_name: BTreeMap<&str, _> = unqualified.map(|(_, field)| (field.name().as_str(), field)).collect();
+    let field = |expr: &Expr| {
+        let passed = expr.try_as_col().filter(|column| column.relation.is_none());
+        match passed.and_then(|column| by_name.get(column.name.as_str())) {
+            Some(&field) => Ok((None, Arc::clone(field))),
+            None => expr.to_field(below),
+        }
+    };
+    let fields = exprs.iter().map(field).collect::<Result<_>>()?;
+    let schema = DFSchema::new_with_metadata(fields, below.metadata().clone())?;
+    Projection::try_new_with_schema(exprs, input, Arc::new(schema))
 }
 
 /// Returns the expression of each field of `lower`, if they may stand for their uses in `upper`.
