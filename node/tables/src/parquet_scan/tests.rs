@@ -126,21 +126,24 @@ fn filters_keep_the_same_rows_on_compact_columns() {
         n().eq(lit(1i64)).and(s().not_eq(lit("0"))).and(col("wide").lt(n())),
         n().gt(lit(-2i64)).and(col("double").lt(lit(400.0))).and(col("int").is_null()),
         n().gt(lit(1_000_000i64)).and(s().like(lit("%"))),
-        // The last condition fails on an entry of the dictionary, and on no row that is left for it.
-        n().eq(lit(2i64)).and((lit(4i64) / n()).eq(lit(2i64))),
         (lit(4i64) / n()).eq(lit(2i64)),
     ];
+    // The division fails on an entry of the dictionary, and on no row that is left for it. DataFusion divides in all
+    // rows if the guard has NULLs, so it gets the guard alone.
+    let guarded = (n().eq(lit(2i64)).and((lit(4i64) / n()).eq(lit(2i64))), n().eq(lit(2i64)));
+    let pairs: Vec<_> = predicates.into_iter().map(|same| (same.clone(), same)).chain([guarded]).collect();
     let context = SessionContext::new();
     for (distinct, nulls) in [(9, 0), (9, 3), (600, 1), (5, 10)] {
         let table = table(distinct, nulls);
         let batches = decode(&write(&table, WriterProperties::builder()), &table).unwrap();
-        for predicate in &predicates {
+        for (predicate, plain) in &pairs {
             let schema = DFSchema::try_from(table.schema()).unwrap();
             let expr = context.create_physical_expr(predicate.clone(), &schema).unwrap();
+            let plain = context.create_physical_expr(plain.clone(), &schema).unwrap();
             let kept = filtered(&batches, &table, Some(Predicate::new(&expr, &table.schema())));
             assert_eq!(
                 kept.ok(),
-                batch_filter(&table, &expr).ok(),
+                batch_filter(&table, &plain).ok(),
                 "{predicate}: {distinct} values, {nulls} NULLs in ten"
             );
         }
