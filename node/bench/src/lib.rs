@@ -10,6 +10,7 @@ pub mod generate;
 mod jobs;
 mod latency;
 mod nexmark;
+mod options;
 mod placement;
 mod processes;
 mod programs;

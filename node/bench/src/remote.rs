@@ -10,17 +10,16 @@ use std::time::{Duration, Instant};
 use arrow::array::RecordBatch;
 use clap::Args;
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_cli::stdout;
-use shoal_engine::tpch_query;
+use shoal_cli::local_mesh::LocalMesh;
 use shoal_gateway::Client;
 
 use self::report::{Cost, Report, Row, Sample};
 use self::s3_server::{BUCKET, S3Server};
 use self::table_urls::with_urls;
-use crate::generate::parse_scale;
+use crate::options::{PeerOptions, RunOptions};
+use crate::start_mesh;
+use crate::tpch::TpchOptions;
 use crate::versus::{PythonEngine, put_tables, query_on_mesh};
-use crate::{start_mesh, tpch, tpch_data};
 
 /// TPC-H from a slow S3 server on this machine: beside DuckDB's httpfs, and from the cache beside stored tables.
 #[derive(Debug, Args)]
@@ -31,13 +30,11 @@ use crate::{start_mesh, tpch, tpch_data};
 
 DuckDB's extension httpfs must be installed: the benchmark downloads nothing.")]
 pub(super) struct RemoteArgs {
-    /// The scale factor.
-    #[arg(long, default_value_t = 1.0, value_parser = parse_scale)]
-    sf: f64,
+    #[command(flatten)]
+    tpch: TpchOptions,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// How long the server waits before each answer.
     #[arg(long, value_name = "MS", default_value_t = 20, value_parser = clap::value_parser!(u64).range(..=5_000))]
@@ -47,20 +44,8 @@ pub(super) struct RemoteArgs {
     #[arg(long, value_name = "PATH", default_value = "python3")]
     python: PathBuf,
 
-    /// Which queries; by default all.
-    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(1..=22))]
-    queries: Vec<u8>,
-
-    /// Runs of each query, of which the median counts.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
-    runs: u16,
-
-    /// Where the generated files are kept for the next time; by default they go with the run.
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    options: RunOptions,
 }
 
 /// A mesh and DuckDB, which both reach one server.
@@ -72,33 +57,28 @@ struct Contest {
 
 impl RemoteArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = start_mesh(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let mesh = start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        let report = outcome?;
-        if self.json { stdout::json(&report) } else { report.print() }
+        self.options.print(&outcome?, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
-        let dir = self.data.clone().unwrap_or_else(|| mesh.dir().join("data")).join(format!("tpch-sf{}", self.sf));
+        let dir = self.tpch.dir(&self.options, mesh);
         let server = S3Server::start(dir.clone(), Duration::from_millis(self.delay_ms)).await?;
         let mut duckdb = PythonEngine::with_httpfs(&self.python, &server.address)?;
         // Fail before the tables are generated, if DuckDB lacks something.
         duckdb.ask("SELECT 1").await.map_err(|failure| failure.hinting("see 'shoal bench remote --help'"))?;
-        let mut files = Vec::new();
-        for table in tpch_data::TABLES {
-            files.push(tpch::generate(table, self.sf, &dir).await?);
-        }
+        let files = self.tpch.files(&dir).await?;
         let client = mesh.client(0)?;
         put_tables(&client, &files).await?;
         client.add_credential(server.credential(), false).await?;
 
         let mut contest = Contest { client, duckdb, server };
         let mut rows = Vec::new();
-        for number in (1..=22).filter(|number| self.queries.is_empty() || self.queries.contains(number)) {
-            let Some(sql) = tpch_query(usize::from(number)) else { continue };
+        for (number, sql) in self.tpch.queries() {
             let mut samples = Vec::new();
-            for run in 0..self.runs {
+            for run in 0..self.options.runs {
                 samples.push(contest.sample(sql, &format!("s3://{BUCKET}/q{number}-run{run}")).await?);
             }
             let row = Row::of_medians(number, &samples);

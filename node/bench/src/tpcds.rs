@@ -2,13 +2,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_cli::stdout;
+use shoal_cli::local_mesh::LocalMesh;
 use tokio::process::Command;
 
 use super::processes::peak_bytes;
 use super::versus::{Comparison, HINT, Report, Versus};
 use crate::generate::parse_scale;
+use crate::options::{PeerOptions, RunOptions};
 
 const PROGRAM: &str = include_str!("tpcds/make_tpcds.py");
 
@@ -22,9 +22,8 @@ pub(super) struct TpcdsArgs {
     #[arg(long, default_value_t = 1.0, value_parser = parse_scale)]
     sf: f64,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// The Python that has the packages duckdb and pyarrow.
     #[arg(long, value_name = "PATH", default_value = "python3")]
@@ -34,36 +33,27 @@ pub(super) struct TpcdsArgs {
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(1..=99))]
     queries: Vec<u8>,
 
-    /// Counted runs of each query, after one that is not counted; the median is shown.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
-    runs: u16,
-
-    /// Where the generated files are kept for the next time; by default they go with the run.
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    options: RunOptions,
 }
 
 impl TpcdsArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = crate::start_mesh(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let mesh = crate::start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        let report = outcome?;
-        if self.json { stdout::json(&report) } else { report.print("TPC-DS", Versus::Duckdb) }
+        self.options.print(&outcome?, |report| report.print("TPC-DS", Versus::Duckdb))
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
-        let dir = self.data.clone().unwrap_or_else(|| mesh.dir().join("data")).join(format!("tpcds-sf{}", self.sf));
+        let dir = self.options.data_dir(mesh.dir(), &format!("tpcds-sf{}", self.sf));
         if !dir.exists() {
             self.generate(&dir).await?;
         }
         let tables: Vec<PathBuf> =
             files(&dir)?.into_iter().filter(|file| file.extension().is_some_and(|end| end == "parquet")).collect();
         let mut comparison =
-            Comparison::start(mesh.client(0)?, Versus::Duckdb, &self.python, &tables, self.runs).await?;
+            Comparison::start(mesh.client(0)?, Versus::Duckdb, &self.python, &tables, self.options.runs).await?;
         let mut rows = Vec::new();
         for number in 1..=99 {
             if self.queries.is_empty() || self.queries.contains(&number) {
@@ -72,7 +62,7 @@ impl TpcdsArgs {
                 rows.push(comparison.query(number, &sql).await?);
             }
         }
-        Ok(Report::new(self.sf, self.peers, self.runs, peak_bytes(mesh), rows))
+        Ok(Report::new(self.sf, self.mesh.peers, self.options.runs, peak_bytes(mesh), rows))
     }
 
     /// Generates the tables and queries with DuckDB.

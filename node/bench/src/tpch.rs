@@ -3,13 +3,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_cli::stdout;
 use shoal_cli::units::parse_bytes;
 use shoal_engine::tpch_query;
 
 use super::processes::peak_bytes;
 use super::versus::{Comparison, Report, Versus};
 use crate::generate::parse_scale;
+use crate::options::{PeerOptions, RunOptions};
 use crate::tpch_data;
 
 /// The queries of TPC-H: seconds on the mesh and by the other engine, on the same files.
@@ -20,13 +20,11 @@ use crate::tpch_data;
   shoal bench tpch --sf 1 --versus duckdb --python venv/bin/python --cold
   shoal bench tpch --sf 10 --peers 3 --queries 1,6,18 --data /tmp/tpch --json")]
 pub(super) struct TpchArgs {
-    /// The scale factor.
-    #[arg(long, default_value_t = 1.0, value_parser = parse_scale)]
-    sf: f64,
+    #[command(flatten)]
+    tpch: TpchOptions,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// Memory of each peer [default: an equal share of the machine's].
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
@@ -40,57 +38,71 @@ pub(super) struct TpchArgs {
     #[arg(long, value_name = "PATH", default_value = "python3")]
     python: PathBuf,
 
-    /// Which queries; by default all.
-    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(1..=22))]
-    queries: Vec<u8>,
-
-    /// Counted runs of each query, after one that is not counted; the median is shown.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
-    runs: u16,
-
     /// Time a first run: a new `shoal sql` process over the files for each run, with no decoded columns and no plan.
     #[arg(long, conflicts_with_all = ["peers", "memory"])]
     cold: bool,
 
-    /// Where the generated files are kept for the next time; by default they go with the run.
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
+    #[command(flatten)]
+    options: RunOptions,
+}
 
-    #[arg(long)]
-    json: bool,
+#[derive(Debug, Args)]
+pub(super) struct TpchOptions {
+    /// The scale factor.
+    #[arg(long, default_value_t = 1.0, value_parser = parse_scale)]
+    pub(super) sf: f64,
+
+    /// Which queries; by default all.
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(1..=22))]
+    queries: Vec<u8>,
 }
 
 impl TpchArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let options = MeshOptions { peers: self.peers, memory_bytes: self.memory, ..MeshOptions::default() };
+        let options = MeshOptions { memory_bytes: self.memory, ..self.mesh.mesh_options() };
         let mesh = crate::start_mesh(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         let report = outcome?;
         let title = if self.cold { "TPC-H, a new process for each run," } else { "TPC-H" };
-        if self.json { stdout::json(&report) } else { report.print(title, self.versus) }
+        self.options.print(&report, |report| report.print(title, self.versus))
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
-        let dir = self.data.clone().unwrap_or_else(|| mesh.dir().join("data")).join(format!("tpch-sf{}", self.sf));
-        let mut files = Vec::new();
-        for table in tpch_data::TABLES {
-            files.push(generate(table, self.sf, &dir).await?);
-        }
-        let mut comparison = Comparison::start(mesh.client(0)?, self.versus, &self.python, &files, self.runs).await?;
+        let files = self.tpch.files(&self.tpch.dir(&self.options, mesh)).await?;
+        let mut comparison =
+            Comparison::start(mesh.client(0)?, self.versus, &self.python, &files, self.options.runs).await?;
         if self.cold {
             let linked = comparison.time_new_processes(&files, mesh.dir().join("tables"));
             linked.map_err(|error| Failure::request(format!("cannot link the tables: {error}"), ""))?;
         }
         let mut rows = Vec::new();
-        for number in 1..=22 {
-            if (self.queries.is_empty() || self.queries.contains(&number))
-                && let Some(sql) = tpch_query(usize::from(number))
-            {
-                rows.push(comparison.query(number, sql).await?);
-            }
+        for (number, sql) in self.tpch.queries() {
+            rows.push(comparison.query(number, sql).await?);
         }
-        Ok(Report::new(self.sf, self.peers, self.runs, peak_bytes(mesh), rows))
+        Ok(Report::new(self.tpch.sf, self.mesh.peers, self.options.runs, peak_bytes(mesh), rows))
+    }
+}
+
+impl TpchOptions {
+    /// The chosen queries, each with its number.
+    pub(super) fn queries(&self) -> Vec<(u8, &'static str)> {
+        let numbers = (1..=22).filter(|number| self.queries.is_empty() || self.queries.contains(number));
+        numbers.filter_map(|number| Some((number, tpch_query(usize::from(number))?))).collect()
+    }
+
+    /// The folder of the tables.
+    pub(super) fn dir(&self, options: &RunOptions, mesh: &LocalMesh) -> PathBuf {
+        options.data_dir(mesh.dir(), &format!("tpch-sf{}", self.sf))
+    }
+
+    /// Returns the files of all tables, and generates those that are not in `dir`.
+    pub(super) async fn files(&self, dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+        let mut files = Vec::new();
+        for table in tpch_data::TABLES {
+            files.push(generate(table, self.sf, dir).await?);
+        }
+        Ok(files)
     }
 }
 

@@ -68,7 +68,7 @@ impl Report {
             stored_seconds: queries.iter().map(|row| row.stored_seconds).sum(),
             equal: queries.iter().all(|row| row.equal),
         };
-        let RemoteArgs { sf, peers, runs, delay_ms, .. } = *args;
+        let (sf, peers, runs, delay_ms) = (args.tpch.sf, args.mesh.peers, args.options.runs, args.delay_ms);
         Self { sf, peers, cores: cores(), runs, delay_ms, all: Row::new(None, all), queries }
     }
 
