@@ -136,6 +136,37 @@ fn the_first_run_of_a_query_is_timed_in_a_new_process() {
     assert_eq!(report["queries"][0]["equal"], true, "{report}");
 }
 
+#[test]
+fn everyday_queries_have_first_and_later_runs_and_the_answers_of_datafusion() {
+    for (suite, queries, kinds) in [
+        ("groupby --queries top-two,csv,export", 3, 3),
+        ("weblog --queries top-urls,lag,hot-key,outer,json --keep-peers", 5, 4),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let line = format!("bench {suite} --rows 1000 --runs 1 --versus datafusion --json");
+        let args: Vec<&str> = line.split(' ').collect();
+        let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+        let report = &report["comparisons"][0];
+        let (count, all) = (|list: &str| report[list].as_array().unwrap().len(), &report["all"]);
+        assert_eq!((count("queries"), count("kinds"), &all["equal"]), (queries, kinds, &Value::Bool(true)), "{report}");
+        check_ratio(number(all, "first_ratio"), number(all, "first_seconds"), number(all, "versus_seconds"));
+        check_ratio(number(all, "later_ratio"), number(all, "later_seconds"), number(all, "versus_seconds"));
+    }
+}
+
+#[test]
+fn pinned_peers_give_the_answer_of_one() {
+    if !cfg!(target_os = "linux") || std::thread::available_parallelism().unwrap().get() < 2 {
+        return skipped("pinning needs Linux and two cores");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let args: Vec<&str> = "bench scale --rows 1000 --runs 1 --queries small-side --json".split(' ').collect();
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    let all = &report["all"];
+    check_ratio(number(all, "gain"), number(all, "one_peer_seconds"), number(all, "all_peers_seconds"));
+    assert!(all["equal"] == true && report["cores"][0] != report["cores"][1], "{report}");
+}
+
 /// The command fails if a view is not kept incrementally, or differs from its query.
 #[test]
 fn twelve_queries_of_nexmark_run_incrementally_and_equal_the_direct_query() {

@@ -17,9 +17,11 @@ mod programs;
 mod remote;
 mod s3;
 pub mod sample_text;
+mod scale;
 mod sort;
 mod spark;
 mod store;
+mod suite;
 mod tables;
 mod text;
 mod tpcds;
@@ -42,6 +44,9 @@ use shoal_host::{memory_bytes, slots};
   shoal bench tpch --sf 1 --versus datafusion
   shoal bench tpch --sf 1 --peers 3 --queries 1,6,9 --json
   shoal bench tpcds --python venv/bin/python
+  shoal bench groupby --python venv/bin/python
+  shoal bench weblog --python venv/bin/python --versus polars
+  shoal bench scale
   shoal bench spark --python venv/bin/python
   shoal bench text --mb 256 --peers 3
   shoal bench sort --mb 1000 --peers 2
@@ -65,6 +70,11 @@ pub struct BenchArgs {
 enum Benchmark {
     Tpch(tpch::TpchArgs),
     Tpcds(tpcds::TpcdsArgs),
+    /// Group-bys as in db-benchmark, a CSV file and a large answer: first and later runs, beside another engine.
+    Groupby(suite::SuiteArgs),
+    /// A web log as in ClickBench, windows and skewed joins: first and later runs, beside another engine.
+    Weblog(suite::SuiteArgs),
+    Scale(scale::ScaleArgs),
     Spark(spark::SparkArgs),
     Text(text::TextArgs),
     Sort(sort::SortArgs),
@@ -89,6 +99,9 @@ impl BenchArgs {
             match self.what {
                 Benchmark::Tpch(args) => args.run().await,
                 Benchmark::Tpcds(args) => args.run().await,
+                Benchmark::Groupby(args) => args.run(suite::GROUPBY).await,
+                Benchmark::Weblog(args) => args.run(suite::WEBLOG).await,
+                Benchmark::Scale(args) => args.run().await,
                 Benchmark::Spark(args) => args.run().await,
                 Benchmark::Text(args) => args.run().await,
                 Benchmark::Sort(args) => args.run().await,
@@ -123,6 +136,20 @@ pub async fn repeat_while_in_trouble<T>(request: impl AsyncFn() -> Result<T, Fai
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
+}
+
+/// A directory that goes with the run.
+fn temporary_dir() -> Result<tempfile::TempDir, Failure> {
+    let dir = tempfile::Builder::new().prefix("shoal-bench-").tempdir();
+    dir.map_err(|error| {
+        Failure::request(format!("cannot make a temporary directory: {error}"), "name a place in TMPDIR")
+    })
+}
+
+/// The geometric mean of ratios, or NaN if there are none.
+fn geometric_mean(ratios: impl ExactSizeIterator<Item = f64>) -> f64 {
+    let count = ratios.len() as f64;
+    (ratios.map(f64::ln).sum::<f64>() / count).exp()
 }
 
 /// The nearest-rank percentile of sorted times. `None` if there are none.

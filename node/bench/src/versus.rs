@@ -1,42 +1,28 @@
 //! Runs queries alternately on a mesh and on a baseline engine, over the same files.
 
+mod baseline;
 mod python;
+mod summary;
 
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use arrow::array::RecordBatch;
-use clap::ValueEnum;
 use serde::Serialize;
-use shoal_engine::{AnswerReader, PlainSession, fingerprint, plain_session};
+use shoal_engine::AnswerReader;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
 use shoal_types::{ObjectName, Query};
 
+pub(super) use self::baseline::{BaselineEngine, Versus};
 pub(super) use self::python::{HINT, PythonEngine};
+pub(super) use self::summary::ResultSummary;
 use super::median;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
 use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::units::bytes;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Versus {
-    /// DataFusion in one process, with its own settings.
-    Datafusion,
-    /// DuckDB in one process, from Python.
-    Duckdb,
-    /// Polars in one process, from Python.
-    Polars,
-}
-
-/// The baseline engine, with the same tables as the mesh.
-enum BaselineEngine {
-    DataFusion(PlainSession),
-    Python(Box<PythonEngine>),
-}
 
 /// A mesh and another engine that have the same tables.
 pub(super) struct Comparison {
@@ -75,8 +61,13 @@ pub(super) struct Row {
     equal: bool,
 }
 
-/// The table name of a Parquet file: its stem.
-fn table_of(file: &Path) -> &str {
+/// How a table says whether answers are equal.
+pub(super) fn yes_or_no(equal: bool) -> String {
+    if equal { "yes" } else { "NO" }.to_owned()
+}
+
+/// The table name of a file: its stem.
+pub(super) fn table_of(file: &Path) -> &str {
     file.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
 }
 
@@ -90,11 +81,7 @@ impl Comparison {
         runs: u16,
     ) -> Result<Self, Failure> {
         put_tables(&client, files).await?;
-        let other = match versus {
-            Versus::Datafusion => BaselineEngine::DataFusion(datafusion(files).await?),
-            Versus::Duckdb => BaselineEngine::Python(Box::new(PythonEngine::start("duckdb", python, files)?)),
-            Versus::Polars => BaselineEngine::Python(Box::new(PythonEngine::start("polars", python, files)?)),
-        };
+        let other = BaselineEngine::start(versus, python, files).await?;
         Ok(Self { client, other, runs, cold_folder: None })
     }
 
@@ -140,41 +127,11 @@ impl Comparison {
 /// Puts each file into the mesh, as the table of its name.
 pub(super) async fn put_tables(client: &Client, files: &[PathBuf]) -> Result<(), Failure> {
     for path in files {
-        let table = table_of(path);
-        let name = ObjectName::new(format!("{table}/{table}.parquet"))?;
+        let name = ObjectName::new(format!("{}/{}", table_of(path), path.file_name().unwrap_or_default().display()))?;
         let body = Upload::new(Source::File(path.clone())).open(progress(None)).await?;
         client.put(&name, None, &PutCondition::Always, body).await?;
     }
     Ok(())
-}
-
-async fn datafusion(files: &[PathBuf]) -> Result<PlainSession, Failure> {
-    let plain = plain_session(NonZeroUsize::new(cores()).unwrap_or(NonZeroUsize::MIN));
-    for path in files {
-        let ddl = format!("CREATE EXTERNAL TABLE {} STORED AS PARQUET LOCATION '{}'", table_of(path), path.display());
-        let registered = async { plain.sql(&ddl).await?.collect().await };
-        registered.await.map_err(|error| Failure::request(format!("DataFusion: {error}"), ""))?;
-    }
-    Ok(plain)
-}
-
-impl BaselineEngine {
-    /// Runs a query. Returns the seconds taken, and whether the result matches `ours`.
-    async fn run(&mut self, sql: &str, ours: &[RecordBatch]) -> Result<(f64, bool), Failure> {
-        match self {
-            Self::DataFusion(plain) => {
-                let started = Instant::now();
-                let rows = async { plain.sql(sql).await?.collect().await };
-                let rows = rows.await.map_err(|error| Failure::request(format!("DataFusion: {error}"), ""))?;
-                let seconds = started.elapsed().as_secs_f64();
-                Ok((seconds, fingerprint(ours)? == fingerprint(&rows)?))
-            }
-            Self::Python(engine) => {
-                let said = engine.ask(sql).await?;
-                Ok((said.seconds, said.matches(ours)))
-            }
-        }
-    }
 }
 
 /// Runs a query on the mesh. Returns its rows and its numbers of stages and tasks.
@@ -215,7 +172,6 @@ impl Report {
 
     pub(super) fn print(&self, benchmark: &str, versus: Versus) -> Result<(), Failure> {
         let seconds = |value: f64| format!("{value:.3}");
-        let yes = |equal: bool| if equal { "yes" } else { "NO" }.to_owned();
         let mut rows: Vec<Vec<String>> = self
             .queries
             .iter()
@@ -227,7 +183,7 @@ impl Report {
                     format!("{:.2}", row.ratio),
                     row.stages.to_string(),
                     row.tasks.to_string(),
-                    yes(row.equal),
+                    yes_or_no(row.equal),
                 ]
             })
             .collect();
@@ -238,16 +194,12 @@ impl Report {
             format!("{:.2}", self.ratio),
             String::new(),
             String::new(),
-            yes(self.queries.iter().all(|row| row.equal)),
+            yes_or_no(self.queries.iter().all(|row| row.equal)),
         ]);
         let Self { sf, peers, cores, runs, .. } = self;
         eprintln!("{benchmark} SF {sf}, {peers} peers, {cores} cores, median of {runs} runs, all files read before");
         eprintln!("no peer used more than {} of memory", bytes(self.peak_bytes));
-        let other = match versus {
-            Versus::Datafusion => "DATAFUSION_S",
-            Versus::Duckdb => "DUCKDB_S",
-            Versus::Polars => "POLARS_S",
-        };
+        let other = versus.column_title();
         stdout::table(&["QUERY", "MESH_S", other, "RATIO", "STAGES", "TASKS", "EQUAL"], &rows)
     }
 }

@@ -1,22 +1,16 @@
-//! Runs DuckDB or Polars in a Python process, as a baseline.
+//! Runs queries in a Python process: in DuckDB or Polars as a baseline, or on a mesh.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use arrow::array::{AsArray, RecordBatch};
-use arrow::compute::cast;
-use arrow::datatypes::{DataType, Float64Type};
-use serde::Deserialize;
 use shoal_cli::failure::Failure;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-const PROGRAM: &str = include_str!("run_queries.py");
+use super::summary::ResultSummary;
 
-/// The tolerance for column sums: this fraction of the sum, or this much per row. Averages are
-/// floats, whose last digits depend on the order of computation.
-const DIFFERENCE_MAX: f64 = 1e-6;
+const PROGRAM: &str = include_str!("run_queries.py");
 
 /// A Python process that has the tables and answers queries one at a time.
 pub(crate) struct PythonEngine {
@@ -28,14 +22,6 @@ pub(crate) struct PythonEngine {
     _process: Child,
 }
 
-/// The engine's summary of a result: time, row count and column sums.
-#[derive(Debug, Deserialize)]
-pub(crate) struct ResultSummary {
-    pub(crate) seconds: f64,
-    rows: usize,
-    sums: Vec<Option<f64>>,
-}
-
 impl PythonEngine {
     /// Starts the engine `name` with a Python that has its package.
     pub(crate) fn start(name: &'static str, python: &Path, files: &[PathBuf]) -> Result<Self, Failure> {
@@ -45,6 +31,11 @@ impl PythonEngine {
     /// Starts DuckDB without tables, and with the S3 server at `address` as the place of `s3://` URLs.
     pub(crate) fn with_httpfs(python: &Path, address: &str) -> Result<Self, Failure> {
         Self::with_program(PROGRAM, "duckdb", python, &["--s3", address])
+    }
+
+    /// Starts the package `shoal` as a client of the first of these gateways.
+    pub(crate) fn with_mesh(python: &Path, gateways: &[String]) -> Result<Self, Failure> {
+        Self::with_program(PROGRAM, "shoal", python, gateways)
     }
 
     /// Starts another program that answers each line with a [`ResultSummary`].
@@ -80,21 +71,3 @@ impl PythonEngine {
 
 /// The hint on installing the packages.
 pub(crate) const HINT: &str = "name a Python that has it: python3 -m venv v && v/bin/pip install duckdb pyarrow polars deltalake, then --python v/bin/python";
-
-impl ResultSummary {
-    /// Whether `batches` have the same row count and the same sums of numeric columns.
-    pub(crate) fn matches(&self, batches: &[RecordBatch]) -> bool {
-        let rows: usize = batches.iter().map(RecordBatch::num_rows).sum();
-        let same = |(at, theirs): (usize, &Option<f64>)| {
-            let Some(theirs) = theirs else { return true };
-            let ours: f64 = batches.iter().map(|batch| total(batch, at)).sum();
-            (ours - theirs).abs() <= DIFFERENCE_MAX * theirs.abs().max(rows as f64)
-        };
-        rows == self.rows && self.sums.iter().enumerate().all(same)
-    }
-}
-
-fn total(batch: &RecordBatch, column: usize) -> f64 {
-    let column = batch.columns().get(column).and_then(|column| cast(column, &DataType::Float64).ok());
-    column.and_then(|column| arrow::compute::sum(column.as_primitive::<Float64Type>())).unwrap_or(0.0)
-}

@@ -1,10 +1,12 @@
-"""Runs queries in DuckDB or Polars, for `shoal bench` to compare with.
+"""Runs queries in DuckDB, in Polars or on a mesh, for `shoal bench` to compare them.
 
-The arguments are `duckdb` or `polars`, and Parquet files, each a table of its
-name. In the place of files, `--s3 HOST:PORT` names the server of DuckDB's
-`s3://` URLs. A line of standard input is a query as JSON text; its answer is a
-line of JSON: the seconds until all rows were there, their number, and the sum
-of each column of numbers.
+The arguments are `duckdb` or `polars`, and files of Parquet, CSV or JSON lines,
+each a table of its name. In the place of files, `--s3 HOST:PORT` names the server
+of DuckDB's `s3://` URLs. Or the arguments are `shoal` and the address of a peer.
+
+A line of standard input is a query as JSON text; its answer is a line of JSON: the
+seconds until all rows were there, their number, and the sums by which answers are
+compared (see `summary.rs`).
 """
 
 import importlib.util
@@ -13,14 +15,30 @@ import pathlib
 import sys
 import time
 from collections.abc import Callable
-from decimal import Decimal
 from typing import Any
 
-Columns = list[list[object]]
+#: The sum of a column, and the sum of its squares.
+Totals = tuple["float | None", "float | None"]
+#: What runs a query, and what sums up its answer.
+Runner = tuple[Callable[[str], Any], Callable[[Any], dict[str, Any]]]
 
 
-def duckdb_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
-    """What runs a query in DuckDB, and then gives its columns."""
+def shoal_runner(addresses: list[str]) -> Runner:
+    """The mesh of a peer, which has the tables."""
+    import shoal
+
+    mesh = shoal.connect(addresses[0])
+
+    def run(sql: str) -> Any:
+        answer = mesh.sql(sql)
+        answer.arrow()
+        return answer
+
+    return run, lambda answer: {**arrow_summary(answer.arrow()), "fingerprint": answer.job["fingerprint"]}
+
+
+def duckdb_runner(files: list[str]) -> Runner:
+    """DuckDB, with a view for each file."""
     import duckdb
 
     connection = duckdb.connect()
@@ -31,15 +49,29 @@ def duckdb_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
         files = []
     for file in files:
         path = file.replace("'", "''")
-        connection.execute(f"CREATE VIEW \"{pathlib.Path(file).stem}\" AS SELECT * FROM read_parquet('{path}')")
+        connection.execute(f"CREATE VIEW \"{pathlib.Path(file).stem}\" AS SELECT * FROM '{path}'")
 
-    def run(sql: str) -> Callable[[], Columns]:
+    def run(sql: str) -> Any:
         answer = connection.sql(sql)
         # The method has another name since DuckDB 2.
-        table = answer.to_arrow_table() if hasattr(answer, "to_arrow_table") else answer.fetch_arrow_table()
-        return lambda: [column.to_pylist() for column in table.columns]
+        return answer.to_arrow_table() if hasattr(answer, "to_arrow_table") else answer.fetch_arrow_table()
 
-    return run
+    return run, arrow_summary
+
+
+def arrow_summary(table: Any) -> dict[str, Any]:
+    return summary(len(table), [arrow_totals(its) for its in table.columns])
+
+
+def arrow_totals(column: Any) -> Totals:
+    from pyarrow import compute, float64, types
+
+    is_text = types.is_string(column.type)
+    if not (is_text or any(test(column.type) for test in (types.is_integer, types.is_floating, types.is_decimal))):
+        return None, None
+    numbers = (compute.binary_length(column) if is_text else column).cast(float64(), safe=False)
+    numbers = numbers.filter(compute.is_finite(numbers))
+    return None if is_text else compute.sum(numbers).as_py(), compute.sum(compute.multiply(numbers, numbers)).as_py()
 
 
 def connect_to_s3(connection: Any, address: str) -> None:
@@ -52,36 +84,46 @@ def connect_to_s3(connection: Any, address: str) -> None:
     connection.execute(f"CREATE SECRET (TYPE s3, KEY_ID 'any', SECRET 'any', {place})")
 
 
-def polars_runner(files: list[str]) -> Callable[[str], Callable[[], Columns]]:
-    """What runs a query in Polars, and then gives its columns."""
+def polars_runner(files: list[str]) -> Runner:
+    """Polars, with a table for each file."""
     import polars
 
-    tables = polars.SQLContext({pathlib.Path(file).stem: polars.scan_parquet(file) for file in files})
+    scans: dict[str, Callable[[str], polars.LazyFrame]] = {".csv": polars.scan_csv, ".jsonl": polars.scan_ndjson}
+    tables = polars.SQLContext(
+        {path.stem: scans.get(path.suffix, polars.scan_parquet)(str(path)) for path in map(pathlib.Path, files)}
+    )
 
-    def run(sql: str) -> Callable[[], Columns]:
-        rows = tables.execute(sql, eager=True)
-        return lambda: [column.to_list() for column in rows.get_columns()]
+    def totals(column: Any) -> Totals:
+        is_text = column.dtype == polars.String
+        if not (is_text or column.dtype.is_numeric()):
+            return None, None
+        numbers = (column.str.len_bytes() if is_text else column).cast(polars.Float64)
+        numbers = numbers.filter(numbers.is_finite())
+        return None if is_text else numbers.sum(), (numbers * numbers).sum()
 
-    return run
+    def summarize(frame: Any) -> dict[str, Any]:
+        return summary(len(frame), [totals(its) for its in frame.get_columns()])
+
+    return lambda sql: tables.execute(sql, eager=True), summarize
 
 
-def total(column: list[object]) -> float | None:
-    """The sum of a column of numbers; of any other, nothing."""
-    numbers = [float(value) for value in column if isinstance(value, (int, float, Decimal))]
-    return sum(numbers) if numbers else None
+def summary(rows: int, columns: list[Totals]) -> dict[str, Any]:
+    sums, squares = zip(*columns)
+    return {"rows": rows, "sums": sums, "squares": squares}
 
 
 def main() -> None:
-    engine, *files = sys.argv[1:]
-    run = polars_runner(files) if engine == "polars" else duckdb_runner(files)
+    engine, *arguments = sys.argv[1:]
+    run, summarize = {"duckdb": duckdb_runner, "polars": polars_runner, "shoal": shoal_runner}[engine](arguments)
     for line in sys.stdin:
         sql = json.loads(line)
         started = time.perf_counter()
-        columns_of = run(sql)
+        answer = run(sql)
         seconds = time.perf_counter() - started
-        columns = columns_of()
-        rows = len(columns[0]) if columns else 0
-        print(json.dumps({"seconds": seconds, "rows": rows, "sums": [total(column) for column in columns]}), flush=True)
+        said = {"seconds": seconds, **summarize(answer)}
+        # Freeing the rows is no part of the next query.
+        del answer
+        print(json.dumps(said), flush=True)
 
 
 if __name__ == "__main__":
