@@ -110,10 +110,11 @@ impl ExecutionPlan for WriteExec {
         let runner =
             self.runner.clone().ok_or_else(|| internal_datafusion_err!("{} runs in tasks only", self.name()))?;
         let (step, input) = (Arc::clone(&self.step), self.input.execute(partition, context)?);
+        let partitions = self.properties.partitioning.partition_count();
         let output = async move {
             match step.as_ref() {
                 WriteStep::Files(layout) => {
-                    let written = write_partition(layout, &runner, partition, input).await?;
+                    let written = write_partition(layout, &runner, (partition, partitions), input).await?;
                     let reports = written.iter().map(wire::encode).collect::<Result<Vec<_>>>().map_err(external)?;
                     Ok(RecordBatch::try_new(reports_schema(), vec![Arc::new(BinaryArray::from_iter_values(reports))])?)
                 }

@@ -35,6 +35,9 @@ const FILE_BYTES_TARGET: u64 = 128 << 20;
 /// tasks into one file.
 const FEW_ROWS_BYTES: usize = 4 << 20;
 
+/// All tasks together hand over at most this much.
+const HANDED_OVER_BYTES_MAX: usize = 1 << 30;
+
 /// The label of the committing task's files. It sorts behind those of the writing tasks.
 pub(super) const REST: &str = "rest";
 
@@ -59,7 +62,7 @@ pub(super) struct WrittenFile {
 pub(super) async fn write_partition(
     layout: &FileLayout,
     runner: &Runner,
-    partition: usize,
+    (partition, partitions): (usize, usize),
     mut input: SendableRecordBatchStream,
 ) -> DfResult<Vec<Written>> {
     let mut files = FileWriter::new(layout, runner, format!("{partition:05}"))?;
@@ -69,7 +72,7 @@ pub(super) async fn write_partition(
         let rows = conform(&written_rows(rows, layout.action, &mut counts)?, layout, &files.schema)?;
         if has_few {
             few_bytes += rows.get_array_memory_size();
-            has_few = few_bytes < FEW_ROWS_BYTES;
+            has_few = few_bytes < FEW_ROWS_BYTES.min(HANDED_OVER_BYTES_MAX / partitions.max(1));
         }
         few.extend((rows.num_rows() > 0).then_some(rows));
         if !has_few {
