@@ -10,7 +10,7 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
-use shoal_exec::exchange::{Outputs, SpillDir, output_frames};
+use shoal_exec::exchange::{Outputs, Selection, SpillDir, is_quick_to_serve, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
     Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows,
@@ -31,7 +31,7 @@ use tokio::task::JoinHandle;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
-use crate::planner::{Fragment, PlanCache, Planner, Sessions, cancellable, check_reading};
+use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, Sessions, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::{CatalogChange, plan_delivery, plan_source};
 use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
@@ -110,6 +110,7 @@ impl Engine {
             version: version(),
             front_ends: FrontEnds::new(front_ends),
             corrections: SchemaCorrections::default(),
+            oversized_broadcasts: Default::default(),
             plans: PlanCache::default(),
             answers: Default::default(),
             delta_snapshots: Default::default(),
@@ -124,6 +125,8 @@ impl Engine {
             budget,
             build_sides: BuildSides::default(),
             blooms: PerStage::default(),
+            portions: PerStage::default(),
+            transfers: threads.outputs.handle().clone(),
             outputs,
             spill_dir,
         };
@@ -158,14 +161,17 @@ impl Engine {
         Ok(fragment)
     }
 
-    /// Streams one bucket of a local output.
+    /// Streams what a bucket's number selects of a local output.
     fn frames(&self, output: OutputId, bucket: u32, compression: Option<CompressionType>) -> Result<FrameStream> {
-        let (kept, bucket) =
-            self.worker.outputs.get(output, bucket).ok_or(Error::OutputLost { output, holder: self.peer })?;
+        let kept = self.worker.outputs.get(output, &Selection::of_number(bucket));
+        let (kept, buckets) = kept.ok_or(Error::OutputLost { output, holder: self.peer })?;
         let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
-        let mut frames = output_frames(&kept, bucket, compression)?;
+        let mut frames = output_frames(&kept, buckets.clone(), compression)?;
+        if is_quick_to_serve(&kept, buckets) {
+            return Ok(stream::iter(frames).boxed());
+        }
         let (to_reader, mut arrived) = mpsc::channel(FRAMES_AHEAD);
         // Encoding costs CPU time, so it runs here and not on the transport's thread. It stops after the last frame,
         // or when the reader is dropped.
@@ -321,6 +327,10 @@ impl Compute for Engine {
 
     fn learn_source(&self, source: &QuerySource, failure: &Error) -> bool {
         let Error::WrongGuess { notes, .. } = failure else { return false };
+        if let Some(refuted) = PlanIdentity::from_notes(notes) {
+            self.worker.planner.learn_oversized_broadcast(refuted);
+            return true;
+        }
         match self.worker.planner.corrections.learn(source, notes) {
             Ok(()) => true,
             Err(error) => {
@@ -358,12 +368,14 @@ impl Compute for Engine {
         self.worker.outputs.forget(job);
         self.worker.build_sides.release(job);
         self.worker.blooms.release(job);
+        self.worker.portions.release(job);
     }
 
     fn release(&self, job: JobId) {
         self.worker.outputs.release(job);
         self.worker.build_sides.release(job);
         self.worker.blooms.release(job);
+        self.worker.portions.release(job);
     }
 
     fn check_reading(&self, name: &str, format: Format, options: &str) -> Result<()> {

@@ -11,6 +11,8 @@
 //! ```
 
 mod assign_partitions;
+mod balancing;
+mod broadcast_small_sides;
 mod cancellable_rules;
 mod codec;
 mod constant_job;
@@ -26,6 +28,8 @@ mod iceberg_table;
 mod infer_missing_columns;
 mod logical_plan;
 mod optional_table;
+mod oversized_broadcasts;
+mod partition_counts;
 mod physical_rules;
 mod pipe;
 mod plan_cache;
@@ -55,13 +59,15 @@ use shoal_exec::operators::with_rollups;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::SchemaCorrections;
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, FragmentId, JobPlan, Result};
 
+pub(crate) use balancing::{BalancedInput, Balancing};
 pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled};
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
 pub(crate) use logical_plan::{TableOpener, settle_types};
+pub(crate) use oversized_broadcasts::PlanIdentity;
 pub(crate) use pipe::PipePlanner;
 pub use pipe::pipe_through;
 pub(crate) use plan_cache::PlanCache;
@@ -72,19 +78,12 @@ pub(crate) use sink::Sink;
 pub(crate) use stored_options::check_reading;
 pub use stored_options::lines_above_rows;
 
+use self::partition_counts::shuffle_partitions;
 use self::reuse_stages::ReusedStages;
 use self::session_pool::Session;
 use crate::config::EngineConfig;
 use crate::front_end::FrontEnds;
-
-/// A shuffle has at most this many partitions.
-const SHUFFLE_PARTITIONS_MAX: u64 = 64;
-
-/// A query over more than [`SMALL_BYTES`] has at least this many shuffle partitions.
-const SHUFFLE_PARTITIONS_MIN: u64 = 4;
-
-/// A query over fewer bytes is not shuffled at all.
-const SMALL_BYTES: u64 = 4 << 20;
+use crate::session::set_broadcast_by_estimate;
 
 /// Workers take no longer fragment.
 const FRAGMENT_BYTES_MAX: usize = 128 << 20;
@@ -113,6 +112,7 @@ pub(crate) struct Planner {
     pub front_ends: FrontEnds,
     /// The corrections that scans have made to inferred schemas.
     pub corrections: SchemaCorrections,
+    pub oversized_broadcasts: oversized_broadcasts::OversizedBroadcasts,
     pub plans: PlanCache,
     pub answers: evaluator::AnswerCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
@@ -138,6 +138,9 @@ struct PlanningContext<'a> {
     snapshots: Vec<FileSnapshot>,
     planning: Arc<dyn Planning>,
     title: String,
+    task_memory_bytes: u64,
+    /// Set if tasks may refute the plan.
+    refutable: Option<PlanIdentity>,
 }
 
 impl Planner {
@@ -152,7 +155,7 @@ impl Planner {
         if let Some(job) = self.plans.get(key) {
             return Ok(job);
         }
-        let planned = self.plan_job(query, task_memory_bytes, planning, Sink::Answer).await?;
+        let planned = self.plan_keyed(query, Some(key), task_memory_bytes, planning, Sink::Answer).await?;
         if planned.is_time_independent {
             self.plans.insert(key, planned.job.clone());
         }
@@ -167,7 +170,27 @@ impl Planner {
         planning: &Arc<dyn Planning>,
         sink: Sink,
     ) -> Result<Planned> {
-        let planned = match Box::pin(self.plan_stages(query, task_memory_bytes, planning, &sink)).await {
+        let key = matches!(sink, Sink::Write(_)).then(|| PlanCache::key(query, task_memory_bytes)).transpose()?;
+        self.plan_keyed(query, key, task_memory_bytes, planning, sink).await
+    }
+
+    /// Makes the next plans of a query trust no estimate of a broadcast side.
+    pub(crate) fn learn_oversized_broadcast(&self, refuted: PlanIdentity) {
+        self.oversized_broadcasts.learn(refuted);
+        self.plans.remove(refuted.plan);
+    }
+
+    /// Plans a query. `key` is that of the plan cache, for a job whose coordinator plans again after a wrong guess.
+    async fn plan_keyed(
+        &self,
+        query: &PreparedQuery,
+        key: Option<FragmentId>,
+        task_memory_bytes: u64,
+        planning: &Arc<dyn Planning>,
+        sink: Sink,
+    ) -> Result<Planned> {
+        let identity = key.map(|key| PlanIdentity::new(&query.source, key));
+        let planned = match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink)).await {
             Ok(planned) => planned,
             Err(Fallback::Failed(error)) => return Err(error),
             Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink)?,
@@ -182,12 +205,13 @@ impl Planner {
     async fn plan_stages(
         &self,
         query: &PreparedQuery,
+        identity: Option<PlanIdentity>,
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: &Sink,
     ) -> Result<Planned, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
-        let (state, store, logical) = self.logical_plan(query, source, None).await?;
+        let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
         check_cancelled()?;
         let has_pipes = pipe::has_pipes(&logical).map_err(planning_error)?;
         if has_pipes {
@@ -196,8 +220,14 @@ impl Planner {
         }
         let snapshots = query.snapshots().cloned().collect();
         let (planning, title) = (Arc::clone(planning), title_of(query.parsed.text()));
-        let context = PlanningContext { planner: self, state, store, snapshots, planning, title };
-        let is_time_independent = !has_pipes && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
+        let is_refuted = identity.is_some_and(|identity| self.oversized_broadcasts.is_refuted(identity));
+        set_broadcast_by_estimate(state.config_mut(), !is_refuted);
+        partition_counts::bound_tasks(state.config_mut(), &logical).map_err(planning_error)?;
+        let refutable = identity.filter(|_| !is_refuted && !has_pipes);
+        let context =
+            PlanningContext { planner: self, state, store, snapshots, planning, title, task_memory_bytes, refutable };
+        let is_time_independent =
+            !has_pipes && !is_refuted && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;
         let plan = context.physical_plan(logical).await?;
         let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
@@ -222,21 +252,22 @@ impl PlanningContext<'_> {
     async fn physical_plan(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
-        Ok(physical_rules::coalesce_probe_side(plan)
-            .and_then(physical_rules::spill_large_top_k)
-            .and_then(group_top::with_group_tops)
-            .and_then(with_rollups)
-            .map_err(planning_error)?)
+        let plan = Box::pin(broadcast_small_sides::broadcast_small_sides(self, plan)).await?;
+        Ok(finish_physical_plan(plan).map_err(planning_error)?)
     }
 
     /// Cuts a physical plan into the stages of a job.
     fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Fallback> {
+        let may_balance = !balancing::has_programs(&plan);
         let drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
         let last = drafts.len() - 1;
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
             check_cancelled()?;
-            let draft = distinct.redirect_inputs(draft)?;
+            let mut draft = distinct.redirect_inputs(draft)?;
+            if may_balance {
+                draft.balancing = Balancing::of(&draft.plan, self.planner.config.shuffle_bytes_target);
+            }
             if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
                 displays.push(draft.display());
             }
@@ -244,6 +275,14 @@ impl PlanningContext<'_> {
         let (engine, stages) = (self.planner.version.clone(), distinct.stages);
         Ok(Planned { job: JobPlan { title: self.title.clone(), stages, engine }, displays, is_time_independent: false })
     }
+}
+
+/// Applies the last rules before a plan is cut.
+fn finish_physical_plan(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    physical_rules::coalesce_probe_side(plan)
+        .and_then(physical_rules::spill_large_top_k)
+        .and_then(group_top::with_group_tops)
+        .and_then(with_rollups)
 }
 
 /// Whether a query has windows and asks for no order. Its partitions are then sorted, but need not be merged.
@@ -255,12 +294,4 @@ fn is_sorted_only_for_windows(plan: &LogicalPlan) -> DfResult<bool> {
 /// Returns a job's title: the beginning of its query.
 pub(crate) fn title_of(sql: &str) -> String {
     sql.trim().chars().take(TITLE_CHARS_MAX).collect()
-}
-
-/// Returns the number of shuffle partitions for `total` bytes.
-fn shuffle_partitions(total: u64, target: u64) -> usize {
-    if total < SMALL_BYTES.min(target) {
-        return 1;
-    }
-    (total / target.max(1)).clamp(SHUFFLE_PARTITIONS_MIN, SHUFFLE_PARTITIONS_MAX) as usize
 }

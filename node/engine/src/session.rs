@@ -61,13 +61,21 @@ pub(crate) fn settings() -> SessionConfig {
     options.optimizer.enable_sort_pushdown = false;
 
     options.optimizer.prefer_hash_join = true;
-    options.optimizer.hash_join_single_partition_threshold = BROADCAST_BYTES_MAX;
-    options.optimizer.hash_join_single_partition_threshold_rows = BROADCAST_ROWS_MAX;
+    // A shuffle spreads dense keys over its partitions. An array of them is still faster than a hash table.
+    options.execution.perfect_hash_join_min_key_density = 0.06;
     // Half of a task's memory is already free for merges.
     options.execution.sort_spill_reservation_bytes = 0;
     // Decoding only the selected rows costs more than decoding all of them.
     options.execution.parquet.pushdown_filters = false;
+    set_broadcast_by_estimate(&mut config, true);
     config
+}
+
+/// Sets whether a join's side is broadcast because it is estimated to be small.
+pub(crate) fn set_broadcast_by_estimate(config: &mut SessionConfig, is_on: bool) {
+    let optimizer = &mut config.options_mut().optimizer;
+    (optimizer.hash_join_single_partition_threshold, optimizer.hash_join_single_partition_threshold_rows) =
+        if is_on { (BROADCAST_BYTES_MAX, BROADCAST_ROWS_MAX) } else { (0, 0) };
 }
 
 /// The size of the files that the query of a planning session reads. It is an extension of the session.

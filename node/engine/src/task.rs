@@ -1,5 +1,6 @@
 //! Runs one task: one partition of a stage's plan, from its inputs to its buckets.
 
+mod balance;
 mod budget;
 mod build_sides;
 mod join_keys;
@@ -28,7 +29,7 @@ use futures::stream::{BoxStream, StreamExt};
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
-use shoal_exec::exchange::{BucketWriter, Outputs, SpillDir, TaskInputs};
+use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, Outputs, Portion, SpillDir, TaskInputs};
 use shoal_exec::operators::{
     Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_hash_aggregates,
     with_stable_sorts,
@@ -41,7 +42,8 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_types::{Error, Query, Result, TaskReport, TaskSpec};
 
 use crate::planner::{
-    FragmentBody, JoinKeys, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment, StageFragment, decode_plan,
+    Balancing, FragmentBody, JoinKeys, PlanIdentity, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment,
+    StageFragment, decode_plan,
 };
 use crate::session::{SessionResources, runtime_env};
 use budget::Account;
@@ -57,6 +59,10 @@ pub(crate) struct WorkerContext {
     pub build_sides: BuildSides,
     /// The Bloom filters of the join keys that stages have published.
     pub blooms: PerStage<Option<Arc<BloomFilter>>>,
+    /// The portions of the tasks of balanced stages.
+    pub portions: PerStage<Vec<Portion>>,
+    /// The threads that send and receive outputs.
+    pub transfers: tokio::runtime::Handle,
     pub outputs: Arc<Outputs>,
     pub spill_dir: Arc<SpillDir>,
 }
@@ -109,6 +115,7 @@ struct Bound {
     answer: bool,
     joins: Joins,
     join_keys: JoinKeys,
+    balancing: Option<Balancing>,
     /// The names of the files that the task reads, for error messages.
     reads: String,
 }
@@ -116,8 +123,9 @@ struct Bound {
 /// How the joins of a plan get their hash tables.
 #[derive(Clone, Copy)]
 enum Joins {
-    /// They share their hash tables with the other tasks of the stage.
-    Shared,
+    /// They share their hash tables with the other tasks of the stage. One that is too large refutes the plan, if that
+    /// is named.
+    Shared(Option<PlanIdentity>),
     /// They build their own, since each task draws new random values.
     Own,
     /// They only spill. In a single-task plan, a recursive query may run them again with other rows.
@@ -200,7 +208,8 @@ impl TaskRunner {
             buckets: stage.buckets as usize,
             answer: stage.answer,
             join_keys: stage.join_keys,
-            joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared },
+            balancing: stage.balancing.clone(),
+            joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared(stage.refutable) },
             reads: names(&stage.snapshots),
         })
     }
@@ -228,6 +237,7 @@ impl TaskRunner {
             buckets: 1,
             answer: true,
             join_keys: JoinKeys::Unused,
+            balancing: None,
             joins: Joins::AsPlanned,
             reads: names(&snapshots),
         })
@@ -244,8 +254,25 @@ impl TaskRunner {
     }
 
     fn inputs(&self) -> Arc<TaskInputs> {
-        let outputs = Arc::clone(&self.worker.outputs);
-        Arc::new(TaskInputs::new(self.task.inputs.clone(), Arc::clone(&self.io), outputs))
+        let fetcher = Fetcher {
+            io: Arc::clone(&self.io),
+            outputs: Arc::clone(&self.worker.outputs),
+            spill_dir: Arc::clone(&self.worker.spill_dir),
+            threads: self.worker.transfers.clone(),
+            fetched_bytes: Arc::default(),
+        };
+        Arc::new(TaskInputs::new(self.task.inputs.clone(), fetcher))
+    }
+
+    /// Gives a task of a balanced stage its portion. Returns how many tasks of its size the stage would have.
+    async fn take_portion(&self, bound: &Bound) -> DfResult<usize> {
+        let tasks = bound.plan.properties().partitioning.partition_count();
+        let Some(balancing) = &bound.balancing else { return Ok(tasks) };
+        let input = balancing.inputs.first().map_or(0, |balanced| balanced.input);
+        let portions = balance::portions(balancing, &bound.inputs, tasks);
+        let portions = self.worker.portions.get_or_make(&self.task, input, portions).await?;
+        let portion = bound.inputs.portion.get_or_init(|| portions.get(bound.partition).cloned().unwrap_or_default());
+        Ok(tasks / portion.buckets.len().max(1))
     }
 
     /// Adds shared hash tables, cancellation, Grace joins, hash aggregates and stable sorts to a plan.
@@ -257,7 +284,10 @@ impl TaskRunner {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let WorkerContext { build_sides, outputs, spill_dir, .. } = &*self.worker;
         let plan = match joins {
-            Joins::Shared => with_build_sides(Arc::clone(&plan), &build_sides.of(&self.task, &plan, context).await?)?,
+            Joins::Shared(refutable) => {
+                let built = build_sides.of(&self.task, &plan, refutable, context).await?;
+                with_build_sides(plan, &built)?
+            }
             Joins::Own => with_build_sides(plan, &Built::new())?,
             Joins::AsPlanned => plan,
         };
@@ -278,14 +308,17 @@ impl TaskRunner {
         let schema = plain_schema(&bound.plan.schema(), bound.answer);
         let (outputs, spill_dir) = (Arc::clone(&self.worker.outputs), Arc::clone(&self.worker.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
+        if bound.answer {
+            writer = writer.for_answer()?;
+        }
+        let tasks = self.take_portion(&bound).await.map_err(failed)?;
+        let mut gatherer = Gatherer::for_buckets(bound.buckets);
         let mut fingerprinter = Fingerprinter::default();
         let keys = bound.partitioner.as_ref().map(Partitioner::keys).unwrap_or_default();
         let (mut key_writer, mut runtime_filter) = (None, None);
         match bound.join_keys {
             JoinKeys::Unused => {}
-            JoinKeys::Published => {
-                key_writer = Some(KeyWriter::new(keys, bound.plan.properties().partitioning.partition_count()))
-            }
+            JoinKeys::Published => key_writer = Some(KeyWriter::new(keys, tasks)),
             JoinKeys::FilteredBy(input) => {
                 let bloom = self.worker.blooms.get_or_make(&self.task, input, published(&bound.inputs, input));
                 if let Some(bloom) = &*bloom.await.map_err(failed)? {
@@ -313,8 +346,8 @@ impl TaskRunner {
                 match &mut bound.partitioner {
                     None => writer.push(bound.bucket_offset, batch)?,
                     Some(partitioner) => {
-                        for (bucket, batch) in partitioner.partition(batch).map_err(failed)? {
-                            writer.push(bound.bucket_offset + bucket, batch)?;
+                        for batch in gatherer.push(batch).map_err(|error| failed(error.into()))? {
+                            partitioner.scatter(batch, bound.bucket_offset, &mut writer).map_err(failed)?;
                         }
                     }
                 }
@@ -326,11 +359,15 @@ impl TaskRunner {
         if bound.account.is_refused() {
             return Err(self.worker.budget.exceeded());
         }
+        if let Some(partitioner) = &mut bound.partitioner
+            && let Some(batch) = gatherer.finish().map_err(|error| failed(error.into()))?
+        {
+            partitioner.scatter(batch, bound.bucket_offset, &mut writer).map_err(failed)?;
+        }
         let (mut output, rows, bytes) = writer.finish()?;
         if let Some(key_writer) = key_writer {
             output.keys = Some(key_writer.finish(&self.worker.outputs, &self.worker.spill_dir).map_err(failed)?);
         }
-        output.is_answer = bound.answer;
         self.worker.outputs.put(self.task.output, output);
         let counters = bound.store.counters();
         Ok(TaskReport {

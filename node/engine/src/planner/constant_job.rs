@@ -29,6 +29,8 @@ impl Planner {
             plan: encode_plan(&(plan as _), &codec).map_err(|error| failed(error.to_string()))?,
             is_partitioned: false,
             join_keys: JoinKeys::Unused,
+            balancing: None,
+            refutable: None,
             bucket_offset: 0,
             buckets: 1,
             answer: true,

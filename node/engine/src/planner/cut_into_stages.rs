@@ -24,6 +24,7 @@ use shoal_exec::exchange::{ExchangeReadExec, Gather};
 use shoal_types::{StageId, StageInput};
 
 use super::assign_partitions::{self, AssignedStage};
+use super::balancing::Balancing;
 use super::distributable;
 use super::fragment::JoinKeys;
 use super::range_sort::has_ranges_in_order;
@@ -38,6 +39,7 @@ pub(super) struct StageDraft {
     /// How rows are partitioned into buckets. With `None`, all go into one.
     pub partitioning: Option<Partitioning>,
     pub join_keys: JoinKeys,
+    pub balancing: Option<Balancing>,
     pub inputs: Vec<StageInput>,
     /// The files that each partition reads: key and byte range.
     pub reads: Vec<Vec<assign_partitions::FileRange>>,
@@ -50,11 +52,15 @@ impl StageDraft {
     /// Formats the stage's operators, one on each line.
     pub(super) fn display(&self) -> String {
         let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);
+        let plan = match &self.balancing {
+            Some(balancing) => format!("{}\n{plan}", balancing.display(&self.inputs)),
+            None => plan.to_string(),
+        };
         match self.join_keys {
             JoinKeys::FilteredBy(input) => {
                 format!("Bloom filter: keys of stage {}\n{plan}", self.inputs[input].stage())
             }
-            JoinKeys::Unused | JoinKeys::Published => plan.to_string(),
+            JoinKeys::Unused | JoinKeys::Published => plan,
         }
     }
 
@@ -234,6 +240,7 @@ impl StageCutter {
             plan,
             partitioning,
             join_keys: JoinKeys::Unused,
+            balancing: None,
             inputs,
             reads,
             bucket_offset: 0,

@@ -16,9 +16,12 @@ use super::cut_into_stages::StageDraft;
 use super::optional_table::ViewSnapshot;
 use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
-use super::{Fallback, PlanningContext, Sink, distributable};
+use super::{Balancing, Fallback, PlanIdentity, PlanningContext, Sink, distributable};
 use crate::front_end::Derivation;
 use crate::live::LiveSnapshot;
+
+/// With fewer tasks, joining an oversized broadcast side in each costs less than starting again.
+const REFUTING_TASKS_MIN: u32 = 16;
 
 /// A stage in the form that is sent to its tasks.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -41,6 +44,9 @@ pub(crate) struct StageFragment {
     pub plan: Bytes,
     pub is_partitioned: bool,
     pub join_keys: JoinKeys,
+    pub balancing: Option<Balancing>,
+    /// Set if a broadcast side that proves too large should have the query planned again.
+    pub refutable: Option<PlanIdentity>,
     pub bucket_offset: u32,
     pub buckets: u32,
     /// Whether its rows are the answer.
@@ -115,6 +121,8 @@ pub(super) fn stage_plan(
         plan,
         is_partitioned: draft.partitioning.is_some(),
         join_keys: draft.join_keys,
+        balancing: draft.balancing.clone(),
+        refutable: context.refutable.filter(|_| partitions >= REFUTING_TASKS_MIN),
         bucket_offset: narrow(draft.bucket_offset)?,
         buckets,
         answer,

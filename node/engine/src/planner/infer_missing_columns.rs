@@ -78,6 +78,8 @@ pub(super) async fn search_json_tables(
             snapshots: table.snapshots.clone(),
             planning: Arc::clone(planning),
             title,
+            task_memory_bytes: shoal_types::Query::TASK_MEMORY_BYTES,
+            refutable: None,
         };
         let job = match context.job(count).await {
             Ok(planned) => planned.job,

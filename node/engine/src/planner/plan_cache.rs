@@ -51,6 +51,12 @@ impl PlanCache {
         self.0.as_ref()?.get(&key)
     }
 
+    pub(super) fn remove(&self, key: FragmentId) {
+        if let Some(cache) = &self.0 {
+            cache.remove(&key);
+        }
+    }
+
     pub(super) fn insert(&self, key: FragmentId, job: JobPlan) {
         if let Some(cache) = &self.0 {
             cache.insert(key, job);

@@ -106,8 +106,17 @@ impl Planner {
         let by_size = || super::shuffle_partitions(bytes, self.config.shuffle_bytes_target);
         let reducers = request.job.reducers.map_or_else(by_size, |reducers| reducers.max(1) as usize);
         let plan = request.steps(input, reducers).map_err(planning_error)?;
-        let context =
-            PlanningContext { planner: self, state, store, snapshots, planning, title: title_of(&request.job.title()) };
+        let (title, task_memory_bytes) = (title_of(&request.job.title()), request.job.task_memory_bytes);
+        let context = PlanningContext {
+            planner: self,
+            state,
+            store,
+            snapshots,
+            planning,
+            title,
+            task_memory_bytes,
+            refutable: None,
+        };
         context.cut_into_job(plan, false).map_err(|fallback| match fallback {
             Fallback::Failed(error) => error,
             Fallback::SingleTask(why) => Error::bug(format!("the plan of a program cannot be cut: {why}")),

@@ -11,7 +11,7 @@ use datafusion::logical_expr::execution_props::ExecutionProps;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
 
-use crate::session::{SessionResources, planning_state, read_from, runtime_env};
+use crate::session::{SessionResources, planning_state, read_from, runtime_env, set_broadcast_by_estimate};
 
 /// The pool keeps at most this many idle sessions.
 const IDLE_MAX: usize = 8;
@@ -43,6 +43,7 @@ impl Sessions {
         };
         read_from(state.runtime_env(), Arc::clone(&resources.store))?;
         state.config_mut().options_mut().execution.target_partitions = partitions;
+        set_broadcast_by_estimate(state.config_mut(), true);
         *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
         Ok(Session { state, home })
     }

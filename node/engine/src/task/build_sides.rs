@@ -1,7 +1,7 @@
 //! Shares the hash tables of broadcast joins among the tasks of a stage.
 //!
 //! The first task on a peer builds the hash table, and the others wait for it. A build side that proves too large is
-//! not shared: each task joins it in parts.
+//! not shared. It refutes the plan of a large stage; in a small one, each task joins it in parts.
 //!
 //! ```text
 //! before                         after
@@ -30,12 +30,14 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
+use shoal_arrow::error::external;
 use shoal_exec::exchange::ExchangeReadExec;
 use shoal_exec::operators::{may_broadcast, table_bytes};
 use shoal_tables::parquet_scan::{KeyRange, has_range, narrowed};
 use shoal_types::{JobId, TaskSpec};
 
 use super::per_stage::PerStage;
+use crate::planner::PlanIdentity;
 
 /// A shared hash table takes at most a task's memory divided by this.
 const SHARED_SHARE: u64 = 3;
@@ -53,6 +55,7 @@ impl BuildSides {
         &self,
         task: &TaskSpec,
         plan: &Arc<dyn ExecutionPlan>,
+        refutable: Option<PlanIdentity>,
         context: &Arc<TaskContext>,
     ) -> DfResult<Built> {
         let (mut built, mut nodes) = (Built::new(), vec![plan]);
@@ -64,6 +67,8 @@ impl BuildSides {
                 let build = build(join, task.memory_bytes / SHARED_SHARE, context);
                 if let Some(table) = &*self.0.get_or_make(task, input, build).await? {
                     built.insert(input, Arc::clone(table));
+                } else if let Some(plan) = refutable {
+                    return Err(external(plan.refuted().map_err(external)?));
                 }
             }
         }

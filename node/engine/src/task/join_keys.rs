@@ -14,7 +14,7 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use futures::TryStreamExt;
 use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
 use shoal_arrow::error::external;
-use shoal_exec::exchange::{BucketWriter, KEYS_BUCKET, Output, Outputs, SpillDir, TaskInputs};
+use shoal_exec::exchange::{BucketWriter, Output, Outputs, Selection, SpillDir, TaskInputs};
 use shoal_tables::parquet_scan::{KeyRange, narrowed};
 
 /// A task publishes at most this many times its even share of a filter's keys.
@@ -59,7 +59,7 @@ impl KeyWriter {
 
 /// Builds a Bloom filter of the keys that an input has published. Returns `None` if there are too many.
 pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<BloomFilter>>> {
-    let mut batches = inputs.in_order(inputs.producers(input)?, KEYS_BUCKET, &schema());
+    let mut batches = inputs.in_order(inputs.producers(input)?, Selection::Keys, &schema());
     let mut hashes = Vec::new();
     while let Some(batch) = batches.try_next().await? {
         let more = batch.column(0).as_primitive::<UInt32Type>();

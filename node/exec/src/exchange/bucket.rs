@@ -3,15 +3,14 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use arrow::compute::concat_batches;
 use arrow::datatypes::SchemaRef;
-use arrow::error::ArrowError;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
-use super::compact::compact;
-use super::frames::FrameEncoder;
+use super::compact::concat_compacted;
+use super::frames::{FrameEncoder, frames_of};
 use super::outputs::{Bucket, MemoryShare, Output, Outputs};
+use super::parts::Part;
 use super::size::row_bytes;
 use super::spill::{SpillDir, SpillWriter};
 
@@ -19,8 +18,9 @@ use super::spill::{SpillDir, SpillWriter};
 /// have too much overhead.
 pub(crate) const BATCH_BYTES_TARGET: usize = 1 << 20;
 
-/// A task spills at least this much at once, so that each bucket gets a piece worth a disk read.
+/// A task spills at least this much at once, and this much for each bucket, so that each gets a piece worth a disk read.
 const SPILL_BYTES_MIN: u64 = 16 << 20;
+const SPILL_BUCKET_BYTES_MIN: u64 = 8 << 10;
 
 /// Collects a task's rows by bucket, spilling when memory is short.
 pub struct BucketWriter {
@@ -29,7 +29,9 @@ pub struct BucketWriter {
     memory: MemoryShare,
     outputs: Arc<Outputs>,
     spill_dir: Arc<SpillDir>,
-    spill: Option<(SpillWriter, FrameEncoder)>,
+    spill: Option<SpillWriter>,
+    /// Set for an answer, which is spilled as the frames that its client gets.
+    answer_encoder: Option<FrameEncoder>,
 }
 
 /// A bucket being filled.
@@ -42,15 +44,21 @@ struct OpenBucket {
     /// The size of the current batch, including its spilled part.
     batch_rows: usize,
     batch_bytes: usize,
-    rows: u64,
-    bytes: u64,
+    /// Whether a part of the current batch is spilled.
+    is_split: bool,
+    memory_bytes: u64,
 }
 
 impl BucketWriter {
     pub fn new(schema: SchemaRef, buckets: usize, outputs: Arc<Outputs>, spill_dir: Arc<SpillDir>) -> Self {
         let memory = outputs.memory().add(0);
         let buckets = (0..buckets).map(|_| OpenBucket::default()).collect();
-        Self { schema, buckets, memory, outputs, spill_dir, spill: None }
+        Self { schema, buckets, memory, outputs, spill_dir, spill: None, answer_encoder: None }
+    }
+
+    /// Makes the output an answer, which clients read rather than tasks.
+    pub fn for_answer(self) -> Result<Self> {
+        Ok(Self { answer_encoder: Some(FrameEncoder::new(&self.schema)?.0), ..self })
     }
 
     pub fn push(&mut self, bucket: usize, batch: RecordBatch) -> Result<()> {
@@ -85,7 +93,8 @@ impl BucketWriter {
         }
         // A single bucket spills whole batches, so that an answer has the same frames either way.
         let may_spill = count > 1 || self.buckets[bucket].pieces.is_empty();
-        if may_spill && self.memory.bytes() >= SPILL_BYTES_MIN && self.outputs.memory().is_over() {
+        let spill_bytes_min = SPILL_BYTES_MIN.max(count as u64 * SPILL_BUCKET_BYTES_MIN);
+        if may_spill && self.memory.bytes() >= spill_bytes_min && self.outputs.memory().is_over() {
             self.spill()?;
         }
         Ok(())
@@ -99,26 +108,24 @@ impl BucketWriter {
         if self.outputs.memory().is_over() {
             self.spill()?;
         }
-        let rows = self.buckets.iter().map(|open| open.rows).collect();
-        let bytes = self.buckets.iter().map(|open| open.bytes).collect();
+        let rows = self.buckets.iter().map(|open| open.bucket.rows).collect();
+        let bytes = self.buckets.iter().map(|open| open.memory_bytes).collect();
         let output = Output {
             schema: self.schema,
             buckets: self.buckets.into_iter().map(|open| open.bucket).collect(),
-            spilled: self.spill.map(|(writer, _)| writer.finish()),
-            is_answer: false,
+            spilled: self.spill.map(|writer| writer.file()),
+            is_answer: self.answer_encoder.is_some(),
             keys: None,
-            _memory: self.memory,
+            memory: self.memory,
         };
         Ok((output, rows, bytes))
     }
 
     fn end_batch(&mut self, bucket: usize) -> Result<()> {
+        self.concat_pieces(bucket)?;
         let open = &mut self.buckets[bucket];
-        if open.batch_rows > 0 {
-            open.bucket.batch_rows.push(open.batch_rows);
-        }
-        (open.batch_rows, open.batch_bytes) = (0, 0);
-        self.concat_pieces(bucket)
+        (open.batch_rows, open.batch_bytes, open.is_split) = (0, 0, false);
+        Ok(())
     }
 
     fn concat_pieces(&mut self, bucket: usize) -> Result<()> {
@@ -131,9 +138,11 @@ impl BucketWriter {
         let batch = concat_compacted(&self.schema, &pieces)
             .map_err(|error| Error::bug(format!("putting batches of an output together: {error}")))?;
         let bytes = batch.get_array_memory_size() as u64;
-        open.rows += batch.num_rows() as u64;
-        open.bytes += bytes;
-        open.bucket.batches.push(batch);
+        open.bucket.rows += batch.num_rows() as u64;
+        open.bucket.bytes += piece_bytes as u64;
+        open.memory_bytes += bytes;
+        open.bucket.parts.push(Part { rows: batch, starts_batch: !open.is_split });
+        open.is_split = true;
         self.memory.shrink(piece_bytes as u64);
         self.memory.grow(bytes);
         Ok(())
@@ -143,30 +152,23 @@ impl BucketWriter {
     fn spill(&mut self) -> Result<()> {
         for bucket in 0..self.buckets.len() {
             self.concat_pieces(bucket)?;
-            let (writer, encoder) = match &mut self.spill {
-                Some(spill) => spill,
-                None => {
-                    let (encoder, _) = FrameEncoder::new(&self.schema)?;
-                    self.spill.insert((self.spill_dir.create()?, encoder))
-                }
-            };
             let open = &mut self.buckets[bucket];
-            for batch in std::mem::take(&mut open.bucket.batches) {
-                for frame in encoder.encode(&batch)? {
+            for part in std::mem::take(&mut open.bucket.parts) {
+                let writer = match &mut self.spill {
+                    Some(writer) => writer,
+                    none => none.insert(self.spill_dir.create()?),
+                };
+                let frames = match &mut self.answer_encoder {
+                    Some(encoder) => encoder.encode(&part.rows)?,
+                    None => frames_of(part.encode(true)?),
+                };
+                for frame in frames {
                     open.bucket.spans.push(writer.append(&frame)?);
                 }
             }
         }
         self.memory.clear();
         Ok(())
-    }
-}
-
-/// Concatenates pieces into one batch that holds no more memory than its rows need.
-fn concat_compacted(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
-    match pieces {
-        [one] => compact(one),
-        several => compact(&concat_batches(schema, several)?),
     }
 }
 
@@ -200,6 +202,6 @@ mod tests {
         let (output, rows, _) = writer.finish().unwrap();
         assert_eq!(rows, [400; BUCKETS]);
         assert!(output.spilled.is_some());
-        assert!(output.buckets.iter().all(|bucket| !bucket.spans.is_empty() && bucket.batches.is_empty()));
+        assert!(output.buckets.iter().all(|bucket| !bucket.spans.is_empty() && bucket.parts.is_empty()));
     }
 }

@@ -3,8 +3,17 @@
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, MutableArrayData, RecordBatch, RecordBatchOptions, make_array};
-use arrow::datatypes::DataType;
+use arrow::compute::concat_batches;
+use arrow::datatypes::{DataType, SchemaRef};
 use arrow::error::ArrowError;
+
+/// Concatenates pieces into one batch that holds no more memory than its rows need.
+pub(super) fn concat_compacted(schema: &SchemaRef, pieces: &[RecordBatch]) -> Result<RecordBatch, ArrowError> {
+    match pieces {
+        [one] => compact(one),
+        several => compact(&concat_batches(schema, several)?),
+    }
+}
 
 /// Copies the columns that are slices of larger buffers.
 pub(crate) fn compact(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {

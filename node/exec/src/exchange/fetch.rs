@@ -1,52 +1,175 @@
-//! Fetches outputs from another peer.
+//! Fetches outputs from other peers, with one flow from each.
+//!
+//! A consumer reads its producers in their order, wherever they ran. With few holders, all flows are open at once, and
+//! each runs a little ahead of the reader. With many, some flows are open at a time, and each is read to its end into a
+//! *spool*: memory of the exchange, and a file beyond that.
 
-use std::pin::pin;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use futures::future::{self, BoxFuture};
+use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use shoal_ports::FrameStream;
-use shoal_types::{Error, Result};
-use tokio::sync::mpsc;
+use shoal_ports::{FrameStream, TaskIo};
+use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::AbortHandle;
 
-/// The number of frames that are read ahead from one peer.
-const FRAMES_AHEAD: usize = 4;
+use super::outputs::{MemoryShare, Outputs};
+use super::spill::{FrameSpan, SpillDir, SpillFile, SpillWriter};
 
-/// Receives the frames of several outputs. An empty frame ends each output.
-pub(super) struct RemoteFetch(Arc<Mutex<mpsc::Receiver<Result<Bytes>>>>);
+/// A reader has at most this many flows open.
+const FLOWS_AT_ONCE: usize = 8;
 
-impl RemoteFetch {
-    /// Receives frames in the background, until they end or the reader is dropped.
-    pub(super) fn start(frames: BoxFuture<'static, Result<FrameStream>>, fetched_bytes: Arc<AtomicU64>) -> Self {
-        let (to_reader, arrived) = mpsc::channel(FRAMES_AHEAD);
-        let mut frames = stream::once(frames).try_flatten().chain(stream::iter([Ok(Bytes::new())]));
-        tokio::spawn(async move {
-            let receive = async {
-                while let Some(frame) = frames.next().await {
-                    fetched_bytes.fetch_add(frame.as_ref().map_or(0, Bytes::len) as u64, Ordering::Relaxed);
-                    let is_broken = frame.is_err();
-                    if to_reader.send(frame).await.is_err() || is_broken {
-                        break;
-                    }
-                }
-            };
-            future::select(pin!(receive), pin!(to_reader.closed())).await;
-        });
-        Self(Arc::new(Mutex::new(arrived)))
+/// A flow asks for at most this many outputs, so that its request fits into a frame.
+const FLOW_OUTPUTS_MAX: usize = 16_384;
+
+/// The flows of a reader without a spool are ahead by at most this many bytes together: two frames each.
+const AHEAD_BYTES: usize = 16 << 20;
+
+/// Fetches outputs for one task.
+#[derive(Clone)]
+pub struct Fetcher {
+    pub io: Arc<dyn TaskIo>,
+    pub outputs: Arc<Outputs>,
+    pub spill_dir: Arc<SpillDir>,
+    /// The threads that receive frames while the task computes.
+    pub threads: Handle,
+    pub fetched_bytes: Arc<AtomicU64>,
+}
+
+/// The order in which a consumer reads its producers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReadOrder {
+    OneByOne,
+    Interleaved,
+}
+
+/// The outputs of one flow, each with the queue of its frames.
+type Flow = Vec<(OutputId, UnboundedSender<Arrival>)>;
+
+enum Arrival {
+    Frame { frame: Bytes, _memory: MemoryShare, _credit: Option<OwnedSemaphorePermit> },
+    Spilled(Arc<SpillFile>, FrameSpan),
+    End,
+    Failed(Error),
+}
+
+/// Where the frames of a flow wait for their reader.
+enum Buffer {
+    /// The bytes by which the flow may still run ahead.
+    Credit(Arc<Semaphore>),
+    Spool(Arc<Mutex<Option<SpillWriter>>>),
+}
+
+/// Ends all flows once nobody reads them.
+struct AbortOnDrop(AbortHandle);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
     }
+}
 
-    /// Returns the frames of the next output. The caller must have read all earlier outputs to their end.
-    pub(super) fn next_output(&self) -> FrameStream {
-        let arrived = Arc::clone(&self.0);
-        let frames = stream::poll_fn(move |cx| {
-            arrived.lock().unwrap_or_else(PoisonError::into_inner).poll_recv(cx).map(|frame| match frame {
-                Some(Ok(frame)) if frame.is_empty() => None,
-                Some(frame) => Some(frame),
-                None => Some(Err(Error::BadFrame { what: "an exchange ended before its last output".into() })),
+impl Fetcher {
+    /// Starts to fetch a bucket of each output, and returns their frames; `None` for those that are here.
+    pub(super) fn start(&self, pins: &[InputPin], bucket: u32, order: ReadOrder) -> Vec<Option<FrameStream>> {
+        let mut holders: BTreeMap<PeerId, Flow> = BTreeMap::new();
+        let enqueue = |pin: &InputPin| {
+            (!self.io.is_local(pin)).then(|| {
+                let (sender, queue) = mpsc::unbounded();
+                holders.entry(pin.holder).or_default().push((pin.output, sender));
+                queue
             })
-        });
-        frames.boxed()
+        };
+        let queues: Vec<_> = pins.iter().map(enqueue).collect();
+        let mut flows: Vec<(PeerId, Flow)> = Vec::new();
+        for (holder, mut outputs) in holders {
+            while outputs.len() > FLOW_OUTPUTS_MAX {
+                flows.push((holder, outputs.drain(..FLOW_OUTPUTS_MAX).collect()));
+            }
+            flows.push((holder, outputs));
+        }
+        let count = flows.len();
+        if count == 0 {
+            return queues.into_iter().map(|_| None).collect();
+        }
+        // The consumers of a stage begin with different holders.
+        flows.rotate_left(bucket as usize % count);
+        // A flow that waits for the reader must not keep back a frame that the reader waits for.
+        let spool = (count > FLOWS_AT_ONCE || order == ReadOrder::Interleaved).then(Arc::default);
+        let buffer = move || match &spool {
+            Some(spool) => Buffer::Spool(Arc::clone(spool)),
+            None => Buffer::Credit(Arc::new(Semaphore::new(AHEAD_BYTES / count))),
+        };
+        let this = self.clone();
+        let receive = move |(holder, flow)| this.clone().receive(holder, flow, bucket, buffer());
+        let receiving = self.threads.spawn(stream::iter(flows).for_each_concurrent(FLOWS_AT_ONCE, receive));
+        let receiving = Arc::new(AbortOnDrop(receiving.abort_handle()));
+        queues.into_iter().map(|queue| Some(frames_of(queue?, Arc::clone(&receiving)))).collect()
     }
+
+    /// Passes the frames of a flow to the queues of its outputs. An empty frame ends each output.
+    async fn receive(self, holder: PeerId, flow: Flow, bucket: u32, buffer: Buffer) {
+        let (outputs, queues): (Vec<_>, Vec<_>) = flow.into_iter().unzip();
+        let frames = stream::once(self.io.fetch_several(holder, outputs, bucket)).try_flatten();
+        let (mut frames, mut at) = (frames.chain(stream::iter([Ok(Bytes::new())])), 0);
+        // A queue fails only if its reader has left.
+        while let Some(queue) = queues.get(at)
+            && let Some(frame) = frames.next().await
+        {
+            let arrival = match frame {
+                Ok(frame) if frame.is_empty() => Ok(Arrival::End),
+                Ok(frame) => self.keep(frame, &buffer).await,
+                Err(error) => Err(error),
+            };
+            match arrival {
+                Ok(arrival) => {
+                    at += usize::from(matches!(arrival, Arrival::End));
+                    let _ = queue.unbounded_send(arrival);
+                }
+                Err(error) => {
+                    queues[at..].iter().for_each(|queue| _ = queue.unbounded_send(Arrival::Failed(error.clone())));
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn keep(&self, frame: Bytes, buffer: &Buffer) -> Result<Arrival> {
+        self.fetched_bytes.fetch_add(frame.len() as u64, Ordering::Relaxed);
+        let memory = self.outputs.memory();
+        let credit = match buffer {
+            Buffer::Credit(credit) => {
+                let bytes = frame.len().min(AHEAD_BYTES / FLOWS_AT_ONCE) as u32;
+                Arc::clone(credit).acquire_many_owned(bytes).await.ok()
+            }
+            Buffer::Spool(spool) if memory.is_over() => {
+                let mut spool = spool.lock().unwrap_or_else(PoisonError::into_inner);
+                let writer = match &mut *spool {
+                    Some(writer) => writer,
+                    none => none.insert(self.spill_dir.create()?),
+                };
+                return Ok(Arrival::Spilled(writer.file(), writer.append(&frame)?));
+            }
+            Buffer::Spool(_) => None,
+        };
+        Ok(Arrival::Frame { _memory: memory.add(frame.len() as u64), frame, _credit: credit })
+    }
+}
+
+fn frames_of(queue: UnboundedReceiver<Arrival>, receiving: Arc<AbortOnDrop>) -> FrameStream {
+    let frames = stream::try_unfold((queue, receiving), |(mut queue, receiving)| async move {
+        let frame = match queue.next().await {
+            Some(Arrival::Frame { frame, .. }) => frame,
+            Some(Arrival::Spilled(file, span)) => file.read(span)?,
+            Some(Arrival::End) => return Ok(None),
+            Some(Arrival::Failed(error)) => return Err(error),
+            None => return Err(Error::BadFrame { what: "an exchange ended before its last output".into() }),
+        };
+        Ok(Some((frame, (queue, receiving))))
+    });
+    frames.boxed()
 }

@@ -1,4 +1,4 @@
-//! Encodes batches as frames: an Arrow IPC stream, split at its messages.
+//! Encodes an answer as frames: an Arrow IPC stream, split at its messages.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use bytes::Bytes;
 use shoal_arrow::answer_reader::AnswerReader;
 use shoal_types::{Error, Result, wire};
 
-use super::batch_boundaries::with_batch_rows;
 use super::compact::compact;
 use super::outputs::Output;
 use super::size::row_bytes;
@@ -81,41 +80,29 @@ pub(crate) fn frames_of(message: Bytes) -> Vec<Bytes> {
     frames
 }
 
-/// Returns the frames of the schema, then those of a bucket's spilled part.
-pub(super) fn spilled_frames(
-    output: &Arc<Output>,
-    bucket: u32,
-) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
-    let (_, schema) = match output.buckets.get(bucket as usize) {
-        Some(bucket) if !output.is_answer => FrameEncoder::new(&with_batch_rows(&output.schema, &bucket.batch_rows))?,
-        _ => FrameEncoder::new(&output.schema)?,
-    };
+/// Returns the frames of a bucket's spilled rows.
+pub(super) fn spilled_frames(output: &Arc<Output>, bucket: u32) -> impl Iterator<Item = Result<Bytes>> + Send + use<> {
     let output = Arc::clone(output);
     let spans = output.buckets.get(bucket as usize).map(|bucket| bucket.spans.clone()).unwrap_or_default();
-    let read = move |span| match &output.spilled {
+    spans.into_iter().map(move |span| match &output.spilled {
         Some(file) => file.read(span),
         None => Err(Error::bug("an output has spilled rows and no spill file")),
-    };
-    Ok(schema.into_iter().map(Ok).chain(spans.into_iter().map(read)))
+    })
 }
 
-/// Returns all frames of a bucket, the schema first, and encodes them lazily.
-///
-/// Spilled frames are compressed, and tasks get them so. An answer has the same frames whether it was spilled or not.
-pub fn output_frames(
+/// Returns all frames of an answer, the schema first, and encodes them lazily. They are the same whether it was spilled
+/// or not.
+pub(super) fn answer_frames(
     output: &Arc<Output>,
     bucket: u32,
     compression: Option<CompressionType>,
 ) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
-    let count = output.buckets.len();
-    let Some(kept) = output.buckets.get(bucket as usize) else {
-        return Err(Error::bug(format!("bucket {bucket} of {count} was asked for")));
-    };
-    let batches = kept.batches.clone();
-    let (mut encoder, _) = FrameEncoder::with_compression(&output.schema, compression)?;
-    let encoded = batches.into_iter().flat_map(move |batch| one_by_one(encoder.encode(&batch)));
-    let mut spilled: Box<dyn Iterator<Item = Result<Bytes>> + Send> = Box::new(spilled_frames(output, bucket)?);
-    if output.is_answer && compression.is_none() && !kept.spans.is_empty() {
+    let kept = output.bucket(bucket)?;
+    let (mut encoder, schema) = FrameEncoder::with_compression(&output.schema, compression)?;
+    let encoded = kept.parts.clone().into_iter().flat_map(move |part| one_by_one(encoder.encode(&part.rows)));
+    let mut spilled: Box<dyn Iterator<Item = Result<Bytes>> + Send> =
+        Box::new(schema.into_iter().map(Ok).chain(spilled_frames(output, bucket)));
+    if compression.is_none() && !kept.spans.is_empty() {
         spilled = Box::new(decompress(spilled, &output.schema)?);
     }
     Ok(spilled.chain(encoded))

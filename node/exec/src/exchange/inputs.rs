@@ -1,52 +1,55 @@
 //! Reads the outputs of a task's producers, local and remote, in a fixed order.
 
-use std::collections::BTreeMap;
+#[cfg(test)]
+mod tests;
+
 use std::fmt;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::ops::Range;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 
 use arrow::datatypes::SchemaRef;
-use bytes::Bytes;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::SendableRecordBatchStream;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
-use shoal_arrow::answer_reader::AnswerReader;
+use futures::future::lazy;
+use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
-use shoal_ports::TaskIo;
-use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
+use shoal_ports::FrameStream;
+use shoal_types::{Error, InputPin};
 
-use super::batch_boundaries::BatchBoundaries;
-use super::fetch::RemoteFetch;
+use super::fetch::{Fetcher, ReadOrder};
 use super::frames::spilled_frames;
-use super::outputs::{Bucket, Output, Outputs};
+use super::outputs::Output;
+use super::parts::{decode_parts, whole_batches};
+use super::selection::Selection;
 
-/// A group is fetched from at most this many peers, by one flow from each.
-const GROUP_HOLDERS_MAX: usize = 4;
-
-/// A group has at most this many producers.
-const GROUP_PINS_MAX: usize = 1024;
-
-/// The number of groups that are fetched at once: the one being read, and the next.
-const GROUPS_AT_ONCE: usize = 2;
-
-/// Consecutive producers that are fetched together.
-#[derive(Default)]
-struct FetchGroup {
-    pins: Vec<InputPin>,
-    /// The outputs that other peers hold.
-    remote: BTreeMap<PeerId, Vec<OutputId>>,
-}
+/// A merge of at most this many producers has a flow for each, and so needs no spool.
+const MERGE_FLOWS_MAX: usize = 32;
 
 /// A task's access to the outputs of other tasks.
 ///
 /// Each input of the stage has a list of pinned outputs, in partition order.
 pub struct TaskInputs {
     pub pins: Vec<Vec<InputPin>>,
-    io: Arc<dyn TaskIo>,
-    outputs: Arc<Outputs>,
-    fetched_bytes: Arc<AtomicU64>,
+    /// What the task reads in place of its own bucket, if the tasks of its stage are balanced.
+    pub portion: OnceLock<Portion>,
+    fetcher: Fetcher,
+}
+
+/// The rows that one task of a balanced stage reads of its partitioned inputs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Portion {
+    /// The same buckets of every input; none for a task that is not needed.
+    pub buckets: Range<u32>,
+    pub slice: Option<Slice>,
+}
+
+/// Of one input, a task reads only every `count`th producer, starting at `index`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Slice {
+    pub input: usize,
+    pub index: usize,
+    pub count: usize,
 }
 
 impl fmt::Debug for TaskInputs {
@@ -56,12 +59,12 @@ impl fmt::Debug for TaskInputs {
 }
 
 impl TaskInputs {
-    pub fn new(pins: Vec<Vec<InputPin>>, io: Arc<dyn TaskIo>, outputs: Arc<Outputs>) -> Self {
-        Self { pins, io, outputs, fetched_bytes: Arc::default() }
+    pub fn new(pins: Vec<Vec<InputPin>>, fetcher: Fetcher) -> Self {
+        Self { pins, portion: OnceLock::new(), fetcher }
     }
 
     pub fn fetched_bytes(&self) -> u64 {
-        self.fetched_bytes.load(Ordering::Relaxed)
+        self.fetcher.fetched_bytes.load(Ordering::Relaxed)
     }
 
     /// Returns the pinned outputs of an input.
@@ -71,97 +74,62 @@ impl TaskInputs {
             .ok_or_else(|| external(Error::bug(format!("a task was given no pins for input {input}"))))
     }
 
-    /// Reads one bucket of each producer in turn, and prefetches the next ones.
-    pub fn in_order(self: &Arc<Self>, pins: &[InputPin], bucket: u32, schema: &SchemaRef) -> BatchStream {
-        let (this, schema) = (Arc::clone(self), Arc::clone(schema));
-        stream::iter(self.groups(pins))
-            .map(move |group| std::future::ready(this.open(group, bucket, &schema)))
-            .buffered(GROUPS_AT_ONCE)
-            .flatten()
-            .boxed()
+    /// Reads the same selection of each producer in turn. Nothing is fetched until the stream is polled.
+    pub fn in_order(self: &Arc<Self>, pins: &[InputPin], selection: Selection, schema: &SchemaRef) -> BatchStream {
+        let (this, pins, schema) = (Arc::clone(self), pins.to_vec(), Arc::clone(schema));
+        let open = lazy(move |_| {
+            let fetched = this.fetcher.start(&pins, selection.number(), ReadOrder::OneByOne);
+            let read = move |(pin, frames)| this.read(pin, frames, &selection, &schema);
+            stream::iter(pins.into_iter().zip(fetched)).map(read).try_flatten()
+        });
+        stream::once(open).flatten().boxed()
     }
 
-    /// Reads one bucket of one producer.
-    pub(crate) fn one(self: &Arc<Self>, pin: InputPin, bucket: u32, schema: &SchemaRef) -> SendableRecordBatchStream {
-        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(schema), self.in_order(&[pin], bucket, schema)))
-    }
-
-    /// Splits the pins, in order, into groups with few remote holders.
-    fn groups(&self, pins: &[InputPin]) -> Vec<FetchGroup> {
-        let mut groups: Vec<FetchGroup> = Vec::new();
-        for pin in pins {
-            let is_local = self.io.is_local(pin);
-            let has_room = |group: &FetchGroup| {
-                let has_flow =
-                    is_local || group.remote.contains_key(&pin.holder) || group.remote.len() < GROUP_HOLDERS_MAX;
-                has_flow && group.pins.len() < GROUP_PINS_MAX
-            };
-            let mut group = groups.pop_if(|group| has_room(group)).unwrap_or_default();
-            group.pins.push(*pin);
-            if !is_local {
-                group.remote.entry(pin.holder).or_default().push(pin.output);
-            }
-            groups.push(group);
+    /// Reads one bucket of each producer as a stream of its own.
+    pub(super) fn side_by_side(
+        self: &Arc<Self>,
+        pins: &[InputPin],
+        bucket: u32,
+        schema: &SchemaRef,
+    ) -> DfResult<Vec<BatchStream>> {
+        let selection = Selection::bucket(bucket);
+        if pins.len() <= MERGE_FLOWS_MAX {
+            return Ok(pins.iter().map(|pin| self.in_order(&[*pin], selection.clone(), schema)).collect());
         }
-        groups
+        let fetched = self.fetcher.start(pins, bucket, ReadOrder::Interleaved);
+        pins.iter().zip(fetched).map(|(pin, frames)| self.read(*pin, frames, &selection, schema)).collect()
     }
 
-    /// Opens the flows of a group at once, and returns its batches.
-    fn open(&self, group: FetchGroup, bucket: u32, schema: &SchemaRef) -> BatchStream {
-        let fetch = |(holder, outputs)| {
-            (
-                holder,
-                RemoteFetch::start(self.io.fetch_several(holder, outputs, bucket), Arc::clone(&self.fetched_bytes)),
-            )
-        };
-        let fetches: BTreeMap<PeerId, RemoteFetch> = group.remote.into_iter().map(fetch).collect();
-        let (outputs, schema) = (Arc::clone(&self.outputs), Arc::clone(schema));
-        let batches = move |pin: InputPin| match fetches.get(&pin.holder) {
-            Some(fetch) => Ok(reassemble_batches(decode_frames(fetch.next_output()), Arc::clone(&schema))),
-            None => {
-                let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
-                let (output, bucket) = outputs.get(pin.output, bucket).ok_or_else(lost)?;
-                read_local(output, bucket, &schema)
-            }
-        };
-        stream::iter(group.pins).map(batches).try_flatten().boxed()
+    /// Reads one output: from its frames if it is fetched, and else from this peer.
+    fn read(
+        &self,
+        pin: InputPin,
+        frames: Option<FrameStream>,
+        selection: &Selection,
+        schema: &SchemaRef,
+    ) -> DfResult<BatchStream> {
+        if let Some(frames) = frames {
+            return Ok(whole_batches(decode_parts(frames, schema), schema));
+        }
+        let lost = || external(Error::OutputLost { output: pin.output, holder: pin.holder });
+        let (output, buckets) = self.fetcher.outputs.get(pin.output, selection).ok_or_else(lost)?;
+        let schema = Arc::clone(schema);
+        Ok(stream::iter(buckets)
+            .map(move |bucket| read_local(Arc::clone(&output), bucket, &schema))
+            .try_flatten()
+            .boxed())
     }
 }
 
 /// Reads one bucket of a local output. Batches in memory are not copied.
 pub(crate) fn read_local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
-    let Some(Bucket { spans, batches, .. }) = output.buckets.get(bucket as usize) else {
-        return Err(external(Error::bug(format!("bucket {bucket} of {} was asked for", output.buckets.len()))));
-    };
+    let kept = output.bucket(bucket).map_err(external)?;
     // The output's memory is counted for as long as it is read.
     let held = Arc::clone(&output);
-    let batches = stream::iter(0..batches.len()).map(move |at| Ok(held.buckets[bucket as usize].batches[at].clone()));
-    if spans.is_empty() {
-        return Ok(batches.boxed());
+    let parts = stream::iter(0..kept.parts.len()).map(move |at| held.buckets[bucket as usize].parts[at].clone());
+    if kept.spans.is_empty() {
+        return Ok(parts.map(|part| Ok(part.rows)).boxed());
     }
-    let frames = stream::iter(spilled_frames(&output, bucket).map_err(external)?).boxed();
-    Ok(reassemble_batches(decode_frames(frames).chain(batches).boxed(), Arc::clone(schema)))
-}
-
-/// Decodes frames into parts of batches.
-fn decode_frames(frames: BoxStream<'static, Result<Bytes>>) -> BatchStream {
-    let parts = stream::try_unfold((frames, AnswerReader::new()), |(mut frames, mut reader)| async move {
-        while let Some(frame) = frames.try_next().await? {
-            if let Some(part) = reader.push(frame)? {
-                return Ok(Some((part, (frames, reader))));
-            }
-        }
-        reader.finish().map(|()| None)
-    });
-    parts.map_err(external).boxed()
-}
-
-/// Reassembles parts into the batches that the first part announces, with the schema that the plan expects.
-fn reassemble_batches(parts: BatchStream, schema: SchemaRef) -> BatchStream {
-    let mut boundaries = None;
-    let batches = parts.try_filter_map(move |part| {
-        let boundaries = boundaries.get_or_insert_with(|| BatchBoundaries::from_schema(part.schema_ref()));
-        std::future::ready(boundaries.push(part, &schema).map_err(external))
-    });
-    batches.boxed()
+    let spilled = decode_parts(stream::iter(spilled_frames(&output, bucket)).boxed(), schema);
+    Ok(whole_batches(spilled.chain(parts.map(Ok)).boxed(), schema))
 }

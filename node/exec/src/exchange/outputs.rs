@@ -1,21 +1,21 @@
 //! Keeps the outputs of finished tasks, and counts their memory.
 
 use std::collections::{HashMap, VecDeque};
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use shoal_types::{JobId, OutputId};
+use shoal_types::{Error, JobId, OutputId, Result};
 
+use super::parts::Part;
+use super::selection::Selection;
+use super::sizes::sizes_of;
 use super::spill::{FrameSpan, SpillFile};
 
 /// The number of released jobs that are remembered. Otherwise the output of a task that finishes after its job would
 /// be kept forever.
 const RELEASED_JOBS_REMEMBERED: usize = 1024;
-
-/// The bucket number under which consumers request an output's published join keys.
-pub const KEYS_BUCKET: u32 = u32::MAX;
 
 /// Holds the outputs of this peer's tasks until their jobs are released.
 #[derive(Debug)]
@@ -56,6 +56,11 @@ pub(crate) struct MemoryShare {
 }
 
 impl MemoryShare {
+    /// Returns an empty share of the same memory.
+    pub(crate) fn none(&self) -> Self {
+        self.memory.add(0)
+    }
+
     pub(crate) fn grow(&mut self, bytes: u64) {
         self.memory.used.fetch_add(bytes, Ordering::Relaxed);
         self.bytes += bytes;
@@ -89,19 +94,27 @@ pub struct Output {
     pub(crate) buckets: Vec<Bucket>,
     pub(crate) spilled: Option<Arc<SpillFile>>,
     /// Whether clients read this output, rather than tasks.
-    pub is_answer: bool,
+    pub(crate) is_answer: bool,
     /// The hashes of its join keys, in one bucket, if its stage publishes them.
     pub keys: Option<Arc<Output>>,
-    pub(crate) _memory: MemoryShare,
+    pub(crate) memory: MemoryShare,
+}
+
+impl Output {
+    pub(crate) fn bucket(&self, bucket: u32) -> Result<&Bucket> {
+        let count = self.buckets.len();
+        self.buckets.get(bucket as usize).ok_or_else(|| Error::bug(format!("bucket {bucket} of {count} was asked for")))
+    }
 }
 
 /// The rows for one consumer: first the spilled ones, then those in memory.
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
     pub spans: Vec<FrameSpan>,
-    pub batches: Vec<RecordBatch>,
-    /// The row count of each batch that the consumer gets; see [`super::batch_boundaries`].
-    pub batch_rows: Vec<usize>,
+    pub parts: Vec<Part>,
+    pub rows: u64,
+    /// The bytes of the rows' values; see [`super::size`].
+    pub bytes: u64,
 }
 
 impl Outputs {
@@ -121,12 +134,13 @@ impl Outputs {
         }
     }
 
-    /// Returns the output that holds a bucket, and the bucket's index in it.
-    pub fn get(&self, id: OutputId, bucket: u32) -> Option<(Arc<Output>, u32)> {
+    /// Returns the output that holds a selection, and the buckets of it to read.
+    pub fn get(&self, id: OutputId, selection: &Selection) -> Option<(Arc<Output>, Range<u32>)> {
         let output = self.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
-        match &output.keys {
-            Some(keys) if bucket == KEYS_BUCKET => Some((Arc::clone(keys), 0)),
-            _ => Some((output, bucket)),
+        match selection {
+            Selection::Buckets(buckets) => Some((output, buckets.clone())),
+            Selection::Keys => Some((output.keys.clone()?, 0..1)),
+            Selection::Sizes => Some((Arc::new(sizes_of(&output)?), 0..1)),
         }
     }
 

@@ -17,14 +17,21 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, ReplaceChildrenOptions,
 };
 
+use futures::stream::{self, StreamExt};
+use shoal_arrow::batches::BatchStream;
 use shoal_types::{InputPin, StageId};
 
-use super::inputs::TaskInputs;
+use super::gatherer::gather_batches;
+use super::inputs::{Portion, TaskInputs};
+use super::selection::Selection;
+
+/// Rows that come from more buckets than this are gathered into batches of a good size.
+const GATHERED_BUCKETS_MIN: usize = 16;
 
 /// Reads the outputs of another stage's tasks. This leaf is the consumer's end of an exchange.
 ///
 /// Partition `p` reads bucket `offset + p` of every producer, or bucket 0 of a broadcast. Producers are read in
-/// partition order, so the rows come in the same order every time.
+/// partition order, so the rows come in the same order every time. A task of a balanced stage reads its [`Portion`].
 #[derive(Debug, Clone)]
 pub struct ExchangeReadExec {
     /// The producing stage. The planner uses it while it cuts the plan into stages.
@@ -70,6 +77,19 @@ impl ExchangeReadExec {
         Ok(self.share.map_or(all, |share| all.chunks(share).nth(partition).unwrap_or_default()))
     }
 
+    fn in_order(&self, inputs: &Arc<TaskInputs>, partition: usize, bucket: u32) -> DfResult<BatchStream> {
+        let own = Portion { buckets: bucket..bucket + 1, slice: None };
+        let Portion { buckets, slice } = inputs.portion.get().filter(|_| !self.broadcast).unwrap_or(&own);
+        if buckets.is_empty() {
+            return Ok(stream::empty().boxed());
+        }
+        let (first, step) = slice.filter(|it| it.input == self.input).map_or((0, 1), |it| (it.index, it.count));
+        let pins: Vec<InputPin> =
+            self.producers(inputs, partition)?.iter().copied().skip(first).step_by(step).collect();
+        let batches = inputs.in_order(&pins, Selection::Buckets(buckets.clone()), &self.schema());
+        Ok(if pins.len() * buckets.len() > GATHERED_BUCKETS_MIN { gather_batches(batches) } else { batches })
+    }
+
     fn merge(
         &self,
         ordering: &LexOrdering,
@@ -80,7 +100,10 @@ impl ExchangeReadExec {
     ) -> DfResult<SendableRecordBatchStream> {
         let schema = self.schema();
         let producers = self.producers(inputs, partition)?;
-        let mut streams: Vec<_> = producers.iter().map(|pin| inputs.one(*pin, bucket, &schema)).collect();
+        let with_schema =
+            |rows| Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)) as SendableRecordBatchStream;
+        let mut streams: Vec<_> =
+            inputs.side_by_side(producers, bucket, &schema)?.into_iter().map(with_schema).collect();
         if streams.len() == 1 {
             return Ok(limit_stream(streams.swap_remove(0), self.fetch, partition));
         }
@@ -173,7 +196,7 @@ impl ExecutionPlan for ExchangeReadExec {
             Gather::Merge(ordering) => self.merge(ordering, inputs, partition, bucket, &context),
             Gather::InOrder => {
                 let schema = self.schema();
-                let batches = inputs.in_order(self.producers(inputs, partition)?, bucket, &schema);
+                let batches = self.in_order(inputs, partition, bucket)?;
                 let batches: SendableRecordBatchStream = Box::pin(RecordBatchStreamAdapter::new(schema, batches));
                 Ok(limit_stream(batches, self.fetch, partition))
             }

@@ -66,13 +66,13 @@ impl SpillDir {
             .create_new(true)
             .open(&path)
             .map_err(|error| disk_error(&error, self.peer, 0))?;
-        Ok(SpillWriter { file: SpillFile { file, path, peer: self.peer }, offset: 0 })
+        Ok(SpillWriter { file: Arc::new(SpillFile { file, path, peer: self.peer }), offset: 0 })
     }
 }
 
 /// A spill file being written.
 pub(crate) struct SpillWriter {
-    file: SpillFile,
+    file: Arc<SpillFile>,
     offset: u64,
 }
 
@@ -85,8 +85,9 @@ impl SpillWriter {
         Ok(span)
     }
 
-    pub(crate) fn finish(self) -> Arc<SpillFile> {
-        Arc::new(self.file)
+    /// Returns the file. The frames so far can be read from it.
+    pub(crate) fn file(&self) -> Arc<SpillFile> {
+        Arc::clone(&self.file)
     }
 }
 

@@ -9,9 +9,11 @@ use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::physical_expr::{Partitioning, PhysicalExpr, RangePartitioning};
 use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::repartition::BatchPartitioner;
+use shoal_arrow::error::external;
 
 use super::key_prefix::KeyPrefix;
 use super::sort::sort_fields;
+use crate::exchange::BucketWriter;
 
 /// Assigns each row to a bucket.
 pub enum Partitioner {
@@ -39,8 +41,14 @@ impl Partitioner {
         }
     }
 
+    /// Writes each row of a batch to its bucket, counted from `first_bucket`.
+    pub fn scatter(&mut self, batch: RecordBatch, first_bucket: usize, writer: &mut BucketWriter) -> DfResult<()> {
+        let mut pieces = self.partition(batch)?.into_iter();
+        pieces.try_for_each(|(bucket, rows)| writer.push(first_bucket + bucket, rows)).map_err(external)
+    }
+
     /// Splits a batch by bucket, keeping the order of rows. Empty buckets are left out.
-    pub fn partition(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
+    fn partition(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         match self {
             Self::Hash(hash, _) => hash.partition_iter(batch)?.collect(),
             Self::Ranges(ranges) => ranges.partition(&batch),

@@ -1,0 +1,60 @@
+//! Chooses the number of partitions of a query's shuffles, from the size of its tables.
+
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::prelude::SessionConfig;
+
+/// A shuffle has at most this many partitions.
+const SHUFFLE_PARTITIONS_MAX: u64 = 4096;
+
+/// A shuffle has a multiple of this many partitions, so that two or four cores finish together.
+const SHUFFLE_PARTITIONS_STEP: u64 = 4;
+
+/// A query over fewer bytes is not shuffled at all.
+const SMALL_BYTES: u64 = 4 << 20;
+
+/// The shuffles of a long query have this many tasks together, but at least this many each. Scans need the rest of
+/// what a job may have.
+const SHUFFLED_TASKS_MAX: usize = 50_000;
+const BOUNDED_PARTITIONS_MIN: usize = 64;
+
+/// Returns the number of shuffle partitions for `total` bytes.
+pub(super) fn shuffle_partitions(total: u64, target: u64) -> usize {
+    if total < SMALL_BYTES.min(target) {
+        return 1;
+    }
+    (total / target.max(1)).clamp(1, SHUFFLE_PARTITIONS_MAX).next_multiple_of(SHUFFLE_PARTITIONS_STEP) as usize
+}
+
+/// Lowers the number of partitions of a query that may have many shuffles.
+pub(super) fn bound_tasks(config: &mut SessionConfig, plan: &LogicalPlan) -> DfResult<()> {
+    let partitions = config.target_partitions();
+    if partitions <= BOUNDED_PARTITIONS_MIN {
+        return Ok(());
+    }
+    let mut shuffles = 0;
+    plan.apply_with_subqueries(|node| {
+        shuffles += match node {
+            LogicalPlan::Join(_) | LogicalPlan::Distinct(_) | LogicalPlan::Subquery(_) => 1,
+            LogicalPlan::Aggregate(_) => 2,
+            LogicalPlan::Window(window) => window.window_expr.len(),
+            _ => 0,
+        };
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    let most = (SHUFFLED_TASKS_MAX / shuffles.max(1)).max(BOUNDED_PARTITIONS_MIN);
+    config.options_mut().execution.target_partitions = partitions.min(most);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partitions_grow_with_the_data_into_the_thousands() {
+        let partitions = [1 << 20, 5 << 20, 400 << 20, 100 << 30, 10 << 40].map(|it| shuffle_partitions(it, 64 << 20));
+        assert_eq!(partitions, [1, 4, 8, 1600, 4096]);
+    }
+}

@@ -1,0 +1,145 @@
+//! Divides the input of a stage among its tasks by the sizes that the producers really gave.
+//!
+//! Every peer computes the same portions from the same sizes. Small buckets go to one task. That frees tasks, which
+//! share a large bucket: each takes some producers of one input, and all of the other inputs.
+//!
+//! ```text
+//! bucket    0    1    2    3          task    0          1          2          3
+//! size      5   70   10   15          reads   half of 1  half of 1  2 and 3    0
+//! ```
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use datafusion::common::Result as DfResult;
+use futures::future::try_join_all;
+use shoal_exec::exchange::{BUCKETS_AT_ONCE_MAX, Portion, Slice, TaskInputs, bucket_sizes};
+
+use crate::planner::{BalancedInput, Balancing};
+
+/// The sizes of one input.
+struct InputSizes {
+    input: usize,
+    /// The most tasks that may share one of its buckets.
+    slices_max: usize,
+    buckets: Vec<u64>,
+}
+
+/// Asks the producers for their sizes, and returns the portions of the tasks that are needed.
+pub(super) async fn portions(balancing: &Balancing, inputs: &Arc<TaskInputs>, tasks: usize) -> DfResult<Vec<Portion>> {
+    let sizes = balancing.inputs.iter().map(|input| sizes_of(*input, inputs, tasks));
+    let portions = divide(&try_join_all(sizes).await?, tasks, balancing.task_bytes_min);
+    let slices = portions.iter().filter(|portion| portion.slice.is_some()).count();
+    tracing::debug!(planned = tasks, needed = portions.len(), slices, "the tasks of a stage are balanced");
+    Ok(portions)
+}
+
+async fn sizes_of(balanced: BalancedInput, inputs: &Arc<TaskInputs>, tasks: usize) -> DfResult<InputSizes> {
+    let BalancedInput { input, is_splittable } = balanced;
+    let slices_max = if is_splittable { inputs.producers(input)?.len() } else { 1 };
+    Ok(InputSizes { input, slices_max, buckets: bucket_sizes(inputs, input, tasks).await? })
+}
+
+/// Returns at most `tasks` portions that are as small as possible. The largest come first, so that they start first.
+fn divide(sizes: &[InputSizes], tasks: usize, task_bytes_min: u64) -> Vec<Portion> {
+    let total = sum(sizes.iter().flat_map(|input| &input.buckets).copied());
+    // With a limit of `total` no bucket is split, so there are enough tasks.
+    let (mut low, mut high) = (total.div_ceil(tasks as u64).max(task_bytes_min).max(1), total);
+    high = high.max(low);
+    while low < high {
+        let limit = low + (high - low) / 2;
+        if portions_within(sizes, tasks, limit).len() <= tasks { high = limit } else { low = limit + 1 }
+    }
+    let mut portions = portions_within(sizes, tasks, high);
+    portions.sort_by_key(|(bytes, _)| Reverse(*bytes));
+    portions.into_iter().map(|(_, portion)| portion).collect()
+}
+
+/// Returns portions of about `limit` bytes, each with its size.
+fn portions_within(sizes: &[InputSizes], buckets: usize, limit: u64) -> Vec<(u64, Portion)> {
+    let mut portions: Vec<(u64, Portion)> = Vec::new();
+    for (at, bucket) in (0..buckets).zip(0u32..) {
+        let bytes = sum(sizes.iter().map(|input| input.buckets[at]));
+        let portion = |slice| Portion { buckets: bucket..bucket + 1, slice };
+        if let Some((input, count)) = slices_of(sizes, at, bytes, limit) {
+            let slice = |index| (bytes / count as u64, portion(Some(Slice { input, index, count })));
+            portions.extend((0..count).map(slice));
+        } else if let Some((filled, last)) = portions.last_mut()
+            && last.slice.is_none()
+            && filled.saturating_add(bytes) <= limit
+            && bucket - last.buckets.start < BUCKETS_AT_ONCE_MAX
+        {
+            *filled += bytes;
+            last.buckets.end += 1;
+        } else {
+            portions.push((bytes, portion(None)));
+        }
+    }
+    portions
+}
+
+/// Returns the input by which a bucket of `bytes` is split, and into how many slices; `None` if that does not pay.
+fn slices_of(sizes: &[InputSizes], bucket: usize, bytes: u64, limit: u64) -> Option<(usize, usize)> {
+    let largest = sizes.iter().filter(|input| input.slices_max > 1).max_by_key(|input| input.buckets[bucket])?;
+    let (split, repeated) = (largest.buckets[bucket], bytes - largest.buckets[bucket]);
+    // Every slice repeats the other inputs. That at most doubles the work.
+    let count = split.div_ceil(limit).min(split / repeated.max(1)).min(largest.slices_max as u64);
+    (count > 1 && bytes > limit.saturating_add(limit / 2)).then_some((largest.input, count as usize))
+}
+
+fn sum(sizes: impl Iterator<Item = u64>) -> u64 {
+    sizes.fold(0, u64::saturating_add)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn join(build: &[u64], probe: &[u64], producers: usize) -> [InputSizes; 2] {
+        [(0, 1, build), (1, producers, probe)].map(|(input, slices_max, sizes)| InputSizes {
+            input,
+            slices_max,
+            buckets: sizes.to_vec(),
+        })
+    }
+
+    /// Returns each portion's first bucket, its number of buckets, and the number of tasks that share them.
+    fn shape(portions: &[Portion]) -> Vec<(u32, usize, usize)> {
+        let shape = |it: &Portion| (it.buckets.start, it.buckets.len(), it.slice.map_or(1, |slice| slice.count));
+        portions.iter().map(shape).collect()
+    }
+
+    #[test]
+    fn a_hot_bucket_is_split_among_the_tasks_that_small_ones_free() {
+        let portions = divide(&join(&[1; 4], &[4, 69, 9, 14], 8), 4, 0);
+        assert_eq!(shape(&portions), [(1, 1, 2), (1, 1, 2), (2, 2, 1), (0, 1, 1)]);
+    }
+
+    #[test]
+    fn even_buckets_keep_their_tasks_and_tiny_ones_share_one() {
+        let sizes = join(&[10; 4], &[100, 103, 98, 101], 8);
+        assert_eq!(shape(&divide(&sizes, 4, 0)), [(1, 1, 1), (3, 1, 1), (0, 1, 1), (2, 1, 1)]);
+        assert_eq!(shape(&divide(&sizes, 4, 1000)), [(0, 4, 1)]);
+        assert_eq!(shape(&divide(&join(&[0; 4096], &[0; 4096], 8), 4096, 0)), [(0, 2048, 1), (2048, 2048, 1)]);
+    }
+
+    proptest! {
+        #[test]
+        fn every_bucket_of_every_producer_is_read_once(
+            sizes in prop::collection::vec((0..20u64, prop_oneof![0..50u64, 0..5000u64, Just(u64::MAX)]), 2..40),
+            producers in 1..9usize,
+            task_bytes_min in 0..200u64,
+        ) {
+            let (build, probe): (Vec<_>, Vec<_>) = sizes.into_iter().unzip();
+            let portions = divide(&join(&build, &probe, producers), build.len(), task_bytes_min);
+            prop_assert!(portions.len() <= build.len());
+            for (bucket, producer) in (0..build.len() as u32).flat_map(|it| (0..producers).map(move |n| (it, n))) {
+                let has_producer = |slice: Slice| slice.input == 1 && producer % slice.count == slice.index;
+                let reads = |it: &&Portion| it.buckets.contains(&bucket) && it.slice.is_none_or(has_producer);
+                prop_assert_eq!(portions.iter().filter(reads).count(), 1);
+            }
+        }
+    }
+}

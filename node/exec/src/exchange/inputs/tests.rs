@@ -1,0 +1,125 @@
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use arrow::array::{AsArray, Int64Array, RecordBatch};
+use arrow::datatypes::{DataType, Field, Int64Type, Schema};
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt};
+use shoal_ports::TaskIo;
+use shoal_types::{ChunkId, JobId, OutputId, PeerId, Result, StageId, TaskId};
+use tempfile::TempDir;
+
+use super::*;
+use crate::exchange::{BucketWriter, Outputs, SpillDir, output_frames};
+
+const BUCKETS: i64 = 3;
+
+/// All other peers. They count the flows that they are asked for.
+struct Holders {
+    outputs: Outputs,
+    flows: Mutex<BTreeMap<PeerId, usize>>,
+}
+
+impl TaskIo for Holders {
+    fn read_chunk(&self, chunk: ChunkId, _: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
+        async move { Err(Error::ChunkLost { chunk }) }.boxed()
+    }
+
+    fn fetch(&self, pin: InputPin, bucket: u32) -> BoxFuture<'static, Result<FrameStream>> {
+        self.fetch_several(pin.holder, vec![pin.output], bucket)
+    }
+
+    fn fetch_several(
+        &self,
+        holder: PeerId,
+        ids: Vec<OutputId>,
+        bucket: u32,
+    ) -> BoxFuture<'static, Result<FrameStream>> {
+        *self.flows.lock().unwrap().entry(holder).or_default() += 1;
+        let mut frames = Vec::new();
+        for (at, id) in ids.into_iter().enumerate() {
+            frames.extend((at > 0).then(|| Ok(Bytes::new())));
+            match self.outputs.get(id, &Selection::of_number(bucket)) {
+                Some((output, buckets)) => frames.extend(output_frames(&output, buckets, None).unwrap()),
+                None => frames.push(Err(Error::OutputLost { output: id, holder })),
+            }
+        }
+        async move { Ok(stream::iter(frames).boxed()) }.boxed()
+    }
+
+    fn is_local(&self, pin: &InputPin) -> bool {
+        pin.holder == peer(0)
+    }
+}
+
+fn peer(number: u32) -> PeerId {
+    PeerId::from_bytes([number as u8; 32])
+}
+
+fn schema() -> SchemaRef {
+    Arc::new(Schema::new(vec![Field::new("n", DataType::Int64, false)]))
+}
+
+/// A consumer whose producers ran on all peers in turn. Each bucket holds its number among all buckets.
+fn consumer(producers: u32, peers: u32, memory_bytes: u64) -> (Arc<TaskInputs>, Arc<Holders>, TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let spill_dir = Arc::new(SpillDir::new(dir.path().join("outputs"), peer(0)).unwrap());
+    let holders = Arc::new(Holders { outputs: Outputs::new(u64::MAX), flows: Mutex::default() });
+    let (outputs, roomy) = (Arc::new(Outputs::new(memory_bytes)), Arc::new(Outputs::new(u64::MAX)));
+    let mut pins = Vec::new();
+    for partition in 0..producers {
+        let mut writer = BucketWriter::new(schema(), BUCKETS as usize, Arc::clone(&roomy), Arc::clone(&spill_dir));
+        for bucket in 0..BUCKETS {
+            let number = Int64Array::from(vec![i64::from(partition) * BUCKETS + bucket]);
+            writer.push(bucket as usize, RecordBatch::try_new(schema(), vec![Arc::new(number)]).unwrap()).unwrap();
+        }
+        let task = TaskId { job: JobId::from_bytes([1; 10]), stage: StageId(0), partition };
+        let pin = InputPin { output: OutputId { task, attempt: 0 }, holder: peer(partition % peers) };
+        let holder = if holders.is_local(&pin) { &*outputs } else { &holders.outputs };
+        holder.put(pin.output, writer.finish().unwrap().0);
+        pins.push(pin);
+    }
+    let (io, threads) = (Arc::clone(&holders) as _, tokio::runtime::Handle::current());
+    let fetcher = Fetcher { io, outputs, spill_dir, threads, fetched_bytes: Arc::default() };
+    (Arc::new(TaskInputs::new(vec![pins], fetcher)), holders, dir)
+}
+
+async fn numbers(batches: BatchStream) -> DfResult<Vec<i64>> {
+    let batches: Vec<RecordBatch> = batches.try_collect().await?;
+    Ok(batches.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec()).collect())
+}
+
+fn flows_of(holders: &Holders) -> Vec<usize> {
+    std::mem::take(&mut *holders.flows.lock().unwrap()).into_values().collect()
+}
+
+#[tokio::test]
+async fn thousands_of_producers_are_read_in_order_with_one_flow_from_each_peer() {
+    for (peers, memory_bytes) in [(3, u64::MAX), (200, u64::MAX), (200, 0)] {
+        let (inputs, holders, _dir) = consumer(2000, peers, memory_bytes);
+        let read = numbers(inputs.in_order(&inputs.pins[0], Selection::Buckets(1..3), &schema())).await.unwrap();
+        assert_eq!(read, (0..2000 * BUCKETS).filter(|number| number % BUCKETS > 0).collect::<Vec<_>>());
+        assert_eq!(flows_of(&holders), vec![1; peers as usize - 1]);
+    }
+}
+
+#[tokio::test]
+async fn a_wide_merge_reads_its_producers_in_any_order_with_one_flow_from_each_peer() {
+    let (inputs, holders, _dir) = consumer(100, 3, 0);
+    for (producer, rows) in inputs.side_by_side(&inputs.pins[0], 2, &schema()).unwrap().into_iter().enumerate().rev() {
+        assert_eq!(numbers(rows).await.unwrap(), [producer as i64 * BUCKETS + 2]);
+    }
+    assert_eq!(flows_of(&holders), [1, 1]);
+}
+
+#[tokio::test]
+async fn a_lost_output_is_named_with_and_without_a_spool() {
+    for peers in [3, 20] {
+        let (inputs, _, _dir) = consumer(60, peers, u64::MAX);
+        let mut pins = inputs.pins[0].clone();
+        pins[31].output.attempt = 1;
+        let error = numbers(inputs.in_order(&pins, Selection::bucket(0), &schema())).await.unwrap_err();
+        let error = shoal_arrow::error::execution_error(error, "the test");
+        assert_eq!(error, Error::OutputLost { output: pins[31].output, holder: pins[31].holder });
+    }
+}

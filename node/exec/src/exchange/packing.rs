@@ -1,0 +1,186 @@
+//! Packs a batch into few bytes, for a reader that knows its schema.
+//!
+//! Sending a byte costs more than packing a value. Integers keep only the bytes in which they differ, and texts have a
+//! length in place of a view. Rare types are Arrow IPC. Values behind NULLs are kept, so that rows have the same
+//! [size](super::size) on both sides.
+//!
+//! ```text
+//! batch   rows | column | column | …
+//! column  has NULLs | their bitmap | values
+//! ```
+
+mod integers;
+#[cfg(test)]
+mod tests;
+mod texts;
+
+use std::sync::Arc;
+
+use arrow::array::{
+    Array, ArrayData, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, StringViewArray, make_array,
+};
+use arrow::buffer::{BooleanBuffer, Buffer};
+use arrow::compute::nullif;
+use arrow::datatypes::{DataType, SchemaRef};
+use arrow::error::ArrowError;
+use arrow::ipc::writer::StreamWriter;
+use bytes::Bytes;
+use shoal_arrow::answer_reader::read_frames;
+
+type Result<T> = std::result::Result<T, ArrowError>;
+
+/// How the values of a type are packed.
+enum Layout {
+    Bits,
+    /// Integers of this many bytes.
+    Integers(usize),
+    /// Values of this many bytes, as they are.
+    Fixed(usize),
+    Texts,
+    TextViews,
+    Ipc,
+}
+
+impl Layout {
+    fn of(data_type: &DataType) -> Self {
+        match (data_type, data_type.primitive_width()) {
+            (DataType::Boolean, _) => Self::Bits,
+            (DataType::Utf8, _) => Self::Texts,
+            (DataType::Utf8View, _) => Self::TextViews,
+            (DataType::Float32 | DataType::Float64 | DataType::Interval(_), Some(width)) => Self::Fixed(width),
+            (_, Some(width @ (4 | 8 | 16))) => Self::Integers(width),
+            (_, Some(width)) => Self::Fixed(width),
+            (_, None) => Self::Ipc,
+        }
+    }
+}
+
+/// Appends a packed batch to `out`.
+pub(super) fn pack(batch: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+    put_count(batch.num_rows(), out);
+    batch.columns().iter().try_for_each(|column| pack_column(column, out))
+}
+
+/// Unpacks a batch. Any other bytes give an error, or rows that are valid for the schema.
+pub(super) fn unpack(bytes: Bytes, schema: &SchemaRef) -> Result<RecordBatch> {
+    let mut packed = Packed(bytes);
+    let rows = packed.count()?;
+    let columns = schema.fields().iter().map(|field| unpack_column(&mut packed, field.data_type(), rows));
+    let columns = columns.collect::<Result<_>>()?;
+    if !packed.0.is_empty() {
+        return Err(invalid("bytes after the last column"));
+    }
+    RecordBatch::try_new_with_options(
+        Arc::clone(schema),
+        columns,
+        &RecordBatchOptions::new().with_row_count(Some(rows)),
+    )
+}
+
+fn pack_column(column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
+    let (layout, rows) = (Layout::of(column.data_type()), column.len());
+    let nulls = column.nulls().filter(|nulls| nulls.null_count() > 0 && !matches!(layout, Layout::Ipc));
+    out.push(nulls.is_some().into());
+    if let Some(nulls) = nulls {
+        put_bits(&!nulls.inner(), out);
+    }
+    match layout {
+        Layout::Bits => put_bits(column.as_boolean().values(), out),
+        Layout::Integers(4) => integers::pack(&column.to_data().buffer::<i32>(0)[..rows], out),
+        Layout::Integers(8) => integers::pack(&column.to_data().buffer::<i64>(0)[..rows], out),
+        Layout::Integers(_) => integers::pack(&column.to_data().buffer::<i128>(0)[..rows], out),
+        Layout::Fixed(width) => {
+            let data = column.to_data();
+            out.extend_from_slice(&data.buffers()[0][data.offset() * width..][..rows * width]);
+        }
+        Layout::Texts => texts::pack(column.as_string(), out),
+        Layout::TextViews => texts::pack_views(column.as_string_view(), out),
+        Layout::Ipc => {
+            let batch = RecordBatch::try_from_iter([("", Arc::clone(column))])?;
+            let mut writer = StreamWriter::try_new(Vec::new(), batch.schema_ref())?;
+            put_sized(&std::mem::take(writer.get_mut()), out);
+            writer.write(&batch)?;
+            put_sized(writer.get_ref(), out);
+        }
+    }
+    Ok(())
+}
+
+fn unpack_column(packed: &mut Packed, data_type: &DataType, rows: usize) -> Result<ArrayRef> {
+    let nulls = if packed.byte()? == 0 { None } else { Some(packed.bits(rows)?) };
+    let primitive =
+        |values: Buffer| ArrayData::builder(data_type.clone()).len(rows).add_buffer(values).build().map(make_array);
+    let values: ArrayRef = match Layout::of(data_type) {
+        Layout::Bits => Arc::new(packed.bits(rows)?),
+        Layout::Integers(4) => primitive(integers::unpack::<i32>(packed, rows)?.into_inner())?,
+        Layout::Integers(8) => primitive(integers::unpack::<i64>(packed, rows)?.into_inner())?,
+        Layout::Integers(_) => primitive(integers::unpack::<i128>(packed, rows)?.into_inner())?,
+        Layout::Fixed(width) => primitive(packed.aligned(rows, width)?)?,
+        Layout::Texts => Arc::new(texts::unpack::<i32>(packed, rows)?),
+        Layout::TextViews => {
+            let views = StringViewArray::from(&texts::unpack::<i64>(packed, rows)?);
+            // Kernels are faster on views without a buffer.
+            Arc::new(if views.total_buffer_bytes_used() == 0 { views.gc() } else { views })
+        }
+        Layout::Ipc => {
+            let read = read_frames([packed.sized()?, packed.sized()?]).map_err(|error| invalid(&error.to_string()))?;
+            let column = read.1.first().and_then(|batch| batch.columns().first());
+            return column.cloned().ok_or_else(|| invalid("a column without values"));
+        }
+    };
+    match nulls {
+        Some(nulls) => nullif(&values, &nulls),
+        None => Ok(values),
+    }
+}
+
+fn put_count(count: usize, out: &mut Vec<u8>) {
+    out.extend_from_slice(&(count as u64).to_le_bytes());
+}
+
+fn put_sized(bytes: &[u8], out: &mut Vec<u8>) {
+    put_count(bytes.len(), out);
+    out.extend_from_slice(bytes);
+}
+
+fn put_bits(bits: &BooleanBuffer, out: &mut Vec<u8>) {
+    out.extend_from_slice(&bits.sliced()[..bits.len().div_ceil(8)]);
+}
+
+/// The bytes that are not unpacked yet.
+struct Packed(Bytes);
+
+impl Packed {
+    /// Takes `count` values of `width` bytes.
+    fn take(&mut self, count: usize, width: usize) -> Result<Bytes> {
+        let bytes = count.checked_mul(width).filter(|bytes| *bytes <= self.0.len());
+        Ok(self.0.split_to(bytes.ok_or_else(|| invalid("too few bytes"))?))
+    }
+
+    /// Copies values into a buffer that is aligned for any type.
+    fn aligned(&mut self, count: usize, width: usize) -> Result<Buffer> {
+        Ok(Buffer::from_slice_ref(&self.take(count, width)?[..]))
+    }
+
+    fn byte(&mut self) -> Result<u8> {
+        Ok(self.take(1, 1)?[0])
+    }
+
+    fn count(&mut self) -> Result<usize> {
+        let count = self.take(1, 8)?.first_chunk().map(|bytes| u64::from_le_bytes(*bytes));
+        count.and_then(|count| usize::try_from(count).ok()).ok_or_else(|| invalid("too large a count"))
+    }
+
+    fn sized(&mut self) -> Result<Bytes> {
+        let bytes = self.count()?;
+        self.take(bytes, 1)
+    }
+
+    fn bits(&mut self, count: usize) -> Result<BooleanArray> {
+        Ok(BooleanArray::new(BooleanBuffer::new(self.aligned(count.div_ceil(8), 1)?, 0, count), None))
+    }
+}
+
+fn invalid(what: &str) -> ArrowError {
+    ArrowError::IpcError(what.into())
+}
