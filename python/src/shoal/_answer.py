@@ -163,6 +163,8 @@ class Answer:
         return self._write(target)
 
     def _read_all(self) -> pa.Table:
+        self._batches = self._batches or self._run()
+        self._batches.are_kept = True
         batches = list(self.batches())
         return pa.Table.from_batches(batches, self._schema)
 

@@ -89,6 +89,11 @@ class Records(io.RawIOBase):
             self._cleanup.close()
         super().close()
 
+    def note_kept(self, size: int) -> None:
+        """Learns that the reader keeps all rows so far, in ``size`` bytes."""
+        # Columns that were not compressed lie in their frames, so holding on to these costs no memory.
+        self._received.holds_frames = size <= self._received.size
+
     def _connect(self) -> None:
         self._response = self._cleanup.enter_context(self._submission.connect(self._progress.tick))
         self._progress.begin(self._submission.gateway, self._submission.job)
@@ -153,12 +158,26 @@ class _Received:
 
     def __init__(self) -> None:
         self._passed = self._repeated = (0, 0)
+        #: Whether new frames are held, and summed only if a peer is lost. Summing takes as long as receiving.
+        self.holds_frames = False
+        self._held: list[memoryview] = []
+        self._held_size = 0
+
+    @property
+    def size(self) -> int:
+        return self._passed[0] + self._held_size
 
     def expect_repeat(self) -> None:
+        self._sum_held()
         self._repeated = (0, 0)
 
     def skip_repeated(self, frame: memoryview) -> memoryview:
         """The part of a frame that is new."""
+        if self.holds_frames and self._repeated == self._passed:
+            self._held.append(frame)
+            self._held_size += len(frame)
+            return frame
+        self._sum_held()
         missing = self._passed[0] - self._repeated[0]
         self._repeated = _extended(self._repeated, frame[:missing])
         if len(frame) >= missing:
@@ -172,6 +191,11 @@ class _Received:
             what = "a peer was lost in the middle of the answer, and the answer of the next one begins differently"
             raise PeerLost(what, "its tables have changed, or it is random; ask again, or detach it", "unreachable")
 
+    def _sum_held(self) -> None:
+        for frame in self._held:
+            self._passed = self._repeated = _extended(self._passed, frame)
+        self._held, self._held_size = [], 0
+
 
 def _extended(summed: tuple[int, int], data: memoryview) -> tuple[int, int]:
     return summed[0] + len(data), zlib.crc32(data, summed[1])
@@ -184,11 +208,17 @@ class Batches:
         self._records = records
         self._reader = pa.ipc.open_stream(records)
         self.schema = _unique_names(self._reader.schema)
+        #: Whether the caller keeps all batches.
+        self.are_kept = False
 
     def __iter__(self) -> Iterator[pa.RecordBatch]:
-        schema = self.schema
+        schema, size = self.schema, 0
+        is_renamed = schema.names != self._reader.schema.names
         for batch in self._reader:
-            yield pa.RecordBatch.from_arrays(batch.columns, schema=schema) if batch.num_columns else batch
+            if self.are_kept:
+                size += batch.get_total_buffer_size()
+                self._records.note_kept(size)
+            yield pa.RecordBatch.from_arrays(batch.columns, schema=schema) if is_renamed else batch
 
     @property
     def job(self) -> dict[str, Any] | None:
