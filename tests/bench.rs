@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::browser::skipped;
-use crate::mesh::{alone, said};
+use crate::mesh::{SHOAL, alone, said};
 
 fn number(value: &Value, field: &str) -> f64 {
     value[field].as_f64().unwrap_or_else(|| panic!("{field} is no number in {value}"))
@@ -151,6 +151,23 @@ fn everyday_queries_have_first_and_later_runs_and_the_answers_of_datafusion() {
         assert_eq!((count("queries"), count("kinds"), &all["equal"]), (queries, kinds, &Value::Bool(true)), "{report}");
         check_ratio(number(all, "first_ratio"), number(all, "first_seconds"), number(all, "versus_seconds"));
         check_ratio(number(all, "later_ratio"), number(all, "later_seconds"), number(all, "versus_seconds"));
+    }
+}
+
+#[test]
+fn a_mesh_that_is_asked_from_python_gives_the_answers_of_two_engines() {
+    let imports = Command::new("python3").args(["-c", "import cloudpickle, duckdb, pyarrow"]).output();
+    if !imports.is_ok_and(|output| output.status.success()) {
+        return skipped("python3 lacks cloudpickle, duckdb or pyarrow");
+    }
+    let line = "bench groupby --rows 1000 --runs 1 --queries export --versus duckdb,datafusion --from-python --json";
+    let args: Vec<&str> = line.split(' ').collect();
+    let package = concat!(env!("CARGO_MANIFEST_DIR"), "/../../python/src");
+    let output = Command::new(SHOAL).args(&args).env("PYTHONPATH", package).output().unwrap();
+    let report: Value = serde_json::from_str(&said(&args, output)).unwrap();
+    for (at, versus) in ["duckdb", "datafusion"].into_iter().enumerate() {
+        let comparison = &report["comparisons"][at];
+        assert!(comparison["versus"] == versus && comparison["all"]["equal"] == true, "{report}");
     }
 }
 
