@@ -1,7 +1,7 @@
 //! Drives the real scheduler through one join, as a coordinator does.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use shoal_job::{Action, Event, Job, JobConfig, Pinned, Relay, in_runs};
@@ -182,9 +182,9 @@ impl Briefing {
     fn new(output: OutputId, coordinator: PeerId, pins: &Pinned, fragment_bytes: usize) -> Result<Self> {
         let (fragment, inputs) = (FragmentId::of(&[]), pins.clone());
         let shared = wire::encode(&TaskSpec { output, coordinator, fragment, buckets: 1, inputs, memory_bytes: 0 })?;
-        // At worst, each run of outputs on one peer has a flow of its own.
-        let runs = pins.iter().flat_map(|pins| pins.chunk_by(|one, next| one.holder == next.holder));
-        let (bytes, transfers) = (fragment_bytes + shared.len(), runs.count() as u64);
+        // An input comes by one flow from each peer that holds some of it.
+        let holders = pins.iter().map(|pins| pins.iter().map(|pin| pin.holder).collect::<BTreeSet<_>>().len());
+        let (bytes, transfers) = (fragment_bytes + shared.len(), holders.sum::<usize>() as u64);
         Ok(Self { bytes, transfers, relay: Relay::default(), arrivals: BTreeMap::new() })
     }
 }
