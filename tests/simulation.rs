@@ -121,6 +121,18 @@ fn a_scenario_of_ones_own_begins_as_a_shipped_one() {
 }
 
 #[test]
+fn a_forecast_names_the_time_of_a_join_and_its_limit() {
+    let dir = dir();
+    let join = ["sim", "forecast", "--size", "20GB", "--peers", "10"];
+    assert!(ok(dir.path(), &[&join[..], &["--scan", "1MB"]].concat()).contains("limited by the cores"));
+    let slow_links = ok(dir.path(), &[&join[..], &["--network", "10MB", "--json"]].concat());
+    let forecast: Value = serde_json::from_str(&slow_links).unwrap();
+    assert_eq!(forecast["limit"], "network");
+    // Each link carries a tenth of the rows at least.
+    assert!(forecast["seconds"].as_f64().unwrap() > 200.0, "{forecast}");
+}
+
+#[test]
 fn what_cannot_be_run_is_refused_with_a_hint() {
     let dir = dir();
     std::fs::write(dir.path().join("bad.toml"), "peers = 3\npears = 4\n").unwrap();
@@ -139,6 +151,7 @@ fn what_cannot_be_run_is_refused_with_a_hint() {
         (&["sim", "replay", "scenario=swarm seed=1 planted=no-such-bug"], "'no-such-bug'"),
         (&["sim", "scenarios", "sworm"], "there is no scenario 'sworm'"),
         (&["sim", "swarm", "--seeds", "0"], "0"),
+        (&["sim", "forecast", "--size", "1"], "from 1MB to 1PB"),
     ] {
         let said = fails(dir.path(), 2, args);
         assert!(said.contains(complaint), "{args:?}: {said}");
@@ -148,7 +161,7 @@ fn what_cannot_be_run_is_refused_with_a_hint() {
 #[test]
 fn each_command_of_the_simulator_shows_examples() {
     let dir = dir();
-    for command in [&[][..], &["swarm"], &["replay"], &["scenarios"], &["bench"]] {
+    for command in [&[][..], &["swarm"], &["replay"], &["scenarios"], &["bench"], &["forecast"]] {
         let args = [&["sim"], command, &["--help"]].concat();
         let help = ok(dir.path(), &args);
         assert!(help.contains("Examples:\n  shoal sim"), "{help}");
