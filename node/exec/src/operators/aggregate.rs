@@ -10,6 +10,7 @@
 //! ```
 
 mod direct_index;
+mod distinct_count;
 mod group_keys;
 mod hash_index;
 mod key_column;

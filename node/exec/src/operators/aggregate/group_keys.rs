@@ -56,8 +56,8 @@ impl GroupKeys {
         &self.groups
     }
 
-    /// Finds or adds the group of each row.
-    pub(super) fn assign(&mut self, keys: &[ArrayRef]) -> DfResult<()> {
+    /// Finds or adds the group of each row. Returns the rows that started new groups.
+    pub(super) fn assign(&mut self, keys: &[ArrayRef]) -> DfResult<UInt32Array> {
         let rows = keys.first().map_or(0, |key| key.len());
         self.groups.resize(rows, 0);
         let new_rows = loop {
@@ -75,7 +75,8 @@ impl GroupKeys {
             }
         };
         self.len += new_rows.len();
-        self.columns.iter_mut().try_for_each(|column| column.store(&new_rows))
+        self.columns.iter_mut().try_for_each(|column| column.store(&new_rows))?;
+        Ok(new_rows)
     }
 
     /// Removes all groups, and returns their keys chunk by chunk.

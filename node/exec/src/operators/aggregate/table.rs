@@ -16,6 +16,7 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, aggregate_expressions};
 
+use super::distinct_count::DistinctCount;
 use super::group_keys::GroupKeys;
 
 /// A table with more groups counts as full, so that their numbers fit into 32 bits.
@@ -176,6 +177,9 @@ impl Call {
 }
 
 fn new_accumulator(function: &Arc<AggregateFunctionExpr>) -> DfResult<Box<dyn GroupsAccumulator>> {
+    if let Some(count) = DistinctCount::of(function)? {
+        return Ok(Box::new(count));
+    }
     if function.groups_accumulator_supported() {
         return function.create_groups_accumulator();
     }

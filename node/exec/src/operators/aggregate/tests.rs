@@ -150,6 +150,23 @@ async fn results_equal_those_of_datafusion() {
         .await;
 }
 
+const DISTINCT: &str =
+    "SELECT k, count(DISTINCT t), count(DISTINCT v), count(DISTINCT v + k) FILTER (WHERE v > 2), sum(v) FROM rows";
+
+#[tokio::test]
+async fn distinct_counts_equal_those_of_datafusion() {
+    let few = "SELECT v, count(DISTINCT t), count(DISTINCT k), count(DISTINCT k) FILTER (WHERE k < 0) FROM rows";
+    check_query(&format!("{few} GROUP BY v"), 9000, 2, usize::MAX).await;
+    check_query(&format!("{DISTINCT} GROUP BY k"), 20, 1, usize::MAX).await;
+}
+
+#[tokio::test]
+async fn distinct_counts_stay_exact_when_rows_pass_through_or_spill() {
+    let sql = "SELECT k, count(DISTINCT v), count(DISTINCT v + 1) FILTER (WHERE v > 2), sum(v) FROM rows GROUP BY k";
+    check_query(sql, 1 << 40, 2, usize::MAX).await;
+    check_query(sql, 30_000, 1, 2 << 20).await;
+}
+
 #[tokio::test]
 async fn rows_that_pass_through_give_the_same_results() {
     check_query(&format!("{SUMS} GROUP BY t, k"), u64::MAX, 2, usize::MAX).await;
