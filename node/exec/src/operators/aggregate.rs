@@ -9,6 +9,7 @@
 //!   input                      input
 //! ```
 
+mod dictionary;
 mod direct_index;
 mod distinct_count;
 mod group_keys;

@@ -1,8 +1,10 @@
-//! Finds groups by their position in an array, where all keys are integers of small ranges.
+//! Finds groups by their position in an array, where all keys are integers of small ranges or a few short texts.
 //!
 //! A row's code is the distance of each key from the start of its range, with their bits side by side.
 
-use super::key_column::{Bounds, KeyColumn};
+use arrow::buffer::NullBuffer;
+
+use super::key_column::{Bounds, KeyColumn, rows_without_group};
 
 /// A code has at most this many bits. A larger array is no faster than a hash table.
 const CODE_BITS_MAX: u32 = 22;
@@ -16,21 +18,21 @@ pub(super) struct DirectIndex {
 /// The `2^bits` values from `start` on, and perhaps NULL, which has the code after theirs.
 #[derive(Clone, Copy)]
 pub(super) struct KeyRange {
-    pub start: i64,
-    pub bits: u32,
-    pub has_null: bool,
+    start: i64,
+    bits: u32,
+    has_null: bool,
 }
 
 impl DirectIndex {
     /// Returns an empty index for the stored and the loaded keys, if it needs at most `entries_max` entries.
     pub(super) fn covering(
-        columns: &[Box<dyn KeyColumn>],
+        columns: &mut [Box<dyn KeyColumn>],
         outgrown: Option<&Self>,
         entries_max: usize,
     ) -> Option<Self> {
         let mut ranges = Vec::new();
         let mut bits = 0;
-        for (at, column) in columns.iter().enumerate() {
+        for (at, column) in columns.iter_mut().enumerate() {
             let range = KeyRange::covering(column.bounds()?, outgrown.map(|index| index.ranges[at]))?;
             bits += range.code_bits();
             if bits > CODE_BITS_MAX || 1 << bits > entries_max {
@@ -49,7 +51,7 @@ impl DirectIndex {
     /// `None` and changes nothing if a key is out of range.
     pub(super) fn assign(
         &mut self,
-        columns: &[Box<dyn KeyColumn>],
+        columns: &mut [Box<dyn KeyColumn>],
         known: usize,
         codes: &mut [u64],
         groups: &mut [usize],
@@ -57,20 +59,29 @@ impl DirectIndex {
         if !self.encode(columns, codes) {
             return None;
         }
-        let (entries, mut new_rows) = (&mut self.entries[..], Vec::new());
-        for (row, (code, group)) in codes.iter().zip(groups).enumerate() {
-            let entry = &mut entries[*code as usize];
+        let (entries, mut new_rows, mut is_complete) = (&mut self.entries[..], Vec::new(), true);
+        // Without a branch, the processor loads many entries at once.
+        for (code, group) in codes.iter().zip(groups.iter_mut()) {
+            let entry = entries[*code as usize];
+            *group = (entry as usize).wrapping_sub(1);
+            is_complete &= entry != 0;
+        }
+        if is_complete {
+            return Some(new_rows);
+        }
+        for row in rows_without_group(groups).set_indices() {
+            let entry = &mut entries[codes[row] as usize];
             if *entry == 0 {
                 new_rows.push(row as u32);
                 *entry = (known + new_rows.len()) as u32;
             }
-            *group = *entry as usize - 1;
+            groups[row] = *entry as usize - 1;
         }
         Some(new_rows)
     }
 
     /// Enters the loaded rows as the groups from `first` on. They are distinct and in range.
-    pub(super) fn insert(&mut self, columns: &[Box<dyn KeyColumn>], first: usize, codes: &mut [u64]) {
+    pub(super) fn insert(&mut self, columns: &mut [Box<dyn KeyColumn>], first: usize, codes: &mut [u64]) {
         self.encode(columns, codes);
         for (code, entry) in codes.iter().zip(first as u32 + 1..) {
             self.entries[*code as usize] = entry;
@@ -78,14 +89,32 @@ impl DirectIndex {
     }
 
     /// Computes the codes of the loaded rows. Returns whether all keys are in range.
-    fn encode(&self, columns: &[Box<dyn KeyColumn>], codes: &mut [u64]) -> bool {
+    fn encode(&self, columns: &mut [Box<dyn KeyColumn>], codes: &mut [u64]) -> bool {
         codes.fill(0);
-        columns.iter().zip(&self.ranges).all(|(column, range)| column.encode(*range, codes))
+        columns.iter_mut().zip(&self.ranges).all(|(column, range)| column.encode(*range, codes))
     }
 }
 
 impl KeyRange {
-    pub(super) fn code_bits(self) -> u32 {
+    /// Appends the bits of each key to its row's code. Returns whether all keys are in the range.
+    pub(super) fn encode(self, keys: impl Iterator<Item = i64>, nulls: Option<&NullBuffer>, codes: &mut [u64]) -> bool {
+        let distances = keys.map(|key| key.wrapping_sub(self.start) as u64);
+        let (shift, mut all_bits) = (self.code_bits(), 0);
+        match nulls {
+            None => codes.iter_mut().zip(distances).for_each(|(code, distance)| {
+                all_bits |= distance;
+                *code = (*code << shift) | distance;
+            }),
+            Some(_) if !self.has_null => return false,
+            Some(nulls) => codes.iter_mut().zip(distances).zip(nulls).for_each(|((code, distance), is_valid)| {
+                all_bits |= if is_valid { distance } else { 0 };
+                *code = (*code << shift) | if is_valid { distance } else { 1 << self.bits };
+            }),
+        }
+        all_bits >> self.bits == 0
+    }
+
+    fn code_bits(self) -> u32 {
         self.bits + u32::from(self.has_null)
     }
 

@@ -66,8 +66,8 @@ impl GroupKeys {
             }
             self.codes.resize(rows, 0);
             let new_rows = match &mut self.index {
-                Index::Direct(index) => index.assign(&self.columns, self.len, &mut self.codes, &mut self.groups),
-                Index::Hash(index) => index.assign(&self.columns, self.len, &mut self.codes, &mut self.groups),
+                Index::Direct(index) => index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups),
+                Index::Hash(index) => index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups),
             };
             match new_rows {
                 Some(new_rows) => break UInt32Array::from(new_rows),
@@ -95,7 +95,7 @@ impl GroupKeys {
             Index::Direct(index) => Some(index),
             Index::Hash(_) => None,
         };
-        let direct = DirectIndex::covering(&self.columns, outgrown, groups.saturating_mul(DIRECT_ENTRIES_PER_KEY));
+        let direct = DirectIndex::covering(&mut self.columns, outgrown, groups.saturating_mul(DIRECT_ENTRIES_PER_KEY));
         self.index = match (direct, &mut self.index) {
             (Some(direct), _) => Index::Direct(direct),
             (None, Index::Hash(index)) => return index.grow(groups),
@@ -105,8 +105,8 @@ impl GroupKeys {
             self.columns.iter_mut().for_each(|column| column.load_chunk(chunk));
             self.codes.resize(CHUNK_GROUPS.min(self.len - first), 0);
             match &mut self.index {
-                Index::Direct(index) => index.insert(&self.columns, first, &mut self.codes),
-                Index::Hash(index) => index.insert(&self.columns, first, &mut self.codes),
+                Index::Direct(index) => index.insert(&mut self.columns, first, &mut self.codes),
+                Index::Hash(index) => index.insert(&mut self.columns, first, &mut self.codes),
             }
         }
     }

@@ -7,7 +7,7 @@
 //! 3. Compare the keys with those of the candidates, column by column.
 //! 4. Look up the remaining rows one by one, and add their groups.
 
-use super::key_column::{KeyColumn, NO_GROUP, Stored};
+use super::key_column::{KeyColumn, Stored, rows_without_group};
 
 /// The hash of no columns: digits of pi.
 const SEED: u64 = 0x243f_6a88_85a3_08d3;
@@ -21,17 +21,15 @@ pub(super) struct HashIndex {
     /// A tag in the upper half and the group plus one in the lower, or zero. The first bits of a tag are its home
     /// position, so growing needs no keys and writes in order.
     slots: Vec<u64>,
-    /// The rows whose home slot has another tag.
-    displaced: Vec<u32>,
 }
 
 impl HashIndex {
     pub(super) fn with_room(groups: usize) -> Self {
-        Self { slots: vec![0; (2 * groups).next_power_of_two().max(2)], displaced: Vec::new() }
+        Self { slots: vec![0; (2 * groups).next_power_of_two().max(2)] }
     }
 
     pub(super) fn bytes(&self) -> usize {
-        size_of_val(&self.slots[..]) + self.displaced.capacity() * size_of::<u32>()
+        size_of_val(&self.slots[..])
     }
 
     pub(super) fn grow(&mut self, groups: usize) {
@@ -50,7 +48,7 @@ impl HashIndex {
     /// `None` and changes nothing if the table may become too full.
     pub(super) fn assign(
         &mut self,
-        columns: &[Box<dyn KeyColumn>],
+        columns: &mut [Box<dyn KeyColumn>],
         known: usize,
         hashes: &mut [u64],
         groups: &mut [usize],
@@ -60,42 +58,47 @@ impl HashIndex {
         }
         hash_rows(columns, hashes);
         let mut is_complete = self.find_candidates(hashes, groups);
-        for column in columns {
+        for column in columns.iter() {
             is_complete &= column.verify(groups);
         }
         Some(if is_complete { Vec::new() } else { self.add_missing(columns, known, hashes, groups) })
     }
 
     /// Enters the loaded rows as the groups from `first` on. They are distinct.
-    pub(super) fn insert(&mut self, columns: &[Box<dyn KeyColumn>], first: usize, hashes: &mut [u64]) {
+    pub(super) fn insert(&mut self, columns: &mut [Box<dyn KeyColumn>], first: usize, hashes: &mut [u64]) {
         hash_rows(columns, hashes);
         hashes.iter().zip(first..).for_each(|(hash, group)| self.place(slot_of(tag_of(*hash), group)));
     }
 
     /// Returns whether every row has a candidate.
-    fn find_candidates(&mut self, hashes: &[u64], groups: &mut [usize]) -> bool {
-        self.displaced.resize(hashes.len(), 0);
-        let (shift, slots, displaced) = (self.shift(), &self.slots[..], &mut self.displaced[..]);
-        let (mut count, mut is_complete) = (0, true);
-        for (row, (hash, group)) in hashes.iter().zip(groups.iter_mut()).enumerate() {
-            let tag = tag_of(*hash);
-            let slot = slots[(tag >> shift) as usize];
-            *group = group_of(slot);
-            is_complete &= slot != 0;
-            displaced[count] = row as u32;
-            count += usize::from((slot != 0) & !has_tag(slot, tag));
-        }
-        for row in displaced[..count].iter().map(|row| *row as usize) {
-            let tag = tag_of(hashes[row]);
-            let mut at = (tag >> shift) as usize;
-            let slot = loop {
-                at = (at + 1) & (slots.len() - 1);
-                if (slots[at] == 0) | has_tag(slots[at], tag) {
-                    break slots[at];
-                }
-            };
-            groups[row] = group_of(slot);
-            is_complete &= slot != 0;
+    fn find_candidates(&self, hashes: &[u64], groups: &mut [usize]) -> bool {
+        let (shift, slots) = (self.shift(), &self.slots[..]);
+        let mut is_complete = true;
+        for (hashes, groups) in hashes.chunks(u64::BITS as usize).zip(groups.chunks_mut(u64::BITS as usize)) {
+            // A bit marks each row whose home slot has another tag. If a branch or the address of a store depended
+            // on a slot, the next slot would not be loaded until this one has arrived.
+            let mut displaced = 0_u64;
+            for (hash, group) in hashes.iter().zip(groups.iter_mut()) {
+                let tag = tag_of(*hash);
+                let slot = slots[(tag >> shift) as usize];
+                *group = group_of(slot);
+                is_complete &= slot != 0;
+                displaced = (displaced << 1) | u64::from((slot != 0) & !has_tag(slot, tag));
+            }
+            while displaced != 0 {
+                let row = hashes.len() - 1 - displaced.trailing_zeros() as usize;
+                displaced &= displaced - 1;
+                let tag = tag_of(hashes[row]);
+                let mut at = (tag >> shift) as usize;
+                let slot = loop {
+                    at = (at + 1) & (slots.len() - 1);
+                    if (slots[at] == 0) | has_tag(slots[at], tag) {
+                        break slots[at];
+                    }
+                };
+                groups[row] = group_of(slot);
+                is_complete &= slot != 0;
+            }
         }
         is_complete
     }
@@ -107,14 +110,9 @@ impl HashIndex {
         hashes: &[u64],
         groups: &mut [usize],
     ) -> Vec<u32> {
-        let (shift, slots, missing) = (self.shift(), &mut self.slots[..], &mut self.displaced[..]);
-        let mut count = 0;
-        for (row, group) in groups.iter().enumerate() {
-            missing[count] = row as u32;
-            count += usize::from(*group == NO_GROUP);
-        }
-        let mut new_rows: Vec<u32> = Vec::with_capacity(count);
-        for row in missing[..count].iter().map(|row| *row as usize) {
+        let (shift, slots, missing) = (self.shift(), &mut self.slots[..], rows_without_group(groups));
+        let mut new_rows: Vec<u32> = Vec::with_capacity(missing.count_set_bits());
+        for row in missing.set_indices() {
             let tag = tag_of(hashes[row]);
             let mut at = (tag >> shift) as usize;
             groups[row] = loop {
@@ -157,9 +155,9 @@ impl HashIndex {
     }
 }
 
-fn hash_rows(columns: &[Box<dyn KeyColumn>], hashes: &mut [u64]) {
+fn hash_rows(columns: &mut [Box<dyn KeyColumn>], hashes: &mut [u64]) {
     hashes.fill(SEED);
-    columns.iter().for_each(|column| column.hash(hashes));
+    columns.iter_mut().for_each(|column| column.hash(hashes));
 }
 
 /// Returns a number with the tag in its upper half.
@@ -178,7 +176,7 @@ fn slot_of(tag: u64, group: usize) -> u64 {
     (tag >> 32 << 32) | (group as u64 + 1)
 }
 
-/// Returns [`NO_GROUP`] for an empty slot.
+/// Returns `NO_GROUP` for an empty slot.
 #[inline]
 fn group_of(slot: u64) -> usize {
     (slot as u32 as usize).wrapping_sub(1)

@@ -6,13 +6,14 @@
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, ByteView, UInt32Array, new_empty_array};
-use arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
+use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
 use arrow::compute::{cast, concat, take};
 use arrow::datatypes::{ArrowNativeType, DataType};
 use datafusion::common::{Result as DfResult, internal_err};
 use shoal_arrow::batches::BATCH_ROWS;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::dictionary::Dictionary;
 use super::direct_index::KeyRange;
 use crate::exchange::value_bytes;
 
@@ -31,6 +32,12 @@ const FACTOR: u64 = 0xf9c1_fec0_fbf6_c1f5;
 /// NULL is hashed as this rare value.
 const NULL_WORD: i128 = 0x5851_f42d_4c95_7f2d;
 
+/// Stored texts beyond this size are unlikely to be in the processor's caches.
+const CACHED_BYTES_MAX: usize = 1 << 19;
+
+/// The texts of this many candidates are fetched together.
+const FETCHED_ROWS: usize = 128;
+
 /// The stored keys of a column, and the *loaded* keys of the rows whose groups are sought.
 pub(super) trait KeyColumn: Send + Sync {
     fn load(&mut self, keys: &ArrayRef) -> DfResult<()>;
@@ -41,19 +48,20 @@ pub(super) trait KeyColumn: Send + Sync {
     /// Stores the keys of these loaded rows as the next groups, and unloads all rows.
     fn store(&mut self, rows: &UInt32Array) -> DfResult<()>;
 
-    /// Mixes each loaded key into its row's hash.
-    fn hash(&self, hashes: &mut [u64]);
+    /// Mixes each loaded key into its row's hash. From then on, keys of 128 bits have no bounds.
+    fn hash(&mut self, hashes: &mut [u64]);
 
     /// Sets [`NO_GROUP`] for the rows whose group has another key. Returns whether there were none.
     fn verify(&self, groups: &mut [usize]) -> bool;
 
     fn equals(&self, row: usize, other: Stored) -> bool;
 
-    /// Returns the bounds of the stored and the loaded keys, if they have at most 64 bits.
-    fn bounds(&self) -> Option<Bounds>;
+    /// Returns the bounds of the stored and the loaded keys. Keys of 128 bits count as their numbers in a
+    /// dictionary, and have no bounds if they are many or long.
+    fn bounds(&mut self) -> Option<Bounds>;
 
     /// Appends the bits of each loaded key to its row's code. Returns whether all keys are in the range.
-    fn encode(&self, range: KeyRange, codes: &mut [u64]) -> bool;
+    fn encode(&mut self, range: KeyRange, codes: &mut [u64]) -> bool;
 
     fn bytes(&self) -> usize;
 
@@ -85,6 +93,10 @@ pub(super) fn stored_type(of: &DataType) -> Option<DataType> {
     }
 }
 
+pub(super) fn rows_without_group(groups: &[usize]) -> BooleanBuffer {
+    BooleanBuffer::collect_bool(groups.len(), |row| groups[row] == NO_GROUP)
+}
+
 pub(super) fn key_column(of: &DataType) -> DfResult<Box<dyn KeyColumn>> {
     let Some(stored) = stored_type(of) else { return internal_err!("a hash aggregate has a key of type {of}") };
     Ok(match stored.primitive_width() {
@@ -108,6 +120,8 @@ struct Column<W: Word> {
     empty: Keys<W>,
     chunks: Vec<Keys<W>>,
     bounds: Bounds,
+    /// Present while it has all stored keys of 128 bits.
+    dictionary: Option<Dictionary>,
     bytes: usize,
 }
 
@@ -115,7 +129,56 @@ impl<W: Word> Column<W> {
     fn new(stored: &DataType) -> Self {
         let empty = Keys::new(new_empty_array(stored));
         let bounds = Bounds { min: i64::MAX, max: i64::MIN, has_null: false };
-        Self { loaded: empty.clone(), empty, chunks: Vec::new(), bounds, bytes: 0 }
+        let dictionary = W::IS_WIDE.then(Dictionary::new);
+        Self { loaded: empty.clone(), empty, chunks: Vec::new(), bounds, dictionary, bytes: 0 }
+    }
+
+    /// Returns the numbers of the loaded keys in the dictionary, or gives it up.
+    fn number_loaded(&mut self) -> Option<Vec<u16>> {
+        let (mut dictionary, loaded) = (self.dictionary.take()?, &self.loaded);
+        let mut numbers = vec![0; loaded.words.len()];
+        let mut number_of = |word: W| {
+            let mut hash = 0;
+            mix::<W>(&mut hash, word.into());
+            dictionary.number(word.into(), hash.wrapping_mul(FACTOR))
+        };
+        if loaded.is_plain() {
+            for (number, word) in numbers.iter_mut().zip(loaded.words.iter()) {
+                *number = number_of(*word)?;
+            }
+        } else {
+            for (row, word) in loaded.words.iter().enumerate().filter(|(row, _)| !loaded.is_null(*row)) {
+                numbers[row] = if loaded.long_text(*word).is_some() { None } else { number_of(*word) }?;
+            }
+        }
+        self.dictionary = Some(dictionary);
+        Some(numbers)
+    }
+
+    /// Verifies keys among which are NULLs or long texts.
+    fn verify_any(&self, groups: &mut [usize]) -> bool {
+        let (loaded, mut are_equal) = (&self.loaded, true);
+        for (groups, first) in groups.chunks_mut(FETCHED_ROWS).zip((0..).step_by(FETCHED_ROWS)) {
+            if loaded.texts.is_some() && self.bytes > CACHED_BYTES_MAX {
+                self.fetch_texts(groups);
+            }
+            are_equal &= reject(&loaded.words[first..], groups, |row, _, group| {
+                let chunk = self.chunks.get(group / CHUNK_GROUPS);
+                chunk.is_some_and(|chunk| !loaded.equals(first + row, chunk, group % CHUNK_GROUPS))
+            });
+        }
+        are_equal
+    }
+
+    /// Reads both ends of the groups' texts, so that their cache misses overlap. Comparisons would wait for each.
+    fn fetch_texts(&self, groups: &[usize]) {
+        let mut keys = Vec::with_capacity(groups.len());
+        keys.extend((!&rows_without_group(groups)).set_indices().filter_map(|row| {
+            let (chunk, at) = (&self.chunks[groups[row] / CHUNK_GROUPS], groups[row] % CHUNK_GROUPS);
+            (!chunk.is_null(at)).then(|| (chunk, chunk.words[at]))
+        }));
+        let texts = keys.into_iter().filter_map(|(chunk, word)| chunk.long_text(word));
+        std::hint::black_box(texts.fold(0, |bits, text| bits ^ text[0] ^ text[text.len() - 1]));
     }
 }
 
@@ -154,7 +217,8 @@ impl<W: Word> KeyColumn for Column<W> {
         Ok(())
     }
 
-    fn hash(&self, hashes: &mut [u64]) {
+    fn hash(&mut self, hashes: &mut [u64]) {
+        self.dictionary = None;
         let loaded = &self.loaded;
         if loaded.is_plain() {
             return hashes.iter_mut().zip(loaded.words.iter()).for_each(|(hash, word)| mix::<W>(hash, (*word).into()));
@@ -170,10 +234,7 @@ impl<W: Word> KeyColumn for Column<W> {
     fn verify(&self, groups: &mut [usize]) -> bool {
         let (loaded, words) = (&self.loaded, &self.loaded.words[..]);
         match &self.chunks[..] {
-            chunks if !loaded.is_plain() || self.bounds.has_null => reject(words, groups, |row, _, group| {
-                let chunk = chunks.get(group / CHUNK_GROUPS);
-                chunk.is_some_and(|chunk| !loaded.equals(row, chunk, group % CHUNK_GROUPS))
-            }),
+            _ if !loaded.is_plain() || self.bounds.has_null => self.verify_any(groups),
             [chunk] => {
                 let stored = &chunk.words[..];
                 reject(words, groups, |_, word, group| stored.get(group).is_some_and(|stored| *stored != word))
@@ -191,29 +252,25 @@ impl<W: Word> KeyColumn for Column<W> {
         }
     }
 
-    fn bounds(&self) -> Option<Bounds> {
-        (!W::IS_WIDE).then(|| self.loaded.widen(self.bounds))
+    fn bounds(&mut self) -> Option<Bounds> {
+        let bounds = self.loaded.widen(self.bounds);
+        if !W::IS_WIDE {
+            return Some(bounds);
+        }
+        self.number_loaded()?;
+        Some(Bounds { min: 0, max: self.dictionary.as_ref()?.len() as i64 - 1, ..bounds })
     }
 
-    fn encode(&self, range: KeyRange, codes: &mut [u64]) -> bool {
-        let distances = self.loaded.words.iter().map(|word| narrow(*word).wrapping_sub(range.start) as u64);
-        let (shift, mut all_bits) = (range.code_bits(), 0);
-        match &self.loaded.nulls {
-            None => codes.iter_mut().zip(distances).for_each(|(code, distance)| {
-                all_bits |= distance;
-                *code = (*code << shift) | distance;
-            }),
-            Some(_) if !range.has_null => return false,
-            Some(nulls) => codes.iter_mut().zip(distances).zip(nulls).for_each(|((code, distance), is_valid)| {
-                all_bits |= if is_valid { distance } else { 0 };
-                *code = (*code << shift) | if is_valid { distance } else { 1 << range.bits };
-            }),
+    fn encode(&mut self, range: KeyRange, codes: &mut [u64]) -> bool {
+        if !W::IS_WIDE {
+            return range.encode(self.loaded.words.iter().map(|word| narrow(*word)), self.loaded.nulls.as_ref(), codes);
         }
-        all_bits >> range.bits == 0
+        let Some(numbers) = self.number_loaded() else { return false };
+        range.encode(numbers.into_iter().map(i64::from), self.loaded.nulls.as_ref(), codes)
     }
 
     fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes + self.dictionary.as_ref().map_or(0, Dictionary::bytes)
     }
 
     fn into_chunks(self: Box<Self>) -> Vec<ArrayRef> {

@@ -109,6 +109,20 @@ fn many_groups_stay_apart_across_chunks_indexes_and_equal_tags() {
     check_groups(&batches(8, DataType::Int64, |at, random| (random % (10_000 << (2 * at))) as i64));
 }
 
+#[test]
+fn short_texts_stay_apart_as_they_outgrow_their_dictionary() {
+    // Multiples of 6 have short texts.
+    let texts = |seed, count: u64, step: i64| {
+        let shape = |random| (random % 11 >= seed % 2).then_some((random / 11 % count) as i64 * step);
+        keys_of(&numbers(seed, 1500, shape), &DataType::Utf8View)
+    };
+    for last in [(5000, 6), (30, 1)] {
+        let batches = [(1, 6), (3, 6), (40, 6), (900, 6), (900, 6), last, (900, 6)].into_iter().zip(0..);
+        let batches = batches.map(|((count, step), seed)| vec![texts(seed, count, step), texts(seed + 10, 3, 6)]);
+        check_groups(&batches.collect::<Vec<_>>());
+    }
+}
+
 /// Runs a query with and without hash aggregates, over rows with about this many keys.
 async fn check_query(sql: &str, keys: u64, partitions: usize, memory_bytes: usize) {
     let key = numbers(1, 48_000, |random| (random % 50 > 0).then_some((random / 50 % keys) as i64));
