@@ -188,6 +188,15 @@ where
     wrapped
 }
 
+/// Adds values to their groups' sums until one would overflow. Returns how many it added.
+fn add_while_narrow(values: &[i64], groups: &[usize], sums: &mut [i64]) -> usize {
+    for (added, (value, group)) in values.iter().zip(groups).enumerate() {
+        let Some(sum) = sums[*group].checked_add(*value) else { return added };
+        sums[*group] = sum;
+    }
+    values.len()
+}
+
 /// Whether every group from `known` on occurs in `groups`, in order of first appearance. Some may
 /// be missing, because rows that a FILTER drops create groups too.
 fn has_new_groups(groups: &[usize], known: usize, total: usize) -> bool {
@@ -297,6 +306,8 @@ impl Accumulator for DistinctSumAccumulator {
 #[derive(Debug)]
 struct SumGroupsAccumulator {
     sums: Vec<i128>,
+    /// Holds the sums instead while all fit into 64 bits. Twice as many then stay in the processor's caches.
+    narrow: Option<Vec<i64>>,
     /// Marks the groups that have a value; `None` while all of them do.
     seen: Option<Vec<bool>>,
     to: DataType,
@@ -304,11 +315,24 @@ struct SumGroupsAccumulator {
 
 impl SumGroupsAccumulator {
     fn new(to: DataType) -> Self {
-        Self { sums: Vec::new(), seen: None, to }
+        Self { sums: Vec::new(), narrow: Some(Vec::new()), seen: None, to }
     }
 
     fn add(&mut self, values: &ArrayRef, groups: &[usize], only: Option<&BooleanArray>, total: usize) -> DfResult<()> {
-        let may_miss = values.null_count() > 0 || only.is_some() || !has_new_groups(groups, self.sums.len(), total);
+        let known = self.narrow.as_ref().map_or(self.sums.len(), Vec::len);
+        let may_miss = values.null_count() > 0 || only.is_some() || !has_new_groups(groups, known, total);
+        if let (Some(narrow), Some(wholes), false) =
+            (&mut self.narrow, values.as_primitive_opt::<Int64Type>(), may_miss)
+        {
+            narrow.resize(total, 0);
+            let added = add_while_narrow(wholes.values(), groups, narrow);
+            if added == values.len() {
+                return Ok(());
+            }
+            self.widen();
+            return self.add(&values.slice(added, values.len() - added), &groups[added..], None, total);
+        }
+        self.widen();
         if self.seen.is_none() && may_miss {
             self.seen = Some(vec![true; self.sums.len()]);
         }
@@ -338,7 +362,14 @@ impl SumGroupsAccumulator {
         if wrapped { Err(too_large(&self.to)) } else { Ok(()) }
     }
 
+    fn widen(&mut self) {
+        if let Some(narrow) = self.narrow.take() {
+            self.sums = narrow.into_iter().map(i128::from).collect();
+        }
+    }
+
     fn take(&mut self, emit_to: EmitTo) -> (Vec<i128>, Option<arrow::buffer::NullBuffer>) {
+        self.widen();
         let sums = emit_to.take_needed(&mut self.sums);
         let seen = self.seen.as_mut().map(|seen| emit_to.take_needed(seen).into());
         (sums, seen)
@@ -397,6 +428,31 @@ impl GroupsAccumulator for SumGroupsAccumulator {
     }
 
     fn size(&self) -> usize {
-        self.sums.capacity() * size_of::<i128>() + self.seen.as_ref().map_or(0, Vec::capacity)
+        let narrow = self.narrow.as_ref().map_or(0, Vec::capacity) * size_of::<i64>();
+        narrow + self.sums.capacity() * size_of::<i128>() + self.seen.as_ref().map_or(0, Vec::capacity)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::Int64Array;
+
+    use super::*;
+
+    #[test]
+    fn sums_of_groups_may_leave_64_bits_and_come_back() {
+        type Batch<'a> = (&'a [Option<i64>], &'a [usize], usize);
+        let of = |batches: &[Batch]| {
+            let mut sums = SumGroupsAccumulator::new(DataType::Int64);
+            for (values, groups, total) in batches {
+                sums.update_batch(&[Arc::new(Int64Array::from(values.to_vec()))], groups, None, *total)?;
+            }
+            sums.evaluate(EmitTo::All).map(|sums| sums.as_primitive::<Int64Type>().iter().collect::<Vec<_>>())
+        };
+        let (most, one) = (Some(i64::MAX), Some(1));
+        let beyond = (&[one, most, most, one, one][..], &[0, 1, 1, 0, 2][..], 3);
+        assert_eq!(of(&[beyond, (&[Some(-i64::MAX)], &[1], 3)]).unwrap(), [Some(2), most, one]);
+        assert!(of(&[beyond]).is_err());
+        assert_eq!(of(&[(&[one], &[0], 1), (&[None, one], &[1, 0], 2)]).unwrap(), [Some(2), None]);
     }
 }
