@@ -4,6 +4,7 @@ mod at_time_zone;
 mod avg;
 mod clock;
 mod coalesce;
+mod collected;
 mod date_diff;
 mod date_part;
 mod date_trunc;

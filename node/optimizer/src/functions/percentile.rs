@@ -20,6 +20,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::expressions::Literal;
 
+use super::collected;
 use super::sliding::sliding_percentile;
 
 pub(super) fn percentile() -> Arc<AggregateUDF> {
@@ -145,7 +146,7 @@ impl AggregateUDFImpl for HolisticAggregate {
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
         let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
         Ok(Box::new(HolisticGroupsAccumulator {
-            lists: self.collects.create_groups_accumulator(self.collector_args(args))?,
+            lists: collected::groups_accumulator(&self.collects, self.collector_args(args))?,
             end,
             to,
         }))

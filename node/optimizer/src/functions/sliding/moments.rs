@@ -12,6 +12,7 @@ use datafusion::logical_expr::{
 };
 
 use super::{FloatSummary, SlidingAccumulator, Summary, sliding_percentile};
+use crate::functions::collected;
 
 type Finish = fn(Moments) -> Option<f64>;
 
@@ -37,7 +38,7 @@ pub(in crate::functions) const STATISTICS: [&str; 18] = [
     "bool_or",
 ];
 
-/// Replaces how one of [`STATISTICS`] slides over frames, and nothing else of it.
+/// Replaces how one of [`STATISTICS`] slides over frames and collects the rows of groups.
 pub(in crate::functions) fn with_sliding_frames(plain: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
     Arc::new(AggregateUDF::from(Statistic { plain }))
 }
@@ -144,7 +145,7 @@ impl AggregateUDFImpl for Statistic {
     }
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
-        self.plain.create_groups_accumulator(args)
+        collected::groups_accumulator(&self.plain, args)
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
