@@ -10,6 +10,7 @@ mod functions;
 mod kind;
 mod objects;
 mod text;
+mod usual;
 
 pub(crate) use column::MemberColumns;
 pub use column::NewMembers;

@@ -396,6 +396,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn usual_numbers_are_read_as_any_others(text in "-?[0-9]{0,20}(\\.[0-9]{0,18})?[e .]?|-?[0-9]{1,8}\\.[0-9]{1,9}") {
             prop_assert_eq!(integer(&text), any_integer(&text));

@@ -17,7 +17,7 @@ use arrow::error::ArrowError;
 
 use super::kind::float;
 use super::text::Peek;
-use super::{InferredType, JsonParser, JsonReadError};
+use super::{InferredType, JsonParser, JsonReadError, usual};
 
 /// At most this many members may become columns after sampling. A file with more is refused.
 const NEW_MEMBERS_MAX: usize = 10_000;
@@ -161,8 +161,21 @@ impl Column {
     /// Appends the next value of `text`. After an error the column may hold part of it, so truncate the column.
     #[inline]
     fn push(&mut self, text: &mut JsonParser<'_>) -> Result<(), JsonReadError> {
-        let peek = text.peek()?;
-        self.push_at(text, peek)
+        if let Values::Ints(values) = &mut self.values
+            && let Some(value) = text.usual(usual::integer)
+        {
+            values.push(value);
+        } else if let Values::Text(bytes, ends) = &mut self.values
+            && let Some(value) = text.usual(usual::text)
+        {
+            bytes.extend_from_slice(value);
+            ends.push(end(bytes.len())?);
+        } else {
+            let peek = text.peek()?;
+            return self.push_at(text, peek);
+        }
+        self.valid.append(true);
+        Ok(())
     }
 
     fn push_at(&mut self, text: &mut JsonParser<'_>, peek: Peek) -> Result<(), JsonReadError> {

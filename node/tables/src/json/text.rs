@@ -1,6 +1,6 @@
 //! Parses JSON value by value.
 
-use super::JsonReadError;
+use super::{JsonReadError, usual};
 
 /// Values may be nested up to this depth.
 const DEPTH_MAX: usize = 200;
@@ -50,9 +50,19 @@ impl<'t> JsonParser<'t> {
     /// Skips the next bytes if they are `known`, and returns whether it did.
     #[inline]
     pub(crate) fn skip_known(&mut self, known: &[u8]) -> bool {
-        let is_next = self.bytes.get(self.at..).is_some_and(|rest| rest.starts_with(known));
+        let is_next = self.bytes.get(self.at..).is_some_and(|rest| usual::starts_with(rest, known));
         self.at += if is_next { known.len() } else { 0 };
         is_next
+    }
+
+    /// Reads the next value with one of the [`usual`] readers. Consumes nothing if that does not know it.
+    #[inline]
+    pub(super) fn usual<T>(&mut self, read: impl FnOnce(&'t [u8]) -> Option<(T, usize)>) -> Option<T> {
+        let rest = self.valid.as_bytes().get(self.at..)?;
+        let blanks = usize::from(rest.first() == Some(&b' '));
+        let (value, length) = read(&rest[blanks..])?;
+        self.at += blanks + length;
+        Some(value)
     }
 
     /// Returns the offset of the next unread byte.
@@ -120,7 +130,7 @@ impl<'t> JsonParser<'t> {
         self.at += 1;
         loop {
             let rest = self.bytes.get(self.at..).unwrap_or_default();
-            let Some(next) = find_stop(rest) else {
+            let Some(next) = usual::find_stop(rest) else {
                 self.at = self.bytes.len();
                 return self.expected("the end of a text in quotes");
             };
@@ -178,12 +188,11 @@ impl<'t> JsonParser<'t> {
     /// Skips the next value.
     #[inline]
     pub(crate) fn skip(&mut self) -> Result<()> {
-        let peek = self.peek()?;
-        match peek {
-            Peek::Number => self.number().map(drop),
-            Peek::String => self.string().map(drop),
-            _ => self.skip_at(peek, 0),
+        if self.usual(usual::any).is_some() {
+            return Ok(());
         }
+        let peek = self.peek()?;
+        self.skip_at(peek, 0)
     }
 
     /// Reads the next value as written.
@@ -308,24 +317,6 @@ impl<'t> JsonParser<'t> {
         };
         Err(JsonReadError::Syntax { what: format!("it should have {what}, and there is {there}"), at: self.at })
     }
-}
-
-/// Returns the offset of the first quote, backslash or newline.
-#[inline]
-fn find_stop(bytes: &[u8]) -> Option<usize> {
-    const ONES: u64 = u64::MAX / 0xff;
-    // Most texts are short, and a call costs more than looking at their bytes eight at a time.
-    for (at, word) in bytes.as_chunks().0.iter().take(2).enumerate() {
-        let equal = |byte: u8| {
-            let zeros = u64::from_le_bytes(*word) ^ (ONES * u64::from(byte));
-            zeros.wrapping_sub(ONES) & !zeros & (ONES << 7)
-        };
-        let stops = equal(b'"') | equal(b'\\') | equal(b'\n');
-        if stops != 0 {
-            return Some(at * 8 + stops.trailing_zeros() as usize / 8);
-        }
-    }
-    memchr::memchr3(b'"', b'\\', b'\n', bytes)
 }
 
 #[cfg(test)]
