@@ -88,16 +88,18 @@ impl Hybrid {
     fn unpack(&mut self, groups: usize, values: &mut Vec<u32>) {
         let (width, mut rest) = (self.width, &self.bytes[..]);
         self.groups -= groups;
-        for _ in 0..groups {
-            if let Some(window) = rest.first_chunk() {
-                values.extend_from_slice(&unpack_group(window, width));
-                rest = &rest[width..];
-                continue;
-            }
+        // The last groups of a page have no whole window.
+        let inner = rest.len().saturating_sub(WINDOW_BYTES).checked_div(width).map_or(0, |inner| inner.min(groups));
+        let start = values.len();
+        values.resize(start + inner * GROUP, 0);
+        UNPACKERS.get(width).unwrap_or(&UNPACKERS[0])(rest, width, values[start..].as_chunks_mut().0);
+        rest = &rest[inner * width..];
+        for _ in inner..groups {
             let mut window = [0; WINDOW_BYTES];
-            window[..rest.len()].copy_from_slice(rest);
+            let length = rest.len().min(WINDOW_BYTES);
+            window[..length].copy_from_slice(&rest[..length]);
             // Some writers cut the last group short.
-            let present = (rest.len() * 8).checked_div(width).map_or(GROUP, |present| present.min(GROUP));
+            let present = (length * 8).checked_div(width).map_or(GROUP, |present| present.min(GROUP));
             values.extend_from_slice(&unpack_group(&window, width)[..present]);
             rest = &rest[width.min(rest.len())..];
             if present < GROUP {
@@ -107,6 +109,25 @@ impl Hybrid {
         }
         let read = self.bytes.len() - rest.len();
         self.bytes.advance(read);
+    }
+}
+
+type Unpacker = fn(&[u8], usize, &mut [[u32; GROUP]]);
+
+/// The loop for any width, and one with constant shifts for each width that keys usually have.
+const UNPACKERS: [Unpacker; 17] = {
+    macro_rules! each {
+        ($($width:literal)*) => { [$(unpack_groups::<$width>),*] };
+    }
+    each!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16)
+};
+
+fn unpack_groups<const WIDTH: usize>(bytes: &[u8], width: usize, groups: &mut [[u32; GROUP]]) {
+    let width = if WIDTH == 0 { width } else { WIDTH };
+    for (at, group) in groups.iter_mut().enumerate() {
+        if let Some(window) = bytes[at * width..].first_chunk() {
+            *group = unpack_group(window, width);
+        }
     }
 }
 
@@ -130,15 +151,15 @@ mod tests {
     #[test]
     fn packed_values_of_every_width_are_read_in_any_steps() {
         for width in 0..=32usize {
-            let values: Vec<u32> = (0..96u64).map(|at| (at * 0x9e37_79b9 % (1 << width)) as u32).collect();
-            let mut bytes = vec![0; 12 * width];
-            for bit in (0..96 * width).filter(|bit| values[bit / width] >> (bit % width) & 1 == 1) {
+            let values: Vec<u32> = (0..480u64).map(|at| (at * 0x9e37_79b9 % (1 << width)) as u32).collect();
+            let mut bytes = vec![0; 60 * width];
+            for bit in (0..480 * width).filter(|bit| values[bit / width] >> (bit % width) & 1 == 1) {
                 bytes[bit / 8] |= 1 << (bit % 8);
             }
-            bytes.insert(0, 12 << 1 | 1);
-            for step in [1, 3, 32, 96] {
+            bytes.insert(0, 60 << 1 | 1);
+            for step in [1, 3, 32, 480] {
                 let mut hybrid = Hybrid::new(bytes.clone().into(), width as u8).unwrap();
-                let read: Vec<u32> = (0..96 / step).flat_map(|_| hybrid.read(step).unwrap()).collect();
+                let read: Vec<u32> = (0..480 / step).flat_map(|_| hybrid.read(step).unwrap()).collect();
                 assert_eq!(read, values, "{width} bits");
                 assert!(hybrid.read(1).is_err());
             }
