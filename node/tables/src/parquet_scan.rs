@@ -6,7 +6,7 @@
 //!      ├─ a whole row group ─▶ each column from the cache, the others by decode (or DataFusion's reader, to cast them)
 //!      │  some of its pages ─▶ all columns by DataFusion's reader
 //!      │
-//!      └─ compact batches ─▶ filter ─▶ the rows that are left, in the table's types
+//!      └─ compact batches ─▶ filter ─▶ deferred columns ─▶ the rows that are left, in the table's types
 //! ```
 //!
 //! A scan returns the same batches whatever the cache holds. The file and the filter alone decide which rows are read,
@@ -17,6 +17,8 @@ mod cache;
 mod compact;
 mod condition;
 mod decode;
+mod deferred;
+mod exec;
 mod filter;
 mod key_range;
 mod row_group;
@@ -35,7 +37,7 @@ use datafusion::physical_plan::filter::FilterExec;
 pub use cache::ColumnCache;
 pub use key_range::{KeyRange, has_range, narrowed};
 
-use self::scan::ColumnScanExec;
+use self::exec::ColumnScanExec;
 use crate::snapshot::SnapshotStore;
 
 /// Rewrites a plan's Parquet scans to look for columns in the cache first, and to do the work of filters above them.

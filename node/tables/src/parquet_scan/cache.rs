@@ -23,7 +23,7 @@ const ROOM_STEP_BYTES: u64 = 1 << 20;
 const LEAN_ROW_BYTES_MAX: u64 = 6;
 const LEAN_BYTES_MAX: u64 = 256 << 10;
 
-/// After so many bulky columns, the cache forgets which it has seen.
+/// After so many noted columns, the cache forgets which it has seen.
 const SEEN_MAX: usize = 1 << 16;
 
 /// Identifies a cached column: the file's snapshot key, the row group, and the column's name and type in the table.
@@ -46,7 +46,7 @@ pub(super) struct DecodedColumn {
 /// often.
 pub struct ColumnCache {
     columns: Option<Cache<ColumnKey, DecodedColumn, Bytes>>,
-    /// The hashes of the keys of bulky columns that were offered before.
+    /// The hashes of the keys of columns that a scan wanted and did not cache.
     seen: Mutex<HashSet<u64>>,
     hasher: RandomState,
     bytes_max: u64,
@@ -81,18 +81,25 @@ impl ColumnCache {
         let rows: u64 = batches.iter().map(|batch| batch.rows().len() as u64).sum();
         let has_dictionary = matches!(batches.last(), Some(CompactArray::Dictionary { .. }));
         let is_bulky = !has_dictionary && bytes > LEAN_BYTES_MAX.max(rows * LEAN_ROW_BYTES_MAX);
-        if !is_bulky || self.was_seen(&key) {
+        if is_bulky && !self.has_seen(&key) {
+            self.note(&key);
+        } else {
             columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
         }
     }
 
-    /// Notes a key, and returns whether it was noted before.
-    fn was_seen(&self, key: &ColumnKey) -> bool {
+    /// Notes that a scan wanted a column and did not cache it.
+    pub(super) fn note(&self, key: &ColumnKey) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         if seen.len() >= SEEN_MAX {
             seen.clear();
         }
-        !seen.insert(self.hasher.hash_one(key))
+        seen.extend(self.columns.is_some().then(|| self.hasher.hash_one(key)));
+    }
+
+    /// Whether a column was noted, and is therefore worth caching.
+    pub(super) fn has_seen(&self, key: &ColumnKey) -> bool {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner).contains(&self.hasher.hash_one(key))
     }
 
     /// Limits the cache to `room` bytes until the next call.

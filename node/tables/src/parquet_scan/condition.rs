@@ -45,6 +45,10 @@ impl Condition {
         Self { expr: Arc::clone(expr), columns, schema, entries: None, null_passes: None }
     }
 
+    pub(super) fn reads(&self, column: usize) -> bool {
+        self.columns.binary_search(&column).is_ok()
+    }
+
     /// Narrows a selection to the rows for which the condition is true.
     pub(super) fn narrow(&mut self, selection: Selection, columns: &[CompactArray]) -> DfResult<Selection> {
         let rows = selection.candidates();

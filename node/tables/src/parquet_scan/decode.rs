@@ -42,6 +42,14 @@ pub(super) struct FileDecoder {
     batch_rows: usize,
 }
 
+/// Decodes the batches of one row group in order, but not necessarily all of them.
+pub(super) struct RowGroupDecoder {
+    columns: Vec<ColumnDecoder>,
+    /// The first row that has not been passed, and the number of all rows.
+    row: usize,
+    rows: usize,
+}
+
 enum ColumnDecoder {
     Pages(Box<PageDecoder>),
     Arrow(Box<ParquetRecordBatchReader>),
@@ -74,15 +82,35 @@ impl FileDecoder {
         Some(Self { footer: ArrowReaderMetadata::try_new(Arc::clone(metadata), options).ok()?, leaves, batch_rows })
     }
 
+    /// Returns a decoder of some of the columns, given by their places among `fields`.
+    pub(super) fn select(&self, places: &[usize]) -> Self {
+        Self { footer: self.footer.clone(), leaves: places.iter().map(|at| self.leaves[*at]).collect(), ..*self }
+    }
+
     /// Streams the batches of row groups. It holds the stored bytes of one row group at a time.
     pub(super) fn stream(self, reader: Box<dyn AsyncFileReader + Send>, groups: Vec<usize>) -> CompactStream {
         let groups =
             stream::try_unfold((self, reader, groups.into_iter()), |(this, mut reader, mut groups)| async move {
                 let Some(group) = groups.next() else { return Ok::<_, DataFusionError>(None) };
-                let chunks = reader.get_byte_ranges(this.ranges(group)).await?;
-                Ok(Some((this.batches(group, chunks)?, (this, reader, groups))))
+                let mut decoder = this.open(reader.as_mut(), group, 0).await?;
+                let (rows, batch_rows) = (decoder.rows, this.batch_rows);
+                let batch = move |start: usize| decoder.read(start, batch_rows.min(rows - start));
+                Ok(Some((stream::iter((0..rows).step_by(batch_rows).map(batch)), (this, reader, groups))))
             });
         groups.try_flatten().boxed()
+    }
+
+    /// Fetches a row group, to decode it from the batch that begins at `row`.
+    pub(super) async fn open(
+        &self,
+        reader: &mut (dyn AsyncFileReader + Send),
+        group: usize,
+        row: usize,
+    ) -> ParquetResult<RowGroupDecoder> {
+        let chunks = reader.get_byte_ranges(self.ranges(group)).await?;
+        let rows = usize::try_from(self.footer.metadata().row_group(group).num_rows())?;
+        let columns = self.leaves.iter().zip(chunks).map(|(leaf, bytes)| self.column(group, row..rows, *leaf, bytes));
+        Ok(RowGroupDecoder { columns: columns.collect::<ParquetResult<_>>()?, row, rows })
     }
 
     fn ranges(&self, group: usize) -> Vec<Range<u64>> {
@@ -91,41 +119,52 @@ impl FileDecoder {
         ranges.map(|(at, bytes)| at..at.saturating_add(bytes)).collect()
     }
 
-    fn batches(&self, group: usize, chunks: Vec<Bytes>) -> ParquetResult<CompactStream> {
-        let (rows, batch_rows) =
-            (usize::try_from(self.footer.metadata().row_group(group).num_rows())?, self.batch_rows);
-        let decoders = self.leaves.iter().zip(chunks).map(|(leaf, bytes)| self.column(group, rows, *leaf, bytes));
-        let mut decoders = decoders.collect::<ParquetResult<Vec<_>>>()?;
-        let batch = move |start: usize| {
-            let (count, is_last) = (batch_rows.min(rows - start), rows - start <= batch_rows);
-            decoders.iter_mut().map(|decoder| Ok(decoder.read(count, is_last)?)).collect::<DfResult<Vec<_>>>()
-        };
-        Ok(stream::iter((0..rows).step_by(batch_rows).map(batch)).boxed())
-    }
-
-    fn column(&self, group: usize, rows: usize, leaf: usize, bytes: Bytes) -> ParquetResult<ColumnDecoder> {
+    fn column(&self, group: usize, rows: Range<usize>, leaf: usize, bytes: Bytes) -> ParquetResult<ColumnDecoder> {
         let (chunk, columns) = (self.footer.metadata().row_group(group).column(leaf), self.footer.parquet_schema());
         let data_type = self.footer.schema().field(columns.get_column_root_idx(leaf)).data_type();
         let bytes = ChunkBytes { start: chunk.byte_range().0, bytes };
         if let Some(storage) = PageDecoder::storage(chunk, data_type) {
-            let pages = Box::new(SerializedPageReader::new(Arc::new(bytes), chunk, rows, None)?);
+            let pages = Box::new(SerializedPageReader::new(Arc::new(bytes), chunk, rows.end, None)?);
             let is_nullable = chunk.column_descr().max_def_level() > 0;
-            return Ok(ColumnDecoder::Pages(Box::new(PageDecoder::new(
-                pages,
-                storage,
-                data_type.clone(),
-                is_nullable,
-            ))));
+            let mut pages = PageDecoder::new(pages, storage, data_type.clone(), is_nullable);
+            pages.skip(rows.start)?;
+            return Ok(ColumnDecoder::Pages(Box::new(pages)));
         }
         let reader = ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, self.footer.clone())
             .with_row_groups(vec![group])
             .with_projection(ProjectionMask::leaves(columns, [leaf]))
             .with_batch_size(self.batch_rows);
+        let reader = if rows.start > 0 { reader.with_offset(rows.start) } else { reader };
         Ok(ColumnDecoder::Arrow(Box::new(reader.build()?)))
     }
 }
 
+impl RowGroupDecoder {
+    /// Decodes the batch of `count` rows that begins at `row`, and skips those before it.
+    pub(super) fn read(&mut self, row: usize, count: usize) -> DfResult<Vec<CompactArray>> {
+        let (skipped, is_last) = (row - self.row, row + count >= self.rows);
+        self.row = row + count;
+        let read = |column: &mut ColumnDecoder| column.skip(skipped).and_then(|()| column.read(count, is_last));
+        Ok(self.columns.iter_mut().map(read).collect::<ParquetResult<_>>()?)
+    }
+}
+
 impl ColumnDecoder {
+    /// Skips whole batches.
+    fn skip(&mut self, mut rows: usize) -> ParquetResult<()> {
+        match self {
+            Self::Pages(pages) => pages.skip(rows)?,
+            // Arrow's reader skips only at its start.
+            Self::Arrow(reader) => {
+                while rows > 0 {
+                    let left = reader.next().transpose()?.and_then(|batch| rows.checked_sub(batch.num_rows()));
+                    rows = left.ok_or_else(|| damaged("is missing"))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn read(&mut self, rows: usize, is_last: bool) -> ParquetResult<CompactArray> {
         let (values, is_right) = match self {
             Self::Pages(pages) => (Some(pages.read(rows)?), !is_last || pages.has_ended()?),

@@ -59,13 +59,28 @@ impl ScanFilter {
         self.blooms.push((column, RuntimeFilter::new(Arc::clone(bloom), vec![Arc::new(Column::new("key", 0))])));
     }
 
-    pub(super) fn apply(&mut self, columns: &[CompactArray], rows: usize) -> DfResult<RecordBatch> {
+    /// Whether [`Self::select`] needs the values of a column.
+    pub(super) fn tests(&self, column: usize) -> bool {
+        self.blooms.iter().any(|(key, _)| *key == column)
+            || self.predicate.as_ref().is_some_and(|predicate| predicate.whole.reads(column))
+    }
+
+    /// Returns the rows of a batch that pass.
+    pub(super) fn select(&mut self, columns: &[CompactArray], rows: usize) -> DfResult<Selection> {
         let mut selection = Selection::All(rows);
         for (key, bloom) in &mut self.blooms {
             selection = with_partners(selection, &columns[*key], bloom)?;
         }
         if let Some(predicate) = &mut self.predicate {
             selection = predicate.narrow(selection, columns)?;
+        }
+        Ok(selection)
+    }
+
+    /// Returns the selected rows of the projected columns.
+    pub(super) fn project(&self, selection: &Selection, columns: &[CompactArray]) -> DfResult<RecordBatch> {
+        if selection.count() == 0 {
+            return Ok(RecordBatch::new_empty(Arc::clone(&self.schema)));
         }
         let columns = selection.apply(&self.projection.iter().map(|at| &columns[*at]).collect::<Vec<_>>())?;
         let options = RecordBatchOptions::new().with_row_count(Some(selection.count()));

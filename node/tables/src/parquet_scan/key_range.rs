@@ -19,7 +19,7 @@ use datafusion::physical_plan::joins::utils::build_join_schema;
 use datafusion::physical_plan::projection::ProjectionExec;
 use shoal_arrow::bloom::BloomFilter;
 
-use super::scan::ColumnScanExec;
+use super::exec::ColumnScanExec;
 
 /// Operators that pass rows through unchanged.
 const PASSING: [&str; 2] = ["CoalesceBatchesExec", "CooperativeExec"];

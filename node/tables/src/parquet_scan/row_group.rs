@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use arrow::array::NullArray;
 use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
 use datafusion::datasource::physical_plan::parquet::RowGroupAccess;
 
 use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory};
 use super::compact::CompactArray;
+use super::deferred::DeferredColumn;
 
 /// What the cache calls a file.
 #[derive(Debug, Clone)]
@@ -25,6 +27,8 @@ pub(super) struct RowGroup {
     pub access: RowGroupAccess,
     /// The cache entry of each column that is read, if there is one.
     pub known: Vec<Option<DecodedColumn>>,
+    /// The columns that are decoded after the filter, in order.
+    pub deferred: Vec<DeferredColumn>,
     /// The table indexes of the other columns.
     pub missing: Vec<usize>,
     /// The keys under which those are cached. There are none if only some pages are read.
@@ -36,14 +40,16 @@ impl RowGroup {
         matches!(self.access, RowGroupAccess::Scan)
     }
 
-    /// Merges the cached and the newly decoded columns of one batch.
+    /// Merges the cached and the newly decoded columns of one batch. A deferred column has no rows yet.
     pub(super) fn columns(&self, batch: usize, decoded: Vec<CompactArray>) -> DfResult<Vec<CompactArray>> {
         let mut decoded = decoded.into_iter();
-        let column = |known: &Option<DecodedColumn>| match known {
+        let is_deferred = |place| self.deferred.binary_search_by_key(&place, |column| column.place).is_ok();
+        let column = |(place, known): (usize, &Option<DecodedColumn>)| match known {
             Some(column) => column.batches.get(batch).cloned(),
+            None if is_deferred(place) => Some(CompactArray::Plain(Arc::new(NullArray::new(0)))),
             None => decoded.next(),
         };
-        let columns: Option<Vec<_>> = self.known.iter().map(column).collect();
+        let columns: Option<Vec<_>> = self.known.iter().enumerate().map(column).collect();
         columns.ok_or_else(|| internal_datafusion_err!("columns of a row group have different batches"))
     }
 }
@@ -95,7 +101,7 @@ impl ColumnMerger {
 }
 
 /// Collects a column for the cache, and discards it if it grows too large.
-struct ColumnCollector {
+pub(super) struct ColumnCollector {
     key: ColumnKey,
     batches: Vec<CompactArray>,
     held: RetainedMemory,
@@ -103,11 +109,11 @@ struct ColumnCollector {
 }
 
 impl ColumnCollector {
-    fn new(key: ColumnKey, cache: &ColumnCache) -> Self {
+    pub(super) fn new(key: ColumnKey, cache: &ColumnCache) -> Self {
         Self { key, batches: Vec::new(), held: RetainedMemory::default(), bytes_max: cache.column_bytes_max() }
     }
 
-    fn push(&mut self, array: &CompactArray) {
+    pub(super) fn push(&mut self, array: &CompactArray) {
         if self.held.bytes > self.bytes_max {
             return;
         }
@@ -121,7 +127,7 @@ impl ColumnCollector {
         }
     }
 
-    fn keep(self, cache: &ColumnCache) {
+    pub(super) fn keep(self, cache: &ColumnCache) {
         cache.insert(self.key, self.batches, self.held.bytes);
     }
 }

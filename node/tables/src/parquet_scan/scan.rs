@@ -1,12 +1,11 @@
-//! The Parquet scan operator, which combines cached and newly decoded columns.
+//! Scans one Parquet file: plans where each column of a row group comes from, and filters the batches.
 
-use std::fmt;
+use std::mem::take;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{Result as DfResult, internal_err};
+use datafusion::common::Result as DfResult;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use datafusion::datasource::physical_plan::{
@@ -16,12 +15,8 @@ use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
-use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns};
-use datafusion::physical_expr_common::physical_expr::is_volatile;
-use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::file::metadata::ParquetMetaData;
 use shoal_arrow::batches::BatchStream;
@@ -30,7 +25,8 @@ use super::access::select_row_groups;
 use super::cache::{ColumnCache, ColumnKey};
 use super::compact::CompactArray;
 use super::decode::{CompactStream, FileDecoder};
-use super::filter::{Predicate, ScanFilter, coalesce};
+use super::deferred::{DeferredColumn, DeferredReader};
+use super::filter::{Predicate, ScanFilter};
 use super::key_range::KeyRange;
 use super::row_group::{CacheName, ColumnMerger, RowGroup};
 use crate::snapshot::SnapshotStore;
@@ -38,170 +34,35 @@ use crate::snapshot::SnapshotStore;
 /// If the selected pages hold at most this share of a row group's rows, only they are read.
 const PAGES_SHARE: usize = 4;
 
-/// The remote files of a partition that are opened before their rows are wanted.
-const REMOTE_FILES_AHEAD: usize = 16;
-
-/// Replaces DataFusion's Parquet scan and a filter above it, and reads column by column through the cache.
-#[derive(Debug, Clone)]
-pub(super) struct ColumnScanExec {
-    reading: Arc<ScanState>,
-    properties: Arc<PlanProperties>,
-}
-
 /// The state that a scan's streams share.
 #[derive(Debug, Clone)]
-struct ScanState {
-    config: FileScanConfig,
-    source: ParquetSource,
-    readers: Arc<dyn ParquetFileReaderFactory>,
-    cache: Arc<ColumnCache>,
-    store: Arc<SnapshotStore>,
+pub(super) struct ScanState {
+    pub config: FileScanConfig,
+    pub source: ParquetSource,
+    pub readers: Arc<dyn ParquetFileReaderFactory>,
+    pub cache: Arc<ColumnCache>,
+    pub store: Arc<SnapshotStore>,
     /// The indexes of the table columns that are read.
-    columns: Vec<usize>,
+    pub columns: Vec<usize>,
     /// The schema of those columns. `exprs` computes the unfiltered columns from them.
-    read: SchemaRef,
-    exprs: Vec<Arc<dyn PhysicalExpr>>,
-    predicate: Option<Predicate>,
+    pub read: SchemaRef,
+    pub exprs: Vec<Arc<dyn PhysicalExpr>>,
+    pub predicate: Option<Predicate>,
     /// The unfiltered columns that the scan returns, and their schema.
-    projection: Vec<usize>,
-    schema: SchemaRef,
+    pub projection: Vec<usize>,
+    pub schema: SchemaRef,
     /// The key ranges of joins, by table column.
-    ranges: Vec<(Column, Arc<KeyRange>)>,
+    pub ranges: Vec<(Column, Arc<KeyRange>)>,
     /// The same ranges, by unfiltered column.
-    keys: Vec<(usize, Arc<KeyRange>)>,
-}
-
-impl ColumnScanExec {
-    /// Returns a scan that skips row groups without a key in `range`, or `None` if the column is computed.
-    pub(super) fn with_range(&self, column: usize, range: &Arc<KeyRange>) -> Option<Self> {
-        let mut reading = ScanState::clone(&self.reading);
-        let column = *reading.projection.get(column)?;
-        let read = reading.exprs.get(column)?.downcast_ref::<Column>()?;
-        let place = *reading.columns.get(read.index())?;
-        reading.keys.push((column, Arc::clone(range)));
-        reading.ranges.push((Column::new(read.name(), place), Arc::clone(range)));
-        Some(Self { reading: Arc::new(reading), properties: Arc::clone(&self.properties) })
-    }
-
-    /// Returns a scan that does the work of `filter`, whose input this is, if it can.
-    pub(super) fn with_filter(&self, filter: &FilterExec) -> Option<Self> {
-        if self.reading.predicate.is_some() || filter.fetch().is_some() || is_volatile(filter.predicate()) {
-            return None;
-        }
-        let mut reading = ScanState::clone(&self.reading);
-        reading.predicate = Some(Predicate::new(filter.predicate(), &reading.schema));
-        reading.projection = filter.projection().as_deref().map_or(reading.projection, <[usize]>::to_vec);
-        reading.schema = filter.schema();
-        Some(Self { reading: Arc::new(reading), properties: Arc::clone(filter.properties()) })
-    }
-
-    /// Returns the replacement for `node`, if that is a Parquet scan whose columns can be cached separately.
-    pub(super) fn of(
-        node: &Arc<dyn ExecutionPlan>,
-        cache: &Arc<ColumnCache>,
-        store: &Arc<SnapshotStore>,
-    ) -> DfResult<Option<Self>> {
-        let config =
-            node.downcast_ref::<DataSourceExec>().and_then(|scan| scan.data_source().downcast_ref::<FileScanConfig>());
-        // With a limit, most of a row group would be decoded for nothing.
-        let Some(config) = config.filter(|config| config.limit.is_none()) else { return Ok(None) };
-        let Some(source) = config.file_source().downcast_ref::<ParquetSource>() else { return Ok(None) };
-        let Some(readers) = source.parquet_file_reader_factory() else { return Ok(None) };
-        let table = source.table_schema().table_schema();
-        let exprs: Vec<Arc<dyn PhysicalExpr>> = match source.projection() {
-            Some(exprs) => exprs.expr_iter().collect(),
-            None => return Ok(None),
-        };
-        let mut columns: Vec<usize> = exprs.iter().flat_map(collect_columns).map(|column| column.index()).collect();
-        columns.sort_unstable();
-        columns.dedup();
-        let read: SchemaRef = Arc::new(table.project(&columns)?);
-        // DataFusion reads only the parts of a nested column that a query needs.
-        if columns.is_empty() || read.fields().iter().any(|field| field.data_type().is_nested()) {
-            return Ok(None);
-        }
-        let exprs = exprs.into_iter().map(|expr| reassign_expr_columns(expr, &read)).collect::<DfResult<_>>()?;
-        let reading = ScanState {
-            config: config.clone(),
-            source: source.clone(),
-            readers: Arc::clone(readers),
-            cache: Arc::clone(cache),
-            store: Arc::clone(store),
-            columns,
-            read,
-            exprs,
-            predicate: None,
-            projection: (0..node.schema().fields().len()).collect(),
-            schema: node.schema(),
-            ranges: Vec::new(),
-            keys: Vec::new(),
-        };
-        Ok(Some(Self { reading: Arc::new(reading), properties: Arc::clone(node.properties()) }))
-    }
-}
-
-impl DisplayAs for ColumnScanExec {
-    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<_> = self.reading.read.fields().iter().map(|field| field.name().as_str()).collect();
-        write!(f, "ColumnScanExec: columns=[{}]", names.join(", "))
-    }
-}
-
-impl ExecutionPlan for ColumnScanExec {
-    fn name(&self) -> &'static str {
-        "ColumnScanExec"
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        &self.properties
-    }
-
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        Vec::new()
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
-    ) -> DfResult<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn replace_children(
-        self: Arc<Self>,
-        _: Vec<Arc<dyn ExecutionPlan>>,
-        _: ReplaceChildrenOptions,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        Ok(self)
-    }
-
-    fn with_new_children(self: Arc<Self>, _: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
-        Ok(self)
-    }
-
-    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
-        let Some(files) = self.reading.config.file_groups.get(partition) else {
-            return internal_err!("a scan has no partition {partition}");
-        };
-        let reading = Arc::clone(&self.reading);
-        let is_remote =
-            |file: &PartitionedFile| reading.store.snapshot(file.path().as_ref()).is_ok_and(|its| its.is_remote());
-        let ahead = if files.iter().any(is_remote) { REMOTE_FILES_AHEAD } else { 1 };
-        let batch_rows = context.session_config().batch_size();
-        let batches = stream::iter(files.files().to_vec())
-            .map(move |file| Arc::clone(&reading).file(file, Arc::clone(&context)))
-            .buffered(ahead)
-            .try_flatten();
-        let batches = match self.reading.predicate {
-            Some(_) => coalesce(batches.boxed(), self.schema(), batch_rows),
-            None => batches.try_filter(|batch| std::future::ready(batch.num_rows() > 0)).boxed(),
-        };
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
-    }
+    pub keys: Vec<(usize, Arc<KeyRange>)>,
 }
 
 impl ScanState {
-    async fn file(self: Arc<Self>, file: PartitionedFile, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+    pub(super) async fn file(
+        self: Arc<Self>,
+        file: PartitionedFile,
+        context: Arc<TaskContext>,
+    ) -> DfResult<BatchStream> {
         let mut reader = self.readers.create_reader(0, file.clone(), None, &ExecutionPlanMetricsSet::new())?;
         let metadata = reader.get_metadata(None).await?;
         let stored = file.path().as_ref();
@@ -210,21 +71,81 @@ impl ScanState {
         let table = self.source.table_schema().table_schema();
         let ranges: Vec<_> = self.ranges.iter().filter_map(|(column, range)| range.filter(column, table)).collect();
         let accesses = select_row_groups(&self.source, &file, &metadata, &ranges)?.into_inner().into_iter().enumerate();
-        let groups: Vec<RowGroup> =
+        let mut groups: Vec<RowGroup> =
             accesses.filter_map(|(at, access)| self.row_group(&name, at, access, &metadata)).collect();
-        self.read_ahead(stored, &groups, &metadata);
-        let runs = groups.chunk_by(|one, next| one.missing == next.missing && one.is_whole() == next.is_whole());
-        let streams: Vec<_> = runs.map(|run| self.run(&file, &metadata, run.to_vec(), &context)).collect();
         let mut filter = ScanFilter::new(self.predicate.clone(), self.projection.clone(), Arc::clone(&self.schema));
         for (column, range) in &self.keys {
             range.bloom.get().into_iter().for_each(|bloom| filter.add_bloom(*column, bloom));
         }
-        let filtered = move |read: DfResult<Vec<CompactArray>>| {
-            let read = read?;
-            let rows = read.first().map_or(0, |column| column.rows().len());
-            filter.apply(&self.compute(&read, rows)?, rows)
-        };
-        Ok(stream::iter(streams).try_flatten().map(filtered).boxed())
+        // A second request for a remote row group would cost more than it saves.
+        let decoder = if self.is_remote(&file) { None } else { self.defer(&mut groups, &filter, &metadata, &context) };
+        let deferred =
+            decoder.map(|decoder| DeferredReader::new(decoder, reader, Arc::clone(&self.cache), groups.clone()));
+        self.read_ahead(stored, &groups, &metadata);
+        let runs = groups.chunk_by(|one, next| one.missing == next.missing && one.is_whole() == next.is_whole());
+        let streams: Vec<_> = runs.map(|run| self.run(&file, &metadata, run.to_vec(), &context)).collect();
+        let batches = stream::iter(streams).try_flatten().boxed();
+        let filtered = stream::try_unfold((self, batches, filter, deferred), |mut state| async move {
+            let (scan, batches, filter, deferred) = &mut state;
+            let Some(read) = batches.try_next().await? else { return DfResult::Ok(None) };
+            Ok(Some((scan.filter_batch(read, filter, deferred.as_mut()).await?, state)))
+        });
+        Ok(filtered.boxed())
+    }
+
+    pub(super) fn is_remote(&self, file: &PartitionedFile) -> bool {
+        self.store.snapshot(file.path().as_ref()).is_ok_and(|snapshot| snapshot.is_remote())
+    }
+
+    async fn filter_batch(
+        &self,
+        mut read: Vec<CompactArray>,
+        filter: &mut ScanFilter,
+        deferred: Option<&mut DeferredReader>,
+    ) -> DfResult<RecordBatch> {
+        let rows = read.iter().map(|column| column.rows().len()).max().unwrap_or(0);
+        let mut columns = self.compute(&read, rows)?;
+        let selection = filter.select(&columns, rows)?;
+        if let Some(deferred) = deferred {
+            deferred.advance(rows, (selection.count() > 0).then_some(&mut read[..])).await?;
+            columns = self.compute(&read, rows)?;
+        }
+        filter.project(&selection, &columns)
+    }
+
+    /// Defers the missing columns that `filter` does not test, unless the cache wants them. Returns their decoder.
+    fn defer(
+        &self,
+        groups: &mut [RowGroup],
+        filter: &ScanFilter,
+        metadata: &Arc<ParquetMetaData>,
+        context: &TaskContext,
+    ) -> Option<FileDecoder> {
+        let mut is_tested = vec![false; self.columns.len()];
+        for (column, expr) in self.exprs.iter().enumerate() {
+            *is_tested.get_mut(expr.downcast_ref::<Column>()?.index())? |= filter.tests(column);
+        }
+        if !is_tested.contains(&true) || groups.iter().all(|group| group.missing_keys.is_empty()) {
+            return None;
+        }
+        let stored = self.source.table_schema().file_schema().fields();
+        let untested = self.columns.iter().zip(is_tested).filter(|(at, is_tested)| !is_tested && **at < stored.len());
+        let untested: Vec<usize> = untested.map(|(at, _)| *at).collect();
+        let decoder = (!untested.is_empty()).then(|| self.decoder(&untested, metadata, context))??;
+        for group in groups.iter_mut().filter(|group| group.is_whole()) {
+            for (at, key) in take(&mut group.missing).into_iter().zip(take(&mut group.missing_keys)) {
+                match (self.columns.binary_search(&at), untested.binary_search(&at)) {
+                    (Ok(place), Ok(field)) if !self.cache.has_seen(&key) => {
+                        group.deferred.push(DeferredColumn { place, field, key });
+                    }
+                    _ => {
+                        group.missing.push(at);
+                        group.missing_keys.push(key);
+                    }
+                }
+            }
+        }
+        Some(decoder)
     }
 
     /// Announces the columns that the scan of a remote file will decode.
@@ -266,7 +187,7 @@ impl ScanState {
             }
         };
         let missing = self.columns.iter().zip(&known).filter(|(_, known)| known.is_none()).map(|(at, _)| *at).collect();
-        (rows > 0).then_some(RowGroup { at, rows, access, known, missing, missing_keys: unknown })
+        (rows > 0).then_some(RowGroup { at, rows, access, known, deferred: Vec::new(), missing, missing_keys: unknown })
     }
 
     /// Returns the cache keys of a row group's columns.
@@ -295,7 +216,7 @@ impl ScanState {
             };
             return Ok(stream::iter(groups).flat_map(of_group).boxed());
         };
-        let decoded = match self.decoder(first, metadata, context) {
+        let decoded = match first.is_whole().then(|| self.decoder(&first.missing, metadata, context)).flatten() {
             Some(decoder) => {
                 let reader = self.readers.create_reader(0, file.clone(), None, &ExecutionPlanMetricsSet::new())?;
                 decoder.stream(reader, groups.iter().map(|group| group.at).collect())
@@ -309,13 +230,16 @@ impl ScanState {
         Ok(decoded.map(move |batch| merger.columns(batch?)).boxed())
     }
 
-    /// Returns a decoder of the missing columns, if the whole row group is read and the file has them as the table does.
-    fn decoder(&self, group: &RowGroup, metadata: &Arc<ParquetMetaData>, context: &TaskContext) -> Option<FileDecoder> {
+    /// Returns a decoder of some table columns, if the file has them as the table does.
+    fn decoder(
+        &self,
+        columns: &[usize],
+        metadata: &Arc<ParquetMetaData>,
+        context: &TaskContext,
+    ) -> Option<FileDecoder> {
         let stored = self.source.table_schema().file_schema().fields();
-        let fields: Vec<_> =
-            group.missing.iter().map(|at| stored.get(*at).map(AsRef::as_ref)).collect::<Option<_>>()?;
-        let batch_rows = context.session_config().batch_size();
-        group.is_whole().then(|| FileDecoder::new(&self.source, metadata, &fields, batch_rows))?
+        let fields: Vec<_> = columns.iter().map(|at| stored.get(*at).map(AsRef::as_ref)).collect::<Option<_>>()?;
+        FileDecoder::new(&self.source, metadata, &fields, context.session_config().batch_size())
     }
 
     /// Decodes the missing columns of some row groups with DataFusion's reader, which casts and adds columns.

@@ -2,24 +2,36 @@
 
 use std::io::Cursor;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use arrow::array::{ArrayRef, Decimal128Array, Int64Array, RecordBatch, StringViewArray};
 use arrow::compute::{cast, concat_batches};
-use arrow::datatypes::{DataType, TimeUnit};
+use arrow::datatypes::{DataType, SchemaRef, TimeUnit};
 use bytes::Bytes;
 use datafusion::common::{DFSchema, Result as DfResult};
-use datafusion::datasource::physical_plan::ParquetSource;
-use datafusion::physical_plan::filter::batch_filter;
-use datafusion::prelude::{SessionContext, col, lit};
+use datafusion::datasource::listing::PartitionedFile;
+use datafusion::datasource::physical_plan::parquet::DefaultParquetFileReaderFactory;
+use datafusion::datasource::physical_plan::{FileScanConfigBuilder, ParquetSource};
+use datafusion::datasource::source::DataSourceExec;
+use datafusion::execution::TaskContext;
+use datafusion::execution::object_store::ObjectStoreUrl;
+use datafusion::physical_plan::filter::{FilterExec, batch_filter};
+use datafusion::physical_plan::{PhysicalExpr, collect};
+use datafusion::prelude::{SessionConfig, SessionContext, col, lit};
 use futures::TryStreamExt;
 use futures::executor::block_on;
+use futures::future::BoxFuture;
 use parquet::arrow::ArrowWriter;
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder, WriterVersion};
+use shoal_ports::{Planning, TableFile};
+use shoal_types::{ChunkId, JobPlan};
 
 use super::compact::CompactArray;
 use super::decode::FileDecoder;
 use super::filter::{Predicate, ScanFilter};
+use super::{ColumnCache, with_cached_columns};
+use crate::snapshot::{ByteSource, FileSnapshot, SnapshotSource, SnapshotStore, modified_ns};
 
 const ROWS: u64 = 1500;
 
@@ -85,7 +97,10 @@ fn decode(file: &Bytes, table: &RecordBatch) -> DfResult<Vec<Vec<CompactArray>>>
 
 fn filtered(batches: &[Vec<CompactArray>], table: &RecordBatch, predicate: Option<Predicate>) -> DfResult<RecordBatch> {
     let mut filter = ScanFilter::new(predicate, (0..table.num_columns()).collect(), table.schema());
-    let batches = batches.iter().map(|columns| filter.apply(columns, columns[0].rows().len()));
+    let batches = batches.iter().map(|columns| {
+        let selection = filter.select(columns, columns[0].rows().len())?;
+        filter.project(&selection, columns)
+    });
     Ok(concat_batches(&table.schema(), &batches.collect::<DfResult<Vec<_>>>()?)?)
 }
 
@@ -163,4 +178,72 @@ fn damaged_pages_give_values_or_an_error() {
     };
     let changes = (4..(start + bytes) as usize).flat_map(|at| [(at, 0x04), (at, 0xff)]);
     assert!(changes.filter(|change| fails(*change)).count() > 50);
+}
+
+/// A local file is read without the mesh.
+struct NoMesh;
+
+impl Planning for NoMesh {
+    fn resolve(&self, _: String) -> BoxFuture<'static, shoal_types::Result<Vec<TableFile>>> {
+        unreachable!()
+    }
+
+    fn read_chunk(&self, _: ChunkId, _: Option<(u32, u32)>) -> BoxFuture<'static, shoal_types::Result<Bytes>> {
+        unreachable!()
+    }
+
+    fn evaluate(&self, _: JobPlan) -> BoxFuture<'static, shoal_types::Result<Vec<Bytes>>> {
+        unreachable!()
+    }
+}
+
+/// Filters a file three times through one cache, in batches of 64 rows. Returns the batches, and the bytes read.
+async fn scan_thrice(
+    file: &Bytes,
+    schema: SchemaRef,
+    predicate: Arc<dyn PhysicalExpr>,
+) -> (Vec<RecordBatch>, [u64; 3]) {
+    let stored = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&stored, file).unwrap();
+    let path = stored.path().to_str().unwrap().to_owned();
+    let source = SnapshotSource::Local { modified_ns: modified_ns(&path).unwrap(), path };
+    let snapshot = FileSnapshot { key: "f".into(), name: "f".into(), bytes: file.len() as u64, source };
+    let store = Arc::new(SnapshotStore::new([snapshot], ByteSource::Planning(Arc::new(NoMesh))));
+    let readers = Arc::new(DefaultParquetFileReaderFactory::new(store.clone()));
+    let source = Arc::new(ParquetSource::new(schema).with_parquet_file_reader_factory(readers));
+    let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
+        .with_file(PartitionedFile::new("f", file.len() as u64));
+    let plan = Arc::new(FilterExec::try_new(predicate, DataSourceExec::from_data_source(config.build())).unwrap());
+    let plan = with_cached_columns(plan, &Arc::new(ColumnCache::new(8 << 20)), &store).unwrap();
+    let context = Arc::new(TaskContext::default().with_session_config(SessionConfig::new().with_batch_size(64)));
+    let (mut runs, mut bytes) = (Vec::new(), [0; 3]);
+    for read in &mut bytes {
+        runs.push(collect(Arc::clone(&plan), Arc::clone(&context)).await.unwrap());
+        *read = store.counters().local_bytes.swap(0, Ordering::Relaxed);
+    }
+    assert!(runs[0] == runs[1] && runs[1] == runs[2], "the batches depend on the cache");
+    (runs.remove(0), bytes)
+}
+
+#[tokio::test]
+async fn columns_that_are_decoded_after_the_filter_give_the_same_rows() {
+    let table = table(600, 1);
+    let schema = DFSchema::try_from(table.schema()).unwrap();
+    let context = SessionContext::new();
+    for properties in [
+        WriterProperties::builder(),
+        WriterProperties::builder().set_dictionary_page_size_limit(400),
+        WriterProperties::builder().set_writer_version(WriterVersion::PARQUET_2_0),
+    ] {
+        let file = write(&table, properties);
+        // No row passes, a few, some in most batches, and half of them.
+        for end in [-2i64, 1, 12, 300] {
+            let expr = context.create_physical_expr(col("n").lt(lit(end)), &schema).unwrap();
+            let (batches, bytes) = scan_thrice(&file, table.schema(), Arc::clone(&expr)).await;
+            assert_eq!(concat_batches(&table.schema(), &batches).unwrap(), batch_filter(&table, &expr).unwrap());
+            // Columns are not fetched for nothing, and are cached by the second scan at the latest.
+            assert!(end > -2 || bytes[0] * 2 < bytes[1], "{bytes:?}");
+            assert!(bytes[2] * 4 < file.len() as u64 && (end < 300 || bytes[1] == bytes[2]), "{bytes:?}");
+        }
+    }
 }

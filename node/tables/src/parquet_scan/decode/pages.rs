@@ -10,6 +10,7 @@ use parquet::basic::Encoding;
 use parquet::column::page::{Page, PageReader};
 use parquet::errors::Result as ParquetResult;
 use parquet::file::metadata::ColumnChunkMetaData;
+use shoal_arrow::batches::BATCH_ROWS;
 
 use super::damaged;
 use super::hybrid::Hybrid;
@@ -75,10 +76,7 @@ impl PageDecoder {
     pub(super) fn read(&mut self, mut rows: usize) -> ParquetResult<CompactArray> {
         let mut parts = Vec::new();
         while rows > 0 {
-            let mut page = match self.page.take() {
-                Some(page) => page,
-                None => self.next_page()?.ok_or_else(|| damaged("is missing"))?,
-            };
+            let mut page = self.take_page()?;
             let count = page.rows.min(rows);
             parts.push(self.read_from(&mut page, count)?);
             (rows, page.rows) = (rows - count, page.rows - count);
@@ -87,9 +85,40 @@ impl PageDecoder {
         Ok(CompactArray::concat(&parts)?)
     }
 
+    /// Skips the next `rows` rows. Pages that hold no others are not decompressed.
+    pub(super) fn skip(&mut self, mut rows: usize) -> ParquetResult<()> {
+        while rows > 0 {
+            if self.page.is_none()
+                && let Some(next) = self.pages.peek_next_page()?.filter(|next| !next.is_dict)
+                && let Some(left) = next.num_levels.and_then(|count| rows.checked_sub(count))
+            {
+                self.pages.skip_next_page()?;
+                rows = left;
+                continue;
+            }
+            let mut page = self.take_page()?;
+            if page.rows <= rows {
+                rows -= page.rows;
+                continue;
+            }
+            let count = rows.min(BATCH_ROWS);
+            self.read_from(&mut page, count)?;
+            (rows, page.rows) = (rows - count, page.rows - count);
+            self.page = Some(page);
+        }
+        Ok(())
+    }
+
     /// Whether all rows have been read.
     pub(super) fn has_ended(&mut self) -> ParquetResult<bool> {
         Ok(self.page.is_none() && self.next_page()?.is_none())
+    }
+
+    fn take_page(&mut self) -> ParquetResult<DataPage> {
+        match self.page.take() {
+            Some(page) => Ok(page),
+            None => self.next_page()?.ok_or_else(|| damaged("is missing")),
+        }
     }
 
     fn read_from(&self, page: &mut DataPage, rows: usize) -> ParquetResult<CompactArray> {
