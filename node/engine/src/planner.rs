@@ -27,6 +27,7 @@ mod group_top;
 mod iceberg_table;
 mod infer_missing_columns;
 mod logical_plan;
+mod long_chains;
 mod optional_table;
 mod oversized_broadcasts;
 mod partition_counts;

@@ -15,8 +15,11 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNode, UserDefinedLogicalNodeCore};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use shoal_exec::operators::ClearEquivalencesExec;
 use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
 use shoal_optimizer::{CompareFloats, with_explicit_window_calls};
+
+use super::long_chains::{ClearEquivalencesNode, split_long_chains};
 
 /// Returns a plan that sends the rows of `input` through a program, which answers with the columns `answer`.
 ///
@@ -46,7 +49,8 @@ impl QueryPlanner for PipePlanner {
         session: &dyn Session,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Self)]);
-        planner.create_physical_plan(&with_explicit_window_calls(CompareFloats::rewrite(plan)?)?, session).await
+        let plan = split_long_chains(with_explicit_window_calls(CompareFloats::rewrite(plan)?)?)?;
+        planner.create_physical_plan(&plan, session).await
     }
 }
 
@@ -61,6 +65,9 @@ impl ExtensionPlanner for PipePlanner {
         _: &dyn Session,
         _: &PhysicalPlanningContext,
     ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
+        if let (true, [input]) = (node.as_any().is::<ClearEquivalencesNode>(), inputs) {
+            return Ok(Some(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))));
+        }
         let (Some(PipeNode { pipe, answer, .. }), [input]) = (node.as_any().downcast_ref(), inputs) else {
             return Ok(None);
         };

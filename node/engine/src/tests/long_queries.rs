@@ -83,6 +83,23 @@ async fn chains_that_use_a_column_three_times_are_answered() {
 }
 
 #[tokio::test]
+async fn a_long_chain_is_split_and_keeps_its_rows_and_their_order() {
+    // The first five steps drop the rows that began as 0 to 4.
+    let step =
+        |at: usize| format!("c{} AS (SELECT x + x - x + 1 AS x FROM c{at} WHERE x <> {})", at + 1, at.min(4) * 2);
+    let chain = |source: &str| format!("WITH c0 AS ({source}), {}", joined(40, ", ", step));
+    let sum = format!("{} SELECT sum(x) FROM c40", chain("FROM t"));
+    check(&sum, (45..50).sum()).await;
+    let sorted = chain("FROM t ORDER BY x DESC LIMIT 9");
+    check(&format!("{sorted} FROM c40"), 49).await;
+
+    let mesh = Mesh::new(1);
+    mesh.put("b/t.csv", "x\n1\n");
+    let plan = mesh.sql(&format!("EXPLAIN {sum}")).await.unwrap().text();
+    assert!(plan.contains("ClearEquivalencesExec"), "{plan}");
+}
+
+#[tokio::test]
 async fn aliases_that_double_are_refused() {
     let doubling = joined(40, ", ", |at| format!("a{at} + a{at} AS a{}", at + 1));
     let error = Mesh::new(1).sql(&format!("SELECT 1 AS a0, {doubling}")).await.err().unwrap();
