@@ -130,6 +130,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     rules.insert(0, Arc::new(shoal_exec::operators::ClearEquivalences));
     rules.insert(0, Arc::new(shoal_optimizer::RenumberLambdaVariables));
     shoal_optimizer::PushFilters::replace(&mut rules);
+    shoal_optimizer::SortUnions::insert(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
     shoal_optimizer::BoundedInlining::replace(&mut logical_rules);
     JoinOrder::insert(&mut logical_rules);

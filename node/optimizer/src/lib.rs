@@ -19,6 +19,7 @@
 //! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
+//! | `sort_unions` | sorts a union whose order DataFusion cannot derive; see [`SortUnions`] |
 //! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
 //! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
 //! | `window_calls` | makes window calls encodable; see [`with_explicit_window_calls`] |
@@ -31,6 +32,7 @@ mod join_order;
 mod lambda_variables;
 mod long_conditions;
 mod push_filters;
+mod sort_unions;
 mod time_windows;
 pub mod volatile;
 mod window_calls;
@@ -48,5 +50,6 @@ pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
+pub use sort_unions::SortUnions;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns, without_alias};
 pub use window_calls::{ExplicitWindowFunction, FilteredAggregate, with_explicit_window_calls};
