@@ -25,6 +25,8 @@ pub(crate) struct Column {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
     pub plan_id: i64,
+    /// Tells the uses of one DataFrame apart, as on the two sides of a self-join.
+    pub use_number: u32,
     /// Not less than `width`, for a hidden column.
     pub position: u32,
     /// The number of the DataFrame's visible columns.

@@ -60,13 +60,13 @@ impl Resolved {
 }
 
 /// Notes that these columns are those of a DataFrame.
-pub(crate) fn tag(columns: &mut [Column], plan_id: i64) {
+pub(crate) fn tag(columns: &mut [Column], plan_id: i64, use_number: u32) {
     let width = columns.iter().filter(|column| column.is_visible()).count() as u32;
     let mut visible = 0;
     for column in columns.iter_mut().filter(|column| column.visibility != Visibility::Dropped) {
         let position = if column.is_visible() { visible } else { width };
         visible += u32::from(column.is_visible());
-        column.plan_ids.push(Place { plan_id, position, width });
+        column.plan_ids.push(Place { plan_id, use_number, position, width });
     }
 }
 

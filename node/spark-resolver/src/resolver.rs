@@ -73,7 +73,7 @@ impl<'a> Resolver<'a> {
         self.depth -= 1;
         let mut resolved = resolved?;
         if let Some(plan_id) = relation.plan_id {
-            tag(&mut resolved.columns, plan_id);
+            tag(&mut resolved.columns, plan_id, self.relations as u32);
         }
         Ok(resolved)
     }

@@ -136,7 +136,7 @@ impl<'a> Resolver<'a> {
         if select.having.is_some() || !select.order.is_empty() {
             let shown = || clauses.items.iter().filter(|item| item.is_shown);
             let mut columns: Vec<Column> = shown().map(|item| item.column.clone()).collect();
-            select.plan_ids.iter().for_each(|plan_id| tag(&mut columns, *plan_id));
+            select.plan_ids.iter().for_each(|plan_id| tag(&mut columns, *plan_id, 0));
             self.declare(&clauses.items, &mut scope)?;
             scope.reveal_dropped(&input);
             scope.prefers_aliases = true;

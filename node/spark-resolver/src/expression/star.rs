@@ -91,18 +91,19 @@ impl Resolver<'_> {
     }
 }
 
-/// Returns the columns of `df["*"]`, in the sequence that they have in `df`.
+/// Returns the columns of `df["*"]`, in the sequence that they have in `df`. In a self-join, one side must have all.
 fn columns_of_data_frame<'s>(columns: impl Iterator<Item = &'s Column>, plan_id: i64) -> Result<Vec<&'s Column>> {
     let mut placed: Vec<_> = columns.filter_map(|column| Some((column.place_in(plan_id)?, column))).collect();
     placed.retain(|(place, _)| place.position < place.width);
-    placed.sort_by_key(|(place, _)| place.position);
-    if placed.windows(2).any(|pair| pair[0].0.position == pair[1].0.position) {
-        return Err(ambiguous_data_frame("*"));
+    placed.sort_by_key(|(place, _)| (place.use_number, place.position));
+    placed.dedup_by_key(|(place, _)| *place);
+    let uses = placed.chunk_by(|one, next| one.0.use_number == next.0.use_number);
+    let whole: Vec<_> = uses.filter(|columns| columns[0].0.width as usize == columns.len()).collect();
+    match whole[..] {
+        [] => Err(foreign_column("*")),
+        [columns] => Ok(columns.iter().map(|(_, column)| *column).collect()),
+        _ => Err(ambiguous_data_frame("*")),
     }
-    if placed.first().is_none_or(|(place, _)| place.width as usize != placed.len()) {
-        return Err(foreign_column("*"));
-    }
-    Ok(placed.into_iter().map(|(_, column)| column).collect())
 }
 
 /// A pattern of Java for whole names.
