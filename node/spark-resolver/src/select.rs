@@ -119,9 +119,14 @@ impl<'a> Resolver<'a> {
             sequence.push(&replacement.unwrap_or(column).id);
         }
         let mut resolved = self.build(input, Clauses { time_window, items, ..Clauses::default() })?;
-        let positions: std::collections::BTreeMap<&str, usize> = sequence.into_iter().zip(0..).collect();
-        let position =
-            |column: &Column| positions.get(column.id.as_str()).or(positions.get(column.original())).copied();
+        // A new column takes the place of each old one of its name.
+        let mut positions = std::collections::BTreeMap::<&str, Vec<usize>>::new();
+        for (at, id) in sequence.into_iter().enumerate().rev() {
+            positions.entry(id).or_default().push(at);
+        }
+        let mut position = |column: &Column| {
+            [column.id.as_str(), column.original()].into_iter().find_map(|id| positions.get_mut(id)?.pop())
+        };
         resolved.columns.sort_by_cached_key(|column| position(column).unwrap_or(usize::MAX));
         Ok(resolved)
     }
