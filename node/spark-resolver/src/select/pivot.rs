@@ -99,7 +99,7 @@ fn text_of(constant: &Value, context: Context<'_>) -> Result<Option<String>> {
 }
 
 fn check(values: usize, calls: &[(Column, Value)]) -> Result<()> {
-    if let Some((_, call)) = calls.iter().find(|(_, call)| !has_aggregate(&call.expr)) {
+    if let Some((_, call)) = calls.iter().find(|(_, call)| !has_aggregate(&call.expr) && call.expr.any_column_refs()) {
         let what = format!("Aggregate expression required for pivot, but \"{}\" is none.", call.name);
         return Err(error("_LEGACY_ERROR_TEMP_1006", what));
     }
