@@ -69,7 +69,8 @@ fn current(call: &Call<'_>, returns: &SparkType) -> Result<Expr> {
 
 fn count(call: &Call<'_>, unit: i64) -> Result<Expr> {
     call.expect(1..=1)?;
-    Ok(to_count(exactly(call, 0, &[Timestamp], &Timestamp)?, unit, true))
+    let kind = if call.arguments[0].data_type == SparkType::TimestampNtz { SparkType::TimestampNtz } else { Timestamp };
+    Ok(to_count(exactly(call, 0, std::slice::from_ref(&kind), &kind)?, unit, true))
 }
 
 fn timestamp(call: &Call<'_>, unit: i64) -> Result<Expr> {

@@ -36,7 +36,9 @@ pub(super) const FAMILY: Family = Family {
             }
             call.default(1, Literal::String(DEFAULT_PATTERN.into()))?;
             call.expect(2..=2)?;
-            Ok(to_count(convert(call, &Timestamp)?, MICROS_PER_SECOND, false))
+            // A timestamp without zone counts from 1970 on its own clock.
+            let kind = if call.arguments[0].data_type == TimestampNtz { TimestampNtz } else { Timestamp };
+            Ok(to_count(convert(call, &kind)?, MICROS_PER_SECOND, false))
         }),
     ],
     kernels: &[PRINT, PARSE],
