@@ -20,7 +20,7 @@ pub(crate) use parse::{parse_decimal, parse_double};
 pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
 pub(crate) use rules::decimal_shape;
 
-use crate::datetime::Zone;
+use crate::datetime::{Zone, count_difference, end_of_difference};
 use crate::function::{Family, Function};
 use crate::{Arguments, Call, Context, Kernel, Value};
 
@@ -60,11 +60,21 @@ pub enum CastMode {
 
 /// Casts as Spark does, to the layout of [`SparkType::to_arrow`]. The name stays, and a literal gives a literal.
 pub fn cast(value: Value, to: &SparkType, mode: CastMode, context: Context<'_>) -> Result<Value> {
+    if value.data_type == SparkType::DayTimeInterval
+        && decimal_shape(to).is_some()
+        && let Some(count) = count_difference(&value, !to.is_integral(), context)?
+    {
+        return cast(count, to, mode, context);
+    }
     rules::check(&value, to)?;
     let (from, zone) = (&value.data_type, context.settings.time_zone.as_str());
     let to = &if mode == CastMode::Try { rules::with_nulls(from, to) } else { to.clone() };
     let target = to.to_arrow();
     if from == to && value.expr.get_type(context.schema)? == target {
+        // The cast gives a difference of dates all fields, so it no longer counts days.
+        if *to == SparkType::DayTimeInterval && end_of_difference(&value).is_some() {
+            return context.value(datafusion::logical_expr::cast(value.expr, target), value.name);
+        }
         return Ok(value);
     }
     // A literal that does not fit stays a call: it may be in a branch that no row takes.

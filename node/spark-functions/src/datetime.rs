@@ -20,7 +20,7 @@ mod wall_clock;
 mod windows;
 mod zone;
 
-pub(crate) use arithmetic::{Step, arithmetic, is_temporal};
+pub(crate) use arithmetic::{Step, arithmetic, count_difference, end_of_difference, is_temporal};
 pub(crate) use calendar::{MICROS_PER_DAY, MICROS_PER_SECOND};
 pub(crate) use interval_text::{parse_calendar_interval, parse_day_time, parse_year_month};
 pub(crate) use interval_text::{write_calendar_interval, write_day_time, write_year_month};

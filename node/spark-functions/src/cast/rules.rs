@@ -15,7 +15,8 @@ pub(super) fn check(value: &Value, to: &SparkType) -> Result<()> {
     let is_interval = |of: &SparkType| matches!(of, YearMonthInterval | DayTimeInterval);
     if [(from, to), (to, from)].iter().any(|(one, other)| is_interval(one) && decimal_shape(other).is_some()) {
         // The unit is the interval's last field, which our types do not keep.
-        let remedy = "divide or multiply by an interval of one unit, such as INTERVAL '1' DAY";
+        let remedy =
+            "cast `end - start` where it is computed, or divide or multiply by an interval such as INTERVAL '1' DAY";
         return Err(refusal("casts between intervals and numbers", remedy));
     }
     let (class, remedy) = match (from, to) {

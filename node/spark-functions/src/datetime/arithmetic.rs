@@ -7,10 +7,11 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
 use super::arguments::{flag_at, in_range, temporal_by_row, zone_at, zone_of};
-use super::calendar::{Date, MICROS_PER_DAY, join, split};
+use super::calendar::{Date, MICROS_PER_DAY, MICROS_PER_SECOND, join, split};
+use super::epoch::to_count;
 use super::{Zone, intervals};
 use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Function, Kernel, Value, cast, error, refusal};
+use crate::{Arguments, Call, CastMode, Context, Function, Kernel, Value, cast, error, refusal};
 
 pub(super) const FAMILY: Family = Family {
     functions: &[Function::scalar(&["interval literal"], name_literal)],
@@ -62,6 +63,31 @@ pub(crate) fn arithmetic(call: &mut Call<'_>, operator: &str, mode: CastMode) ->
         }
         _ if left.data_type == Date && !is_time(right) => Err(call.mismatch(1, "\"INT\" or \"INTERVAL\"")),
         _ => intervals::add(call, operator == "-", is_try),
+    }
+}
+
+/// Counts the seconds in a difference of timestamps, or the days in one of dates, for a cast to a number.
+///
+/// Returns `None` for other values: the unit is an interval's last field, which our types do not keep.
+pub(crate) fn count_difference(value: &Value, keeps_fraction: bool, context: Context<'_>) -> Result<Option<Value>> {
+    let Some(end) = end_of_difference(value) else { return Ok(None) };
+    let count = |unit| context.value(to_count(value.expr.clone(), unit, false), "");
+    let count = match context.value(end.clone(), "")?.data_type {
+        SparkType::Date => count(MICROS_PER_DAY)?,
+        _ if keeps_fraction => {
+            let millionth = context.value(lit(ScalarValue::Decimal128(Some(1), 6, 6)), "")?;
+            context.call("*", vec![count(1)?, millionth])?
+        }
+        _ => count(MICROS_PER_SECOND)?,
+    };
+    Ok(Some(Value { name: value.name.clone(), ..count }))
+}
+
+/// Returns the `end` of a value that is `end - start`.
+pub(crate) fn end_of_difference(value: &Value) -> Option<&Expr> {
+    match &value.expr {
+        Expr::ScalarFunction(made) if made.name() == SUBTRACT.name => made.args.first(),
+        _ => None,
     }
 }
 
