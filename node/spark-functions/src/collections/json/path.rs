@@ -21,21 +21,22 @@ enum Style {
     Flat,
 }
 
-/// Returns `None` for a path that can find nothing.
+/// Returns `None` for a path that can find nothing. Blanks may stand before a name or a number, and at the end.
 pub(super) fn parse_path(path: &str) -> Option<Vec<Step<'_>>> {
     let (mut rest, mut steps) = (path.strip_prefix('$')?, Vec::new());
-    while !rest.is_empty() {
+    while !rest.trim_ascii_start().is_empty() {
         let step;
-        (step, rest) = if let Some(quoted) = rest.strip_prefix("['") {
+        (step, rest) = if let Some(quoted) = rest.trim_ascii_start().strip_prefix("['") {
             quoted
+                .trim_ascii_start()
                 .split_once("']")
                 .filter(|(name, _)| !name.contains(['\'', '?']))
                 .map(|(name, rest)| (Step::Name(name), rest))?
         } else if let Some(subscript) = rest.strip_prefix('[') {
-            let (index, rest) = subscript.split_once(']').filter(|(index, _)| !index.starts_with('+'))?;
-            (if index == "*" { Step::All } else { Step::Index(index.parse().ok()?) }, rest)
+            let (index, rest) = subscript.split_once(']').filter(|(index, _)| !index.contains('+'))?;
+            (if index == "*" { Step::All } else { Step::Index(index.trim_ascii_start().parse().ok()?) }, rest)
         } else {
-            let named = rest.strip_prefix('.')?;
+            let named = rest.strip_prefix('.')?.trim_ascii_start();
             let (name, rest) = named.split_at(named.find(['.', '[']).unwrap_or(named.len()));
             (Step::Name(name), rest)
         };
