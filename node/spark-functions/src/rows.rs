@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, ListArray, MapArray, StructArray, new_null_array};
 use arrow::buffer::OffsetBuffer;
+use arrow::compute::kernels::zip::zip;
+use arrow::compute::{and, is_not_null};
 use arrow::datatypes::{DataType, Field, Float64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Settings, SparkType};
 
 use crate::function::Family;
-use crate::{Arguments, CastMode, Context, Kernel, Value, cast, cast_array};
+use crate::{Arguments, CastMode, Context, Kernel, Value, cast, cast_array, error};
 
 pub(crate) const FAMILIES: &[Family] = &[Family { functions: &[], kernels: &[BY_NAME, COPIES] }];
 
@@ -43,10 +45,11 @@ fn by_name(array: &ArrayRef, to: &DataType, settings: &Settings) -> Result<Array
     Ok(match (array.data_type(), to) {
         (DataType::Struct(given), DataType::Struct(wanted)) => {
             let children = wanted.iter().map(|field| {
-                match given.iter().position(|other| settings.same_name(other.name(), field.name())) {
-                    Some(at) => by_name(array.as_struct().column(at), field.data_type(), settings),
-                    None => Ok(new_null_array(field.data_type(), array.len())),
-                }
+                let mut namesakes = (given.iter().zip(array.as_struct().columns()))
+                    .filter(|(other, _)| settings.same_name(other.name(), field.name()))
+                    .map(|(_, values)| by_name(values, field.data_type(), settings));
+                let first = namesakes.next().unwrap_or_else(|| Ok(new_null_array(field.data_type(), array.len())))?;
+                namesakes.try_fold(first, |all, next| merge_namesakes(&all, &next?, field.name()))
             });
             let children = children.collect::<Result<_>>()?;
             Arc::new(StructArray::try_new_with_length(wanted.clone(), children, nulls, array.len())?)
@@ -65,6 +68,16 @@ fn by_name(array: &ArrayRef, to: &DataType, settings: &Settings) -> Result<Array
         }
         _ => cast_array(array, to, CastMode::Ansi, &settings.time_zone)?,
     })
+}
+
+/// Makes one field of two that different files spell with different capitals.
+fn merge_namesakes(one: &ArrayRef, other: &ArrayRef, name: &str) -> Result<ArrayRef> {
+    let has_one = is_not_null(one)?;
+    if and(&has_one, &is_not_null(other)?)?.true_count() > 0 {
+        let what = format!("A struct has two fields named `{name}`. Set spark.sql.caseSensitive to tell them apart.");
+        return Err(error("COLUMN_ALREADY_EXISTS", what));
+    }
+    Ok(zip(&has_one, one, other)?)
 }
 
 fn run_copies(arguments: &Arguments<'_>) -> Result<ArrayRef> {

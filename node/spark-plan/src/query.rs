@@ -36,6 +36,10 @@ pub struct Settings {
     pub default_format: String,
     /// Whether `spark.sql.sources.partitionOverwriteMode` is `dynamic`.
     pub overwrites_partitions: bool,
+    /// `spark.sql.parquet.mergeSchema`.
+    pub merges_schemas: bool,
+    /// `spark.sql.files.maxRecordsPerFile`. Below 1 there is no limit.
+    pub file_rows_max: i64,
     /// The name that `current_user()` gives.
     pub user: String,
     /// The caller's key. `None` for the peer's owner.
@@ -52,6 +56,8 @@ impl Default for Settings {
             is_case_sensitive: false,
             default_format: "parquet".into(),
             overwrites_partitions: false,
+            merges_schemas: false,
+            file_rows_max: 0,
             user: "shoal".into(),
             key: None,
             functions: BTreeMap::new(),

@@ -9,7 +9,7 @@ use datafusion::logical_expr::expr_rewriter::normalize_col;
 use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, lit};
 use shoal_arrow::error::external;
 use shoal_engine::ReadOptions;
-use shoal_spark_functions::{error, nullable};
+use shoal_spark_functions::{cast_by_name, error, nullable};
 use shoal_spark_plan::{Settings, SparkType, StructField};
 
 use super::Table;
@@ -40,27 +40,31 @@ impl Resolver<'_> {
         given: Option<&[StructField]>,
     ) -> Result<Vec<(StructField, Expr)>> {
         let fields = scan.schema().fields().iter().filter(|field| !field.name().starts_with(ReadOptions::PATH_PREFIX));
+        let context = self.context(scan.schema());
+        let read = |field: &Field, to: Option<&SparkType>| {
+            let stored = nullable(&SparkType::of(field.data_type()).map_err(external)?);
+            let from = spelled_as(&stored, to.unwrap_or(&stored), self.settings);
+            let to = to.unwrap_or(&from);
+            if !is_readable_as(&from, to) {
+                let (name, from, to) = (field.name(), from.sql(), to.sql());
+                let what = format!("The column `{name}` is {from} in the files, and cannot be read as {to}.");
+                return Err(error("FAILED_READ_FILE.PARQUET_COLUMN_DATA_TYPE_MISMATCH", what));
+            }
+            if from == stored {
+                return Ok((to.clone(), as_type(field, to)));
+            }
+            let renamed = cast_by_name(context.value(as_type(field, &stored), "")?, &from, context)?;
+            Ok((to.clone(), datafusion::logical_expr::cast(renamed.expr, to.to_arrow())))
+        };
         let own = |field: &FieldRef| {
-            let column = StructField::new(field.name(), nullable(&SparkType::of(field.data_type()).map_err(external)?));
-            let value = as_type(field, &column.data_type);
-            Ok((column, value))
+            read(field, None).map(|(data_type, value)| (StructField::new(field.name(), data_type), value))
         };
         let wanted = |column: &StructField| {
             let to = nullable(&column.data_type);
             let Some(field) = fields.clone().find(|field| self.settings.same_name(field.name(), &column.name)) else {
                 return Ok((column.clone(), lit(ScalarValue::try_from(to.to_arrow())?)));
             };
-            let from = SparkType::of(field.data_type()).map_err(external)?;
-            if !is_readable_as(&from, &to) {
-                let what = format!(
-                    "The column `{}` is {} in the files, and cannot be read as {}.",
-                    column.name,
-                    from.sql(),
-                    to.sql()
-                );
-                return Err(error("FAILED_READ_FILE.PARQUET_COLUMN_DATA_TYPE_MISMATCH", what));
-            }
-            Ok((column.clone(), as_type(field, &to)))
+            read(field, Some(&to)).map(|(_, value)| (column.clone(), value))
         };
         match given {
             None => fields.clone().map(own).collect(),
@@ -109,6 +113,33 @@ fn differs_in_layout_only(given: &DataType, wanted: &DataType) -> bool {
     }
 }
 
+/// Returns `from` with the capitals that `to` has in the names of fields. Fields of the same name become one.
+fn spelled_as(from: &SparkType, to: &SparkType, settings: &Settings) -> SparkType {
+    use SparkType::{Array, Map, Struct};
+    let inner = |from, to| Box::new(spelled_as(from, to, settings));
+    match (from, to) {
+        (Array { element, contains_null }, Array { element: to, .. }) => {
+            Array { element: inner(element, to), contains_null: *contains_null }
+        }
+        (Map { key, value, contains_null }, Map { key: to_key, value: to_value, .. }) => {
+            Map { key: inner(key, to_key), value: inner(value, to_value), contains_null: *contains_null }
+        }
+        (Struct(from), Struct(to)) => {
+            let mut fields: Vec<StructField> = Vec::new();
+            for field in from {
+                let is_same = |other: &StructField| settings.same_name(&other.name, &field.name);
+                if !fields.iter().any(is_same) {
+                    let wanted = to.iter().find(|other| is_same(other)).unwrap_or(field);
+                    let data_type = spelled_as(&field.data_type, &wanted.data_type, settings);
+                    fields.push(StructField { name: wanted.name.clone(), data_type, ..field.clone() });
+                }
+            }
+            Struct(fields)
+        }
+        _ => from.clone(),
+    }
+}
+
 /// Whether Spark's reader of Parquet gives values of one type as another. Fields of structs meet by name.
 fn is_readable_as(from: &SparkType, to: &SparkType) -> bool {
     use SparkType::*;
@@ -124,8 +155,8 @@ fn is_readable_as(from: &SparkType, to: &SparkType) -> bool {
             is_readable_as(key, to_key) && is_readable_as(value, to_value)
         }
         (Struct(from), Struct(to)) => to.iter().all(|wanted| {
-            let found = from.iter().find(|field| field.name.eq_ignore_ascii_case(&wanted.name));
-            found.is_none_or(|field| field.name == wanted.name && is_readable_as(&field.data_type, &wanted.data_type))
+            let found = from.iter().find(|field| field.name == wanted.name);
+            found.is_none_or(|field| is_readable_as(&field.data_type, &wanted.data_type))
         }),
         _ => from == to,
     }

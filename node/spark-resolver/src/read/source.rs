@@ -139,7 +139,9 @@ impl<'a> Source<'a> {
         let listing = FileListing::new(paths, &mut options)?;
         let mut reading = ReadOptions::default();
         reading.is_as_in_spark = true;
-        reading.has_columns_of_first = options.flag("mergeschema")? != Some(true) && read.schema.is_none();
+        reading.is_case_sensitive = settings.is_case_sensitive;
+        let merges = options.flag("mergeschema")?.unwrap_or(settings.merges_schemas);
+        reading.has_columns_of_first = !merges && read.schema.is_none();
         // The ending of a file tells its compression, and inference reads all records.
         options.without_effect(&["compression", "samplingratio"]);
         let format = match name.as_str() {

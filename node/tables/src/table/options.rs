@@ -29,8 +29,10 @@ pub struct ReadOptions {
     /// Makes each column nullable, and Parquet's INT96 an instant. Columns of paths are text, and their names begin
     /// with [`ReadOptions::PATH_PREFIX`].
     pub is_as_in_spark: bool,
-    /// Leaves out the columns that the first Parquet file lacks.
+    /// Leaves out the columns and fields that the first Parquet file lacks.
     pub has_columns_of_first: bool,
+    /// Keeps the columns of Parquet files apart whose names differ only in capitals.
+    pub is_case_sensitive: bool,
 }
 
 /// Options of `read_csv`, each with its other names.

@@ -3,11 +3,12 @@
 mod checksums;
 mod row_count;
 mod sanitize_statistics;
+mod shared_fields;
 mod statistics;
 
 use std::sync::Arc;
 
-use arrow::datatypes::{FieldRef, Fields, Schema, SchemaRef, TimeUnit};
+use arrow::datatypes::{Schema, SchemaRef, TimeUnit};
 use datafusion::common::parquet_config::DFTimeUnit;
 use datafusion::datasource::physical_plan::parquet::Int96Coercer;
 use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
@@ -17,6 +18,7 @@ use parquet::arrow::parquet_to_arrow_schema;
 use parquet::file::metadata::ParquetMetaData;
 use shoal_types::{Error, Result};
 
+use self::shared_fields::shared_fields;
 use super::supertype::unite_schemas;
 use super::types::table_schema;
 use super::{
@@ -65,9 +67,8 @@ pub(super) async fn open(
     let told = &table.reference.options;
     let schema = match &files[..] {
         [first, ..] if told.has_columns_of_first => {
-            let is_shared = |field: &&FieldRef| first.schema.fields().find(field.name()).is_some();
             let shared = |file: &ParquetFile| {
-                Schema::new(file.schema.fields().iter().filter(is_shared).cloned().collect::<Fields>())
+                Schema::new(shared_fields(file.schema.fields(), first.schema.fields(), told.is_case_sensitive))
             };
             let schemas: Vec<Schema> = files.iter().map(shared).collect();
             Arc::new(unite_schemas(table.snapshots.iter().map(|file| file.name.as_str()).zip(&schemas))?)
@@ -87,7 +88,8 @@ pub(super) async fn open(
     let statistics = statistics::of_table(&files, &schema).map_err(failed)?;
     let splits = files.iter().enumerate().flat_map(|(at, file)| row_groups(at, &file.metadata)).collect();
     let (scan_format, snapshots, paths) = (ScanFormat::Parquet, table.snapshots.clone(), PathColumns::default());
-    let computed = ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()))
+    let namesakes = || ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()));
+    let computed = if told.is_case_sensitive { ComputedColumns::default() } else { namesakes() }
         .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));
     let guesses = Guesses { computed, ..Guesses::default() };
     let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
