@@ -91,6 +91,9 @@ impl StoredName {
 pub(crate) fn format_of(format: Option<&str>, settings: &Settings) -> Result<String> {
     let format = format.unwrap_or(&settings.default_format).to_lowercase();
     match format.as_str() {
+        "com.databricks.spark.csv" | "org.apache.spark.sql.csv" => Ok("csv".into()),
+        "org.apache.spark.sql.json" => Ok("json".into()),
+        "org.apache.spark.sql.parquet" => Ok("parquet".into()),
         "parquet" | "csv" | "json" | "text" | "delta" | "avro" | "iceberg" | "noop" => Ok(format),
         "orc" | "xml" | "jdbc" | "binaryfile" | "image" | "libsvm" | "kafka" | "hive" => {
             Err(refusal(format!("the format {format}"), "it has parquet, csv, json, text and delta"))
