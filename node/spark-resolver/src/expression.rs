@@ -19,6 +19,7 @@ use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType, with_stack};
 
 pub(crate) use self::call::filter_aggregates;
 pub(crate) use self::subquery::never_unknown;
+use crate::read::FILE_METADATA;
 use crate::resolved::{Resolved, column_value};
 use crate::resolver::Resolver;
 use crate::scope::{OuterScope, Scope, find, foreign_column, unresolved};
@@ -123,6 +124,11 @@ impl Resolver<'_> {
         if let Some((base, parts)) = self.base_of(name, plan_id, scope)? {
             let context = self.context(&scope.schema);
             return name[parts..].iter().try_fold(base, |value, field| field_of(value, field, context));
+        }
+        if let [first, fields @ ..] = name
+            && first == FILE_METADATA
+        {
+            return self.file_metadata(fields, scope);
         }
         if plan_id.is_some() {
             return Err(foreign_column(&name.join(".")));

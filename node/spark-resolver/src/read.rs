@@ -21,7 +21,7 @@ use shoal_spark_functions::error;
 use shoal_spark_plan::{RelationKind, StructField};
 
 pub(crate) use self::columns::{check_distinct, unsupported_type};
-pub(crate) use self::file_name::INPUT_FILE_NAME;
+pub(crate) use self::file_name::{FILE_METADATA, INPUT_FILE_NAME};
 pub(crate) use self::inference::settle;
 pub(crate) use self::options::{OptionList, plain_path};
 use self::source::{Files, Format, Source};

@@ -1,10 +1,10 @@
-//! `input_file_name()`: a hidden column of the files that a query reads.
+//! `input_file_name()` and `_metadata`: a hidden column of the files that a query reads.
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_engine::ReadOptions;
 use shoal_spark_functions::{Value, refusal};
-use shoal_spark_plan::{Expression, SparkType, StructField};
+use shoal_spark_plan::{Expression, Literal, SparkType, StructField};
 
 use crate::column::{Visibility, reference};
 use crate::resolved::Resolved;
@@ -12,6 +12,8 @@ use crate::resolver::Resolver;
 use crate::scope::Scope;
 
 pub(crate) const INPUT_FILE_NAME: &str = "input_file_name";
+
+pub(crate) const FILE_METADATA: &str = "_metadata";
 
 const HIDDEN_COLUMN: &str = "_input_file_name";
 
@@ -32,9 +34,26 @@ impl Resolver<'_> {
     }
 
     pub(crate) fn input_file_name(&mut self, scope: &mut Scope<'_>) -> Result<Value> {
-        let column = Expression::column(HIDDEN_COLUMN);
-        let remedy = "call it on the rows of one spark.read of plain files, before a view, a join or an aggregate";
-        let value = self.expression(&column, scope).map_err(|_| refusal("input_file_name() here", remedy))?;
-        Ok(Value { name: format!("{INPUT_FILE_NAME}()"), ..value })
+        self.of_file_path(Expression::column(HIDDEN_COLUMN), format!("{INPUT_FILE_NAME}()"), scope)
+    }
+
+    /// Resolves a field of `_metadata`.
+    pub(crate) fn file_metadata(&mut self, fields: &[String], scope: &mut Scope<'_>) -> Result<Value> {
+        let (path, field) = (Expression::column(HIDDEN_COLUMN), fields.join("."));
+        let expression = match field.as_str() {
+            "file_path" => path,
+            "file_name" => {
+                let arguments = vec![path, Literal::String("/".into()).into(), Literal::Integer(-1).into()];
+                Expression::call("substring_index", arguments)
+            }
+            _ => return Err(refusal("this use of _metadata", "name _metadata.file_path or _metadata.file_name")),
+        };
+        self.of_file_path(expression, field, scope)
+    }
+
+    fn of_file_path(&mut self, expression: Expression, name: String, scope: &mut Scope<'_>) -> Result<Value> {
+        let remedy = "use it on the rows of one spark.read of plain files, before a view, a join or an aggregate";
+        let value = self.expression(&expression, scope).map_err(|_| refusal(format!("{name} here"), remedy))?;
+        Ok(Value { name, ..value })
     }
 }

@@ -12,8 +12,8 @@ use shoal_arrow::error::external;
 use shoal_engine::{TableRequest, table_files};
 use shoal_spark_plan::{Expression, Plan, Query, RelationKind, StructField, with_stack};
 
-use super::INPUT_FILE_NAME;
 use super::source::Source;
+use super::{FILE_METADATA, INPUT_FILE_NAME};
 use crate::write::{TARGET, target_request};
 
 /// What is known of the sources of a query, by the addresses of their relations.
@@ -76,7 +76,11 @@ fn table_name(number: usize) -> String {
 /// Returns the tables that a query reads or writes. It checks their options.
 pub(crate) fn table_requests(query: &Query) -> Result<Vec<TableRequest>> {
     let mut requests = Vec::from_iter(target_request(query)?);
-    let asks = |it: &Expression| matches!(it, Expression::Function { name, .. } if name == INPUT_FILE_NAME);
+    let asks = |it: &Expression| match it {
+        Expression::Function { name, .. } => name == INPUT_FILE_NAME,
+        Expression::Attribute { name, .. } => name.first().is_some_and(|first| first == FILE_METADATA),
+        _ => false,
+    };
     let with_names = query.plan.all_expressions().map_err(external)?.any(asks);
     for reader in distinct_readers(&query.plan) {
         requests.extend(Source::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?);
