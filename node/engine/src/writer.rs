@@ -20,6 +20,7 @@ mod files;
 mod folder;
 mod lines;
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use arrow::compute::SortOptions;
@@ -66,6 +67,8 @@ pub(crate) struct FileLayout {
     pub partition_columns: Vec<usize>,
     pub format: FileFormat,
     pub names: FileNames,
+    /// A file has at most this many rows.
+    pub rows_max: Option<NonZeroU64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -1,5 +1,7 @@
 //! What a query asks to be done with its rows.
 
+use std::num::NonZeroU64;
+
 use shoal_types::Error;
 
 /// Asks that a query's rows are written. Like a statement of SQL, the write has a record and is made once.
@@ -12,6 +14,8 @@ pub struct WriteRequest {
     pub partition_by: Vec<String>,
     /// Whether one task writes all rows, unless there are partitions.
     pub is_gathered: bool,
+    /// A file has at most this many rows.
+    pub file_rows_max: Option<NonZeroU64>,
 }
 
 /// Plain files are named as Hadoop's committers name them, with a `_SUCCESS` beside.

@@ -49,7 +49,16 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
     let schema = Schema::new(given.fields().iter().enumerate().map(field).collect::<Vec<_>>());
     let ColumnMapping { sources, action } = ColumnMapping::in_order(schema.fields().len());
     let schema = encode_schema(&schema).map_err(planning_error)?;
-    let files = FileLayout { folder: folder.to_owned(), schema, sources, action, partition_columns, format, names };
+    let files = FileLayout {
+        folder: folder.to_owned(),
+        schema,
+        sources,
+        action,
+        partition_columns,
+        format,
+        names,
+        rows_max: None,
+    };
     let write = Write { files, destination: Destination::Files { overwrites }, is_gathered: is_one_file };
     request.job(&query, Sink::Write(write.into())).await
 }

@@ -73,7 +73,8 @@ async fn plan_files(
         write.partition_by.iter().map(|name| request.column(&given, name)).collect::<Result<_>>()?;
     let ColumnMapping { sources, action } = ColumnMapping::in_order(given.fields().len());
     let (folder, names) = (folder.clone(), FileNames::Hadoop(request.id.clone()));
-    let files = FileLayout { folder, schema, sources, action, partition_columns, format, names };
+    let files =
+        FileLayout { folder, schema, sources, action, partition_columns, format, names, rows_max: write.file_rows_max };
     let write = Write { files, destination: Destination::Folder(mode), is_gathered: write.is_gathered };
     request.job(query, Sink::Write(write.into())).await
 }
@@ -132,6 +133,7 @@ async fn plan_table(
     let deleted = rows_in(&transaction.removed);
     let mut rows = request.table_write(&metadata, ColumnMapping { sources, action: None }, transaction, deleted)?;
     rows.is_gathered = write.is_gathered;
+    rows.files.rows_max = write.file_rows_max;
     if let Destination::Table { keeps_other_partitions, .. } = &mut rows.destination {
         *keeps_other_partitions = by_partition;
     }

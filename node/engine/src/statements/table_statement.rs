@@ -143,6 +143,7 @@ impl Request<'_> {
             partition_columns: partition_columns.collect::<Result<_>>()?,
             format: FileFormat::of_tables(),
             names: FileNames::Unique(transaction.id.replace('-', "")),
+            rows_max: None,
         };
         let destination = Destination::Table {
             name: self.name.shown.clone(),

@@ -1,5 +1,6 @@
 //! Turns the rows of one task into stored files.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, new_null_array};
@@ -190,12 +191,29 @@ impl<'a> FileWriter<'a> {
         self.layout.partition_columns.iter().map(|at| self.schema.field(*at).name().clone()).collect()
     }
 
+    /// Writes rows of one partition, into as many files as they need.
     async fn write_run(&mut self, partition_values: Vec<Option<String>>, rows: &RecordBatch) -> DfResult<()> {
         let may_split = !matches!(self.layout.names, FileNames::One(_));
-        let is_over = |open: &OpenFile| open.partition_values != partition_values || open.bytes >= FILE_BYTES_TARGET;
-        if may_split && self.open.as_ref().is_some_and(is_over) {
-            self.close().await?;
+        let rows_max = self.layout.rows_max.map_or(u64::MAX, NonZeroU64::get);
+        let is_over = |open: &OpenFile| {
+            open.partition_values != partition_values || open.bytes >= FILE_BYTES_TARGET || open.rows >= rows_max
+        };
+        let mut done = 0;
+        loop {
+            if may_split && self.open.as_ref().is_some_and(is_over) {
+                self.close().await?;
+            }
+            let room = rows_max - self.open.as_ref().map_or(0, |open| open.rows);
+            let count = room.min((rows.num_rows() - done) as u64) as usize;
+            self.append(partition_values.clone(), &rows.slice(done, count)).await?;
+            done += count;
+            if done == rows.num_rows() {
+                return Ok(());
+            }
         }
+    }
+
+    async fn append(&mut self, partition_values: Vec<Option<String>>, rows: &RecordBatch) -> DfResult<()> {
         let mut open = match self.open.take() {
             Some(open) => open,
             None => self.begin(partition_values, rows.schema())?,

@@ -1,5 +1,7 @@
 //! Where a query writes, with the writer's options checked.
 
+use std::num::NonZeroU64;
+
 use datafusion::common::Result;
 use shoal_engine::{Codec, WriteFormat, WriteMode, WriteRequest};
 use shoal_spark_functions::{RecordFormat, error, refusal};
@@ -50,6 +52,9 @@ impl Target {
             Some(mode @ ("static" | "dynamic")) => mode == "dynamic",
             Some(mode) => return Err(error("INVALID_OPTIONS", format!("There is no partitionOverwriteMode {mode}."))),
         };
+        let invalid = |_| error("INVALID_OPTIONS", "maxRecordsPerFile is a whole number.");
+        let rows = options.text("maxrecordsperfile").map_or(Ok(settings.file_rows_max), |rows| rows.trim().parse());
+        let file_rows_max = u64::try_from(rows.map_err(invalid)?).ok().and_then(NonZeroU64::new);
         let (folder, name) = match (&write.target, options.text("path")) {
             (WriteTarget::Path(_) | WriteTarget::Unnamed, _) if format == "noop" => return Ok(None),
             (WriteTarget::Path(path), None) => (plain_path(path), None),
@@ -83,7 +88,8 @@ impl Target {
             false => file_format(&format, options, settings)?,
         };
         let (partition_by, is_gathered) = (write.partition_by.clone(), has_one_partition(query));
-        Ok(Some(Self { request: WriteRequest { folder, format, mode, partition_by, is_gathered }, layout }))
+        let request = WriteRequest { folder, format, mode, partition_by, is_gathered, file_rows_max };
+        Ok(Some(Self { request, layout }))
     }
 }
 
