@@ -131,10 +131,27 @@ pub(crate) fn sql_type(name: &str) -> Result<DataType> {
 
 /// Converts a file's column type to a table's: strings become views, and dictionaries are unpacked.
 pub(crate) fn table_type(data_type: &DataType) -> DataType {
-    match data_type {
-        DataType::Dictionary(_, values) => table_type(values),
+    match without_dictionaries(data_type) {
         DataType::Utf8 | DataType::LargeUtf8 => DataType::Utf8View,
         DataType::Binary | DataType::LargeBinary => DataType::BinaryView,
+        other => other,
+    }
+}
+
+/// Unpacks dictionaries and runs at any depth. A plan that has one cannot be cut into stages.
+fn without_dictionaries(data_type: &DataType) -> DataType {
+    let field =
+        |field: &FieldRef| FieldRef::new(Field::clone(field).with_data_type(without_dictionaries(field.data_type())));
+    match data_type {
+        DataType::Dictionary(_, values) => without_dictionaries(values),
+        DataType::RunEndEncoded(_, values) => without_dictionaries(values.data_type()),
+        DataType::List(item) => DataType::List(field(item)),
+        DataType::LargeList(item) => DataType::LargeList(field(item)),
+        DataType::ListView(item) => DataType::ListView(field(item)),
+        DataType::LargeListView(item) => DataType::LargeListView(field(item)),
+        DataType::FixedSizeList(item, length) => DataType::FixedSizeList(field(item), *length),
+        DataType::Struct(fields) => DataType::Struct(fields.iter().map(field).collect()),
+        DataType::Map(entries, is_sorted) => DataType::Map(field(entries), *is_sorted),
         other => other.clone(),
     }
 }
