@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use datafusion::common::Result as DfResult;
+use datafusion::common::{Result as DfResult, human_readable_size, resources_err};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use futures::TryStreamExt;
@@ -25,6 +25,8 @@ const FUNCTION_ROW_BYTES: usize = 16;
 pub(super) struct WaitingRows {
     first: Option<RecordBatch>,
     stored: VecDeque<BatchStream>,
+    stored_bytes: usize,
+    stored_bytes_max: u64,
     latest: VecDeque<RecordBatch>,
     latest_bytes: usize,
     /// `latest` is stored when it has more bytes than this.
@@ -47,6 +49,8 @@ impl WaitingRows {
             bytes_max,
             first: None,
             stored: VecDeque::new(),
+            stored_bytes: 0,
+            stored_bytes_max: context.runtime_env().disk_manager.max_temp_directory_size(),
             latest: VecDeque::new(),
             latest_bytes: 0,
             rows: 0,
@@ -76,6 +80,7 @@ impl WaitingRows {
             && let Some(stored) = self.stored.front_mut()
         {
             self.first = stored.try_next().await?;
+            self.stored_bytes = self.stored_bytes.saturating_sub(self.first.as_ref().map_or(0, row_bytes));
             if self.first.is_none() {
                 self.stored.pop_front();
             }
@@ -101,6 +106,11 @@ impl WaitingRows {
     }
 
     fn store_latest(&mut self) -> DfResult<()> {
+        self.stored_bytes += self.latest_bytes;
+        if self.stored_bytes as u64 > self.stored_bytes_max {
+            let most = human_readable_size(self.stored_bytes_max as usize);
+            return resources_err!("a window has more than the {most} that a task may spill");
+        }
         let (outputs, spill_dir) = (Arc::clone(&self.outputs), Arc::clone(&self.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&self.schema), 1, outputs, spill_dir);
         self.latest.drain(..).try_for_each(|batch| writer.push(0, batch)).map_err(external)?;
