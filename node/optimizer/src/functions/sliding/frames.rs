@@ -149,6 +149,10 @@ impl<S: Summary> Fold<S> {
             self.rows = frame.clone();
             summaries.push(self.queue.summary());
         }
+        // Rows that lie in no frame would otherwise pile up.
+        while self.current_rows.end < self.rows.end {
+            self.read_next(read)?;
+        }
         Ok(summaries)
     }
 
