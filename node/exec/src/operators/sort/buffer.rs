@@ -159,8 +159,8 @@ pub(in crate::operators) fn sort_fields(ordering: &LexOrdering, schema: &Schema)
 #[cfg(test)]
 mod tests {
     use arrow::array::{AsArray, Int64Array, StringViewArray, UInt32Array};
-    use arrow::compute::SortOptions;
-    use arrow::datatypes::UInt32Type;
+    use arrow::compute::{SortOptions, cast};
+    use arrow::datatypes::{DataType, Float32Type, Float64Type, UInt32Type};
     use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, UnboundedMemoryPool};
     use datafusion::physical_expr::PhysicalSortExpr;
     use proptest::prelude::*;
@@ -185,14 +185,73 @@ mod tests {
         for first in (0..keys.len()).step_by(batch_rows) {
             buffer.push(all.slice(first, batch_rows.min(keys.len() - first))).unwrap();
         }
+        sorted_places(buffer, batch_rows)
+    }
+
+    /// Sorts, and returns the last column.
+    fn sorted_places(buffer: SortBuffer, batch_rows: usize) -> Vec<u32> {
         let pool: Arc<dyn MemoryPool> = Arc::new(UnboundedMemoryPool::default());
         let batches = buffer.sort_rows(batch_rows, &MemoryConsumer::new("sort").register(&pool)).unwrap();
-        let places = |batch: RecordBatch| batch.column(2).as_primitive::<UInt32Type>().values().to_vec();
+        let places =
+            |batch: RecordBatch| batch.columns().last().unwrap().as_primitive::<UInt32Type>().values().to_vec();
         futures::executor::block_on_stream(batches).flat_map(|batch| places(batch.unwrap())).collect()
+    }
+
+    /// Makes a column of a type from numbers. A float has the bits of its number.
+    fn column_of(numbers: &Int64Array, of: &DataType) -> ArrayRef {
+        let text = |number: i64| format!("{}{}", "\0".repeat(number.rem_euclid(14) as usize), number / 14);
+        let values: ArrayRef = match of {
+            DataType::Float32 => Arc::new(numbers.unary::<_, Float32Type>(|bits| f32::from_bits(bits as u32))),
+            DataType::Float64 => Arc::new(numbers.unary::<_, Float64Type>(|bits| f64::from_bits(bits as u64))),
+            DataType::Utf8 | DataType::Utf8View | DataType::BinaryView => {
+                Arc::new(numbers.iter().map(|number| number.map(text)).collect::<StringViewArray>())
+            }
+            _ => Arc::new(numbers.clone()),
+        };
+        cast(&values, of).unwrap()
+    }
+
+    fn numbers() -> impl Strategy<Value = Vec<Option<i64>>> {
+        let extreme = prop::sample::select(vec![i64::MIN, -1, 0, 1 << 40, i64::MAX]);
+        let shapes = [(-2..2_i64).boxed(), (-300..300_i64).boxed(), any::<i64>().boxed(), extreme.boxed()];
+        (0..shapes.len(), any::<bool>()).prop_flat_map(move |(shape, has_nulls)| match has_nulls {
+            true => prop::collection::vec(prop::option::of(shapes[shape].clone()), 60).boxed(),
+            false => prop::collection::vec(shapes[shape].clone().prop_map(Some), 60).boxed(),
+        })
+    }
+
+    fn key_types() -> impl Strategy<Value = DataType> {
+        use DataType::*;
+        let integers = [Boolean, Int8, Int16, Int32, Int64, UInt8, UInt16, UInt32, UInt64];
+        let others = [Float32, Float64, Decimal128(30, 1), Date64, Utf8, Utf8View, BinaryView];
+        prop::sample::select([&integers[..], &others].concat())
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn packed_keys_are_sorted_stably_in_the_order_of_arrow(
+            keys in prop::collection::vec((numbers(), key_types(), any::<bool>(), any::<bool>()), 1..5),
+            batch_rows in 1..70_usize,
+        ) {
+            let (mut columns, mut ordering) = (Vec::new(), Vec::new());
+            for (at, (numbers, of, descending, nulls_first)) in keys.into_iter().enumerate() {
+                columns.push(column_of(&numbers.into(), &of));
+                ordering.push(PhysicalSortExpr::new(Arc::new(Column::new("", at)), SortOptions { descending, nulls_first }));
+            }
+            let places: ArrayRef = Arc::new(UInt32Array::from_iter_values(0..60));
+            let all = columns.iter().chain([&places]).map(|column| ("", Arc::clone(column), true));
+            let all = RecordBatch::try_from_iter_with_nullable(all).unwrap();
+            let mut buffer = SortBuffer::new(&all.schema(), &LexOrdering::new(ordering).unwrap()).unwrap();
+            let encoded = buffer.converter.convert_columns(&columns).unwrap();
+            let mut expected: Vec<u32> = (0..60).collect();
+            expected.sort_by_key(|row| encoded.row(*row as usize));
+            for first in (0..60).step_by(batch_rows) {
+                buffer.push(all.slice(first, batch_rows.min(60 - first))).unwrap();
+            }
+            prop_assert_eq!(sorted_places(buffer, batch_rows), expected);
+        }
 
         #[test]
         fn keys_around_the_length_of_a_prefix_are_sorted_stably(
