@@ -25,5 +25,6 @@ mod spellings;
 mod stopping;
 mod subqueries;
 mod tpch;
+mod windows;
 mod writes;
 mod zipped;

@@ -173,3 +173,6 @@ impl FrameAggregate for Aggregator {
         self.0.evaluate(frames)
     }
 }
+
+#[cfg(test)]
+mod tests;
