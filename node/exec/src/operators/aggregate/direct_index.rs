@@ -2,15 +2,20 @@
 //!
 //! A row's code is the distance of each key from the start of its range, with their bits side by side.
 
-use arrow::buffer::NullBuffer;
+use arrow::buffer::{BooleanBuffer, NullBuffer};
 
+use super::group_keys::Lookup;
 use super::key_column::{Bounds, KeyColumn, rows_without_group};
 
-/// A code has at most this many bits. A larger array is no faster than a hash table.
-const CODE_BITS_MAX: u32 = 22;
+/// A larger array is no faster than a hash table.
+const ENTRIES_MAX: usize = 1 << 22;
 
-/// The group of each code plus one, or zero for none.
+/// A code has at most this many bits, in the largest bitmap.
+const CODE_BITS_MAX: u32 = ENTRIES_MAX.ilog2() + u32::BITS.ilog2();
+
+/// The group of each code plus one, or zero for none. If only new keys are looked for, it is a bitmap of the codes.
 pub(super) struct DirectIndex {
+    lookup: Lookup,
     ranges: Vec<KeyRange>,
     entries: Vec<u32>,
 }
@@ -27,20 +32,25 @@ impl DirectIndex {
     /// Returns an empty index for the stored and the loaded keys, if it needs at most `entries_max` entries.
     pub(super) fn covering(
         columns: &mut [Box<dyn KeyColumn>],
+        lookup: Lookup,
         outgrown: Option<&Self>,
         entries_max: usize,
     ) -> Option<Self> {
+        let entries = |bits: u32| match lookup {
+            Lookup::Groups => 1 << bits,
+            Lookup::NewKeys => (1_usize << bits).div_ceil(u32::BITS as usize),
+        };
         let mut ranges = Vec::new();
         let mut bits = 0;
         for (at, column) in columns.iter_mut().enumerate() {
             let range = KeyRange::covering(column.bounds()?, outgrown.map(|index| index.ranges[at]))?;
             bits += range.code_bits();
-            if bits > CODE_BITS_MAX || 1 << bits > entries_max {
+            if bits > CODE_BITS_MAX || entries(bits) > entries_max.min(ENTRIES_MAX) {
                 return None;
             }
             ranges.push(range);
         }
-        Some(Self { ranges, entries: vec![0; 1 << bits] })
+        Some(Self { lookup, ranges, entries: vec![0; entries(bits)] })
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -58,6 +68,9 @@ impl DirectIndex {
     ) -> Option<Vec<u32>> {
         if !self.encode(columns, codes) {
             return None;
+        }
+        if self.lookup == Lookup::NewKeys {
+            return Some(self.set_bits(codes).set_indices_u32().collect());
         }
         let (entries, mut new_rows, mut is_complete) = (&mut self.entries[..], Vec::new(), true);
         // Without a branch, the processor loads many entries at once.
@@ -83,9 +96,22 @@ impl DirectIndex {
     /// Enters the loaded rows as the groups from `first` on. They are distinct and in range.
     pub(super) fn insert(&mut self, columns: &mut [Box<dyn KeyColumn>], first: usize, codes: &mut [u64]) {
         self.encode(columns, codes);
+        if self.lookup == Lookup::NewKeys {
+            self.set_bits(codes);
+            return;
+        }
         for (code, entry) in codes.iter().zip(first as u32 + 1..) {
             self.entries[*code as usize] = entry;
         }
+    }
+
+    /// Sets the bit of each code. Returns which rows found theirs unset.
+    fn set_bits(&mut self, codes: &[u64]) -> BooleanBuffer {
+        let entries = &mut self.entries[..];
+        BooleanBuffer::collect_bool(codes.len(), |row| {
+            let (entry, bit) = (&mut entries[(codes[row] / 32) as usize], 1 << (codes[row] % 32));
+            std::mem::replace(entry, *entry | bit) & bit == 0
+        })
     }
 
     /// Computes the codes of the loaded rows. Returns whether all keys are in range.

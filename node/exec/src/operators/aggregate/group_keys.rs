@@ -17,6 +17,7 @@ const DIRECT_ENTRIES_PER_KEY: usize = 32;
 /// The distinct keys so far, and an index over them.
 pub(super) struct GroupKeys {
     types: Vec<DataType>,
+    lookup: Lookup,
     columns: Vec<Box<dyn KeyColumn>>,
     index: Index,
     len: usize,
@@ -26,16 +27,24 @@ pub(super) struct GroupKeys {
     codes: Vec<u64>,
 }
 
+/// What is asked about rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lookup {
+    Groups,
+    /// Only which of them have new keys, as for `DISTINCT`.
+    NewKeys,
+}
+
 enum Index {
     Direct(DirectIndex),
     Hash(HashIndex),
 }
 
 impl GroupKeys {
-    pub(super) fn new(types: Vec<DataType>) -> DfResult<Self> {
+    pub(super) fn new(types: Vec<DataType>, lookup: Lookup) -> DfResult<Self> {
         let columns = types.iter().map(key_column).collect::<DfResult<_>>()?;
         let index = Index::Hash(HashIndex::default());
-        Ok(Self { types, columns, index, len: 0, groups: Vec::new(), codes: Vec::new() })
+        Ok(Self { types, lookup, columns, index, len: 0, groups: Vec::new(), codes: Vec::new() })
     }
 
     pub(super) fn len(&self) -> usize {
@@ -52,6 +61,12 @@ impl GroupKeys {
         index + keys + self.groups.capacity() * size_of::<usize>() + self.codes.capacity() * size_of::<u64>()
     }
 
+    /// Whether a key takes one bit of the index.
+    pub(super) fn has_bitmap(&self) -> bool {
+        self.lookup == Lookup::NewKeys && matches!(self.index, Index::Direct(_))
+    }
+
+    /// Returns the groups of the latest rows, if they were looked for.
     pub(super) fn groups_of_rows(&self) -> &[usize] {
         &self.groups
     }
@@ -81,7 +96,7 @@ impl GroupKeys {
 
     /// Removes all groups, and returns their keys chunk by chunk.
     pub(super) fn take(&mut self) -> DfResult<impl Iterator<Item = DfResult<Vec<ArrayRef>>> + use<>> {
-        let Self { types, columns, len, .. } = std::mem::replace(self, Self::new(self.types.clone())?);
+        let Self { types, columns, len, .. } = std::mem::replace(self, Self::new(self.types.clone(), self.lookup)?);
         let mut chunks: Vec<_> = columns.into_iter().map(|column| column.into_chunks().into_iter()).collect();
         Ok((0..len.div_ceil(CHUNK_GROUPS)).map(move |_| {
             let keys = chunks.iter_mut().filter_map(Iterator::next).zip(&types);
@@ -95,7 +110,12 @@ impl GroupKeys {
             Index::Direct(index) => Some(index),
             Index::Hash(_) => None,
         };
-        let direct = DirectIndex::covering(&mut self.columns, outgrown, groups.saturating_mul(DIRECT_ENTRIES_PER_KEY));
+        let direct = DirectIndex::covering(
+            &mut self.columns,
+            self.lookup,
+            outgrown,
+            groups.saturating_mul(DIRECT_ENTRIES_PER_KEY),
+        );
         self.index = match (direct, &mut self.index) {
             (Some(direct), _) => Index::Direct(direct),
             (None, Index::Hash(index)) => return index.grow(groups),

@@ -17,7 +17,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, aggregate_expressions};
 
 use super::distinct_count::DistinctCount;
-use super::group_keys::GroupKeys;
+use super::group_keys::{GroupKeys, Lookup};
 
 /// A table with more groups counts as full, so that their numbers fit into 32 bits.
 const GROUPS_MAX: usize = 1 << 30;
@@ -44,7 +44,8 @@ impl GroupTable {
     pub(super) fn new(aggregate: &AggregateExec, context: &TaskContext) -> DfResult<Self> {
         let key_exprs = aggregate.group_expr().input_exprs();
         let mut fields: Vec<_> = aggregate.schema().fields().iter().take(key_exprs.len()).cloned().collect();
-        let keys = GroupKeys::new(fields.iter().map(|field| field.data_type().clone()).collect())?;
+        let lookup = if aggregate.aggr_expr().is_empty() { Lookup::NewKeys } else { Lookup::Groups };
+        let keys = GroupKeys::new(fields.iter().map(|field| field.data_type().clone()).collect(), lookup)?;
         let arguments = aggregate_expressions(aggregate.aggr_expr(), aggregate.mode(), key_exprs.len())?;
         let mut calls = Vec::new();
         for ((function, arguments), filter) in aggregate.aggr_expr().iter().zip(arguments).zip(aggregate.filter_expr())
@@ -104,9 +105,9 @@ impl GroupTable {
         self.memory.free();
     }
 
-    /// Whether [`Self::states_of_rows`] works on whole columns.
+    /// Whether [`Self::states_of_rows`] costs much less than grouping the rows.
     pub(super) fn converts_rows_quickly(&self) -> bool {
-        self.calls.iter().all(|call| call.function.groups_accumulator_supported())
+        !self.keys.has_bitmap() && self.calls.iter().all(|call| call.function.groups_accumulator_supported())
     }
 
     /// Returns the partial states of rows, as if each were a group.

@@ -13,7 +13,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use shoal_types::PeerId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::group_keys::GroupKeys;
+use super::group_keys::{GroupKeys, Lookup};
 use super::*;
 
 /// Returns numbers that `shape` makes of random ones, as a slice of a longer array.
@@ -44,9 +44,11 @@ fn rows_of(columns: &[ArrayRef]) -> Vec<Vec<u8>> {
 
 fn check_groups(batches: &[Vec<ArrayRef>]) {
     let types: Vec<_> = batches[0].iter().map(|key| key.data_type().clone()).collect();
-    let (mut keys, mut expected) = (GroupKeys::new(types.clone()).unwrap(), HashMap::new());
+    let [mut keys, mut distinct] =
+        [Lookup::Groups, Lookup::NewKeys].map(|of| GroupKeys::new(types.clone(), of).unwrap());
+    let mut expected = HashMap::new();
     for batch in batches {
-        keys.assign(batch).unwrap();
+        assert_eq!(keys.assign(batch).unwrap(), distinct.assign(batch).unwrap(), "{types:?}");
         for (row, group) in rows_of(batch).into_iter().zip(keys.groups_of_rows()) {
             let next = expected.len();
             assert_eq!(group, expected.entry(row).or_insert(next), "{types:?}");
@@ -172,6 +174,7 @@ async fn distinct_counts_equal_those_of_datafusion() {
     let few = "SELECT v, count(DISTINCT t), count(DISTINCT k), count(DISTINCT k) FILTER (WHERE k < 0) FROM rows";
     check_query(&format!("{few} GROUP BY v"), 9000, 2, usize::MAX).await;
     check_query(&format!("{DISTINCT} GROUP BY k"), 20, 1, usize::MAX).await;
+    check_query("SELECT DISTINCT k, v FROM rows", 100_000, 2, usize::MAX).await;
 }
 
 #[tokio::test]
