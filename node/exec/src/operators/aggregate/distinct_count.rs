@@ -8,7 +8,7 @@ use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Int64Array, ListArray
 use arrow::buffer::OffsetBuffer;
 use arrow::compute::{concat, filter, is_not_null, take};
 use arrow::datatypes::{DataType, FieldRef, UInt32Type};
-use datafusion::common::{Result as DfResult, exec_datafusion_err, internal_err};
+use datafusion::common::{DataFusionError, Result as DfResult, exec_datafusion_err, internal_err};
 use datafusion::functions_aggregate::count::Count;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
@@ -16,6 +16,9 @@ use shoal_arrow::batches::BATCH_ROWS;
 
 use super::group_keys::{GroupKeys, Lookup};
 use super::key_column::stored_type;
+
+/// The hash index has room for no more pairs.
+const PAIRS_MAX: usize = 1 << 31;
 
 pub(super) struct DistinctCount {
     item: FieldRef,
@@ -43,6 +46,9 @@ impl DistinctCount {
         let [groups, values] = without_nulls(groups, values)?;
         for start in (0..values.len()).step_by(BATCH_ROWS) {
             let rows = BATCH_ROWS.min(values.len() - start);
+            if self.pairs.len() + rows > PAIRS_MAX {
+                return Err(too_many());
+            }
             let new_rows = self.pairs.assign(&[groups.slice(start, rows), values.slice(start, rows)])?;
             let groups = &groups.as_primitive::<UInt32Type>().values()[start..];
             new_rows.values().iter().for_each(|row| self.counts[groups[*row as usize] as usize] += 1);
@@ -51,8 +57,7 @@ impl DistinctCount {
     }
 
     fn lists(&self, lengths: impl Iterator<Item = usize>, values: ArrayRef) -> DfResult<Vec<ArrayRef>> {
-        let offsets = OffsetBuffer::try_from_lengths(lengths);
-        let offsets = offsets.map_err(|_| exec_datafusion_err!("a task has too many distinct values"))?;
+        let offsets = OffsetBuffer::try_from_lengths(lengths).map_err(|_| too_many())?;
         Ok(vec![Arc::new(ListArray::try_new(Arc::clone(&self.item), offsets, values, None)?)])
     }
 
@@ -74,15 +79,17 @@ impl GroupsAccumulator for DistinctCount {
         total: usize,
     ) -> DfResult<()> {
         self.counts.resize(total, 0);
-        self.add(UInt32Array::from_iter_values(groups.iter().map(|group| *group as u32)), &values[0])
+        self.add(narrow(groups), &values[0])
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], total: usize) -> DfResult<()> {
         self.counts.resize(total, 0);
-        let lists = states[0].as_list::<i32>();
+        // A NULL list may still span values.
+        let [groups, lists] = without_nulls(narrow(groups), &states[0])?;
+        let (groups, lists) = (groups.as_primitive::<UInt32Type>().values(), lists.as_list::<i32>());
         let mut of_values = Vec::new();
-        for (length, group) in lists.offsets().lengths().zip(groups) {
-            of_values.resize(of_values.len() + length, *group as u32);
+        for (length, group) in lists.offsets().lengths().zip(groups.iter()) {
+            of_values.resize(of_values.len() + length, *group);
         }
         let values = lists.values().slice(lists.offsets()[0] as usize, of_values.len());
         self.add(of_values.into(), &values)
@@ -126,8 +133,16 @@ impl GroupsAccumulator for DistinctCount {
     }
 }
 
+fn narrow(groups: &[usize]) -> UInt32Array {
+    UInt32Array::from_iter_values(groups.iter().map(|group| *group as u32))
+}
+
+fn too_many() -> DataFusionError {
+    exec_datafusion_err!("a task has too many distinct values")
+}
+
 fn without_nulls(groups: UInt32Array, values: &ArrayRef) -> DfResult<[ArrayRef; 2]> {
-    if values.null_count() == 0 {
+    if values.logical_null_count() == 0 {
         return Ok([Arc::new(groups), Arc::clone(values)]);
     }
     let is_valid = is_not_null(values)?;

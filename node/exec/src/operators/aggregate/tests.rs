@@ -174,6 +174,8 @@ async fn distinct_counts_equal_those_of_datafusion() {
     let few = "SELECT v, count(DISTINCT t), count(DISTINCT k), count(DISTINCT k) FILTER (WHERE k < 0) FROM rows";
     check_query(&format!("{few} GROUP BY v"), 9000, 2, usize::MAX).await;
     check_query(&format!("{DISTINCT} GROUP BY k"), 20, 1, usize::MAX).await;
+    let coded = "SELECT v, count(DISTINCT arrow_cast(k, 'Dictionary(Int32, Int64)')), count(DISTINCT k > 9) FROM rows";
+    check_query(&format!("{coded} GROUP BY v"), 20, 2, usize::MAX).await;
     check_query("SELECT DISTINCT k, v FROM rows", 100_000, 2, usize::MAX).await;
 }
 
