@@ -47,6 +47,7 @@ mod sink;
 mod skip_remote_partitions;
 mod stored_options;
 mod text_columns;
+mod top_k_threshold;
 
 use std::sync::Arc;
 
@@ -230,6 +231,7 @@ impl Planner {
         let is_time_independent =
             !has_pipes && !is_refuted && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;
+        let logical = Box::pin(top_k_threshold::with_threshold(&context, logical)).await?;
         let plan = context.physical_plan(logical).await?;
         let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
         let by_ranges = match matches!(sink, Sink::Answer) {

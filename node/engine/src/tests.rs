@@ -24,6 +24,7 @@ mod sorts;
 mod spellings;
 mod stopping;
 mod subqueries;
+mod top_k;
 mod tpch;
 mod windows;
 mod writes;

@@ -96,6 +96,11 @@ async fn value_of(context: &PlanningContext<'_>, subquery: &Subquery) -> Result<
         .limit(0, Some(2))
         .and_then(LogicalPlanBuilder::build)
         .map_err(planning_error)?;
+    evaluate_value(context, plan).await
+}
+
+/// Runs a plan of one column and at most one row as a job. The value is NULL if there is no row.
+pub(super) async fn evaluate_value(context: &PlanningContext<'_>, plan: LogicalPlan) -> Result<ScalarValue, Fallback> {
     let wanted = match &plan.schema().fields()[..] {
         [one] => one.data_type().clone(),
         several => {

@@ -55,6 +55,13 @@ impl MeshTable {
         self.path == table.reference.path
     }
 
+    /// Returns the bytes that can be scanned, if the table is Parquet and none of its files is remote.
+    pub fn near_parquet_bytes(&self) -> Option<u64> {
+        let is_near = !self.table.snapshots.iter().any(|snapshot| snapshot.is_remote());
+        let is_parquet = matches!(self.table.scan_format, ScanFormat::Parquet);
+        (is_near && is_parquet).then(|| self.table.splits.iter().map(Split::bytes).sum())
+    }
+
     /// Returns for each file whether its partition values may match the filters. Skipped files come last.
     pub fn match_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
         if self.table.paths.fields.is_empty() {

@@ -1,0 +1,132 @@
+//! Finds the last key of a top K over wide Parquet rows by a job, so that few of the other columns are decoded.
+//!
+//! The job reads only what the first sort key and the filters need. Its result becomes a filter, by which the scan
+//! skips row groups and batches (late materialisation).
+//!
+//! ```text
+//! before               after
+//! Limit: 10            Limit: 10
+//!   Sort: x DESC, y      Sort: x DESC, y
+//!     TableScan: t         Filter: x >= 97.5
+//!                            TableScan: t
+//! ```
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result as DfResult, ScalarValue};
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::{Expr, ExprSchemable, FetchType, LogicalPlan, LogicalPlanBuilder, SkipType, Sort, lit};
+use shoal_arrow::error::planning_error;
+use shoal_tables::table::MeshTable;
+
+use super::scalar_subqueries::evaluate_value;
+use super::{Fallback, PlanningContext};
+
+/// With more rows than this, most batches would have one.
+const ROWS_MAX: usize = 1_000;
+
+/// A table must fill this many partitions of a scan to be worth a second job.
+const PARTITIONS_MIN: u64 = 2;
+
+/// The query's columns must be this many times as wide as those that the job reads.
+const WIDTH_RATIO_MIN: usize = 4;
+
+/// The assumed bytes of a value whose type has no fixed size.
+const VALUE_BYTES: usize = 64;
+
+/// Filters the input of a query's final top K by its last key, where that pays.
+pub(super) async fn with_threshold(context: &PlanningContext<'_>, plan: LogicalPlan) -> Result<LogicalPlan, Fallback> {
+    let Some((sort, rows)) = top_k(&plan, None) else { return Ok(plan) };
+    let bytes_min = context.planner.config.scan_bytes_target.saturating_mul(PARTITIONS_MIN);
+    if parquet_bytes(&sort.input).is_none_or(|bytes| bytes < bytes_min) {
+        return Ok(plan);
+    }
+    // What is wrong with the query is reported when it is planned as it stands.
+    let Ok(Some(last_key)) = last_key(sort, rows) else { return Ok(plan) };
+    match (scanned_width(context, &last_key), scanned_width(context, &plan)) {
+        (Ok(keys), Ok(all)) if keys * WIDTH_RATIO_MIN <= all => {}
+        _ => return Ok(plan),
+    }
+    match evaluate_value(context, last_key).await {
+        Ok(threshold) if !threshold.is_null() => Ok(with_filter(&plan, &threshold).map_err(planning_error)?),
+        Ok(_) | Err(Fallback::SingleTask(_)) => Ok(plan),
+        Err(failed) => Err(failed),
+    }
+}
+
+/// Returns the sort below a plan's limit and projections, and the number of rows that the limit takes from it.
+fn top_k(plan: &LogicalPlan, rows: Option<usize>) -> Option<(&Sort, usize)> {
+    match plan {
+        LogicalPlan::Projection(projection) => top_k(&projection.input, rows),
+        LogicalPlan::Limit(limit) => match (limit.get_skip_type().ok()?, limit.get_fetch_type().ok()?) {
+            (SkipType::Literal(skip), FetchType::Literal(Some(fetch))) => top_k(&limit.input, skip.checked_add(fetch)),
+            _ => None,
+        },
+        LogicalPlan::Sort(sort) => Some((sort, sort.fetch.or(rows).filter(|rows| (1..=ROWS_MAX).contains(rows))?)),
+        _ => None,
+    }
+}
+
+/// Returns the size of the table, if the plan only filters and projects one, and gives the same rows each time.
+fn parquet_bytes(plan: &LogicalPlan) -> Option<u64> {
+    if !plan.expressions().iter().all(is_repeatable) {
+        return None;
+    }
+    match plan {
+        LogicalPlan::Projection(projection) => parquet_bytes(&projection.input),
+        LogicalPlan::Filter(filter) => parquet_bytes(&filter.input),
+        LogicalPlan::SubqueryAlias(alias) => parquet_bytes(&alias.input),
+        LogicalPlan::TableScan(scan) if scan.fetch.is_none() => {
+            source_as_provider(&scan.source).ok()?.downcast_ref::<MeshTable>()?.near_parquet_bytes()
+        }
+        _ => None,
+    }
+}
+
+fn is_repeatable(expr: &Expr) -> bool {
+    let is_subquery = |expr: &Expr| {
+        Ok(matches!(expr, Expr::ScalarSubquery(_) | Expr::InSubquery(_) | Expr::Exists(_) | Expr::SetComparison(_)))
+    };
+    !expr.is_volatile() && matches!(expr.exists(is_subquery), Ok(false))
+}
+
+/// Plans the query for the first sort key of row number `rows`, if the key is a column that compares as it sorts.
+fn last_key(sort: &Sort, rows: usize) -> DfResult<Option<LogicalPlan>> {
+    let Some(key) = sort.expr.first().filter(|key| matches!(key.expr, Expr::Column(_))) else { return Ok(None) };
+    let data_type = key.expr.get_type(sort.input.schema())?;
+    if !data_type.is_numeric() && !matches!(data_type, DataType::Date32 | DataType::Timestamp(..) | DataType::Utf8View)
+    {
+        return Ok(None);
+    }
+    let keys = LogicalPlanBuilder::from(Arc::clone(&sort.input)).project([key.expr.clone()])?;
+    keys.sort([key.clone()])?.limit(rows - 1, Some(1))?.build().map(Some)
+}
+
+/// Estimates the bytes of a row in the columns that a plan reads.
+fn scanned_width(context: &PlanningContext<'_>, plan: &LogicalPlan) -> DfResult<usize> {
+    let mut width = 0;
+    context.state.optimize(plan)?.apply(|node| {
+        if let LogicalPlan::TableScan(scan) = node {
+            let fields = scan.projected_schema.fields().iter();
+            width += fields.map(|field| field.data_type().primitive_width().unwrap_or(VALUE_BYTES)).sum::<usize>();
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(width)
+}
+
+/// Drops the rows that come after `threshold` from the input of the sort that [`top_k`] finds.
+fn with_filter(plan: &LogicalPlan, threshold: &ScalarValue) -> DfResult<LogicalPlan> {
+    let LogicalPlan::Sort(sort) = plan else {
+        let inputs = plan.inputs().into_iter().map(|input| with_filter(input, threshold));
+        return plan.with_new_exprs(plan.expressions(), inputs.collect::<DfResult<_>>()?);
+    };
+    let Some(key) = sort.expr.first() else { return Ok(plan.clone()) };
+    let (value, threshold) = (key.expr.clone(), lit(threshold.clone()));
+    let is_kept = if key.asc { value.lt_eq(threshold) } else { value.gt_eq(threshold) };
+    let is_kept = if key.nulls_first { is_kept.or(key.expr.clone().is_null()) } else { is_kept };
+    let input = LogicalPlanBuilder::from(Arc::clone(&sort.input)).filter(is_kept)?.build()?;
+    Ok(LogicalPlan::Sort(Sort { input: Arc::new(input), ..sort.clone() }))
+}
