@@ -25,7 +25,7 @@ use datafusion::physical_plan::{
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BATCH_ROWS;
 
-use super::key_words::{Word, fill_nulls, has_words, read_words};
+use super::key_words::{has_words, read_first_words};
 use crate::exchange::row_bytes;
 
 /// The operator holds at most this many bytes, and at most an eighth of its task's memory.
@@ -140,12 +140,7 @@ impl Selection {
             return Ok(false);
         }
         self.smallest.resize(places, u64::MAX);
-        let values = evaluate(expr)?;
-        read_words(&values, Word::Value(0), &mut words);
-        if options.descending {
-            words.iter_mut().for_each(|word| *word = !*word);
-        }
-        fill_nulls(&values, if options.nulls_first { 0 } else { u64::MAX }, &mut words);
+        read_first_words(&evaluate(expr)?, *options, &mut words);
         for (group, word) in groups.iter().zip(&words) {
             keep_smallest(&mut self.smallest[group * ranks..][..*ranks], *word, *is_dense);
         }

@@ -1,6 +1,7 @@
 //! Splits sort keys into 64-bit words that compare as the keys do.
 
 use arrow::array::{Array, AsArray, BinaryViewArray};
+use arrow::compute::SortOptions;
 use arrow::datatypes::{ArrowNativeType, DataType, Decimal128Type};
 
 /// A longer text is not split into words.
@@ -49,6 +50,15 @@ pub(super) fn value_words(values: &dyn Array) -> Option<usize> {
         }
         other => has_words(other).then_some(1),
     }
+}
+
+/// Replaces `words` with the first word of each value. In this order, a later value never has a smaller one.
+pub(super) fn read_first_words(values: &dyn Array, order: SortOptions, words: &mut Vec<u64>) {
+    read_words(values, Word::Value(0), words);
+    if order.descending {
+        words.iter_mut().for_each(|word| *word = !*word);
+    }
+    fill_nulls(values, if order.nulls_first { 0 } else { u64::MAX }, words);
 }
 
 /// Replaces `words` with one word of each value, for ascending order. Only [`Word::Validity`] is defined for NULL.

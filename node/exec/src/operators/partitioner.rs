@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
-use arrow::compute::take_record_batch;
+use arrow::compute::{SortOptions, take_record_batch};
 use arrow::row::{OwnedRow, RowConverter};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::physical_expr::{Partitioning, PhysicalExpr, RangePartitioning};
@@ -11,7 +11,7 @@ use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::repartition::BatchPartitioner;
 use shoal_arrow::error::external;
 
-use super::key_prefix::KeyPrefix;
+use super::key_words::{has_words, read_first_words};
 use super::sort::sort_fields;
 use crate::exchange::BucketWriter;
 
@@ -60,32 +60,39 @@ impl Partitioner {
 pub struct Ranges {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     converter: RowConverter,
-    bounds: Vec<(KeyPrefix, OwnedRow)>,
+    bounds: Vec<OwnedRow>,
+    first_order: SortOptions,
+    /// The first word of each bound. It decides for most rows, which then need not be encoded.
+    words: Vec<u64>,
     rows: Vec<Vec<u32>>,
 }
 
 impl Ranges {
     fn new(ranges: &RangePartitioning, input: &arrow::datatypes::Schema) -> DfResult<Self> {
         let ordering = ranges.ordering();
-        let converter = RowConverter::new(sort_fields(ordering, input)?)?;
-        let bound = |values: &[ScalarValue]| -> DfResult<(KeyPrefix, OwnedRow)> {
-            let columns = values.iter().map(|value| value.to_array()).collect::<DfResult<Vec<ArrayRef>>>()?;
-            let key = converter.convert_columns(&columns)?.row(0).owned();
-            Ok((KeyPrefix::of(key.row()), key))
-        };
-        let bounds = ranges.split_points().iter().map(|point| bound(point.values())).collect::<DfResult<Vec<_>>>()?;
-        let rows = vec![Vec::new(); bounds.len() + 1];
-        Ok(Self { keys: ordering.iter().map(|key| Arc::clone(&key.expr)).collect(), converter, bounds, rows })
+        let (converter, first_order) = (RowConverter::new(sort_fields(ordering, input)?)?, ordering.first().options);
+        let (mut bounds, mut words) = (Vec::new(), Vec::new());
+        for point in ranges.split_points() {
+            let columns = point.values().iter().map(ScalarValue::to_array).collect::<DfResult<Vec<ArrayRef>>>()?;
+            bounds.push(converter.convert_columns(&columns)?.row(0).owned());
+            words.extend(first_words(&columns[0], first_order));
+        }
+        let keys = ordering.iter().map(|key| Arc::clone(&key.expr)).collect();
+        Ok(Self { keys, converter, rows: vec![Vec::new(); bounds.len() + 1], bounds, first_order, words })
     }
 
     fn partition(&mut self, batch: &RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         let columns = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
-        let keys = self.converter.convert_columns(&columns.collect::<DfResult<Vec<_>>>()?)?;
-        for (key, row) in keys.iter().zip(0u32..) {
-            let prefix = KeyPrefix::of(key);
-            let bucket = self
-                .bounds
-                .partition_point(|(its, bound)| its.cmp(&prefix).then_with(|| bound.row().cmp(&key)).is_le());
+        let (columns, mut encoded) = (columns.collect::<DfResult<Vec<_>>>()?, None);
+        for (word, row) in first_words(&columns[0], self.first_order).into_iter().zip(0u32..) {
+            let mut bucket = self.words.partition_point(|bound| *bound < word);
+            if self.words.get(bucket) == Some(&word) {
+                let keys = match &encoded {
+                    Some(keys) => keys,
+                    None => encoded.insert(self.converter.convert_columns(&columns)?),
+                };
+                bucket += self.bounds[bucket..].partition_point(|bound| bound.row() <= keys.row(row as usize));
+            }
             self.rows[bucket].push(row);
         }
         let filled = self.rows.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty());
@@ -93,4 +100,13 @@ impl Ranges {
             .map(|(bucket, rows)| Ok((bucket, take_record_batch(batch, &UInt32Array::from(std::mem::take(rows)))?)))
             .collect()
     }
+}
+
+/// Values of a type without words all tie.
+fn first_words(values: &ArrayRef, order: SortOptions) -> Vec<u64> {
+    let mut words = vec![0; values.len()];
+    if has_words(values.data_type()) {
+        read_first_words(values, order, &mut words);
+    }
+    words
 }
