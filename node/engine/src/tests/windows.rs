@@ -103,7 +103,7 @@ async fn the_first_rows_of_groups_are_the_same_when_others_are_dropped_early() {
     let series = "(SELECT value AS id, value * 7919 % 40009 AS n FROM range(40000))";
     for (from, call, bound, task_memory_bytes) in [
         ("'b/t.csv'", "row_number() OVER (PARTITION BY k ORDER BY n DESC)", "<= 2", 1 << 30),
-        ("'b/t.csv'", "row_number() OVER (PARTITION BY x ORDER BY word, n)", "= 7", 1 << 30),
+        ("'b/t.csv'", "row_number() OVER (PARTITION BY x > 0 ORDER BY word, n)", "= 7", 1 << 30),
         ("'b/t.csv'", "rank() OVER (PARTITION BY word, k % 2 ORDER BY x NULLS FIRST)", "< 4", 1 << 30),
         ("'b/t.csv'", "dense_rank() OVER (PARTITION BY k ORDER BY x DESC NULLS LAST)", "<= 9", 1 << 30),
         ("'b/t.csv'", "dense_rank() OVER (ORDER BY word DESC, k)", "<= 3", 1 << 30),

@@ -12,9 +12,9 @@
 mod dictionary;
 mod direct_index;
 mod distinct_count;
-mod group_keys;
+pub(super) mod group_keys;
 mod hash_index;
-mod key_column;
+pub(super) mod key_column;
 mod partial;
 mod table;
 #[cfg(test)]

@@ -10,14 +10,12 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, BooleanArray, RecordBatch};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::filter_record_batch;
-use arrow::datatypes::{Field, Schema};
+use arrow::datatypes::Schema;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DataFusionError, Result as DfResult, internal_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupClustering;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions,
@@ -25,6 +23,8 @@ use datafusion::physical_plan::{
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BATCH_ROWS;
 
+use super::aggregate::group_keys::{GroupKeys, Lookup};
+use super::aggregate::key_column::stored_type;
 use super::key_words::{has_words, read_first_words};
 use crate::exchange::row_bytes;
 
@@ -61,8 +61,9 @@ pub struct GroupTopExec {
 impl GroupTopExec {
     /// Returns `None` for keys of a type that the operator cannot compare, and for too many ranks.
     pub fn over(input: Arc<dyn ExecutionPlan>, top: GroupTop) -> Option<Self> {
-        let is_known = |key: &Arc<dyn PhysicalExpr>| key.data_type(&input.schema()).is_ok_and(|of| has_words(&of));
-        let has_known_keys = top.groups.iter().all(is_known) && is_known(&top.order.expr);
+        let type_of = |key: &Arc<dyn PhysicalExpr>| key.data_type(&input.schema());
+        let has_known_keys = top.groups.iter().all(|key| type_of(key).is_ok_and(|of| stored_type(&of).is_some()))
+            && type_of(&top.order.expr).is_ok_and(|of| has_words(&of));
         (has_known_keys && (1..=RANKS_MAX).contains(&top.ranks)).then_some(Self { top, input })
     }
 }
@@ -71,11 +72,11 @@ impl GroupTopExec {
 struct Selection {
     top: GroupTop,
     /// `None` if all rows are one group.
-    groups: Option<Box<dyn GroupValues>>,
+    groups: Option<GroupKeys>,
     /// `ranks` words for each group, in ascending order.
     smallest: Vec<u64>,
     /// Batches with the group and the word of each row. They wait, because later rows may displace them.
-    waiting: Vec<(RecordBatch, Vec<usize>, Vec<u64>)>,
+    waiting: Vec<(RecordBatch, Vec<u32>, Vec<u64>)>,
     waiting_bytes: usize,
     rows: usize,
     memory: MemoryReservation,
@@ -84,9 +85,8 @@ struct Selection {
 
 impl Selection {
     fn new(top: GroupTop, schema: &Schema, context: &TaskContext) -> DfResult<Self> {
-        let field = |key: &Arc<dyn PhysicalExpr>| Ok(Field::new("key", key.data_type(schema)?, true));
-        let keys = Arc::new(Schema::new(top.groups.iter().map(field).collect::<DfResult<Vec<_>>>()?));
-        let groups = (!top.groups.is_empty()).then(|| new_group_values(keys, &GroupClustering::None)).transpose()?;
+        let types = top.groups.iter().map(|key| key.data_type(schema)).collect::<DfResult<Vec<_>>>()?;
+        let groups = (!types.is_empty()).then(|| GroupKeys::new(types, Lookup::Groups)).transpose()?;
         let bytes_max = match context.memory_pool().memory_limit() {
             MemoryLimit::Finite(bytes) => BYTES_MAX.min(bytes / 8),
             MemoryLimit::Infinite | MemoryLimit::Unknown => BYTES_MAX,
@@ -103,7 +103,7 @@ impl Selection {
             if !self.push(batch)? {
                 return Ok((self.waiting.into_iter().map(|(batch, ..)| batch).collect(), Next::PassAll));
             }
-            let table_bytes = self.groups.as_ref().map_or(0, |groups| groups.size()) + size_of_val(&self.smallest[..]);
+            let table_bytes = self.groups.as_ref().map_or(0, GroupKeys::bytes) + size_of_val(&self.smallest[..]);
             let has_memory = match self.memory.try_resize(table_bytes + self.waiting_bytes) {
                 Err(DataFusionError::ResourcesExhausted(_)) => false,
                 other => other.map(|()| true)?,
@@ -129,12 +129,13 @@ impl Selection {
         match &mut self.groups {
             Some(table) => {
                 let keys = self.top.groups.iter().map(evaluate).collect::<DfResult<Vec<ArrayRef>>>()?;
-                table.intern(&keys, &mut groups)?;
+                table.assign(&keys)?;
+                groups.extend(table.groups_of_rows().iter().map(|group| *group as u32));
             }
             None => groups.resize(batch.num_rows(), 0),
         }
         let GroupTop { ranks, is_dense, order: PhysicalSortExpr { expr, options }, .. } = &self.top;
-        let places = self.groups.as_ref().map_or(1, |table| table.len()) * ranks;
+        let places = self.groups.as_ref().map_or(1, GroupKeys::len) * ranks;
         if places * size_of::<u64>() > self.bytes_max {
             self.waiting.push((batch, groups, words));
             return Ok(false);
@@ -142,7 +143,7 @@ impl Selection {
         self.smallest.resize(places, u64::MAX);
         read_first_words(&evaluate(expr)?, *options, &mut words);
         for (group, word) in groups.iter().zip(&words) {
-            keep_smallest(&mut self.smallest[group * ranks..][..*ranks], *word, *is_dense);
+            keep_smallest(&mut self.smallest[*group as usize * ranks..][..*ranks], *word, *is_dense);
         }
         self.rows += batch.num_rows();
         self.waiting_bytes += row_bytes(&batch) + size_of_val(&groups[..]) + size_of_val(&words[..]);
@@ -153,7 +154,7 @@ impl Selection {
     fn take_passing(&mut self) -> DfResult<Vec<RecordBatch>> {
         let (ranks, smallest) = (self.top.ranks, &self.smallest);
         let passing = self.waiting.drain(..).map(|(batch, groups, words)| {
-            let passes = |row: usize| words[row] <= smallest[groups[row] * ranks + ranks - 1];
+            let passes = |row: usize| words[row] <= smallest[groups[row] as usize * ranks + ranks - 1];
             Ok(filter_record_batch(&batch, &BooleanArray::from(BooleanBuffer::collect_bool(words.len(), passes)))?)
         });
         self.waiting_bytes = 0;

@@ -15,7 +15,7 @@ use super::key_column::{CHUNK_GROUPS, KeyColumn, key_column};
 const DIRECT_ENTRIES_PER_KEY: usize = 32;
 
 /// The distinct keys so far, and an index over them.
-pub(super) struct GroupKeys {
+pub(crate) struct GroupKeys {
     types: Vec<DataType>,
     lookup: Lookup,
     columns: Vec<Box<dyn KeyColumn>>,
@@ -29,7 +29,7 @@ pub(super) struct GroupKeys {
 
 /// What is asked about rows.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lookup {
+pub(crate) enum Lookup {
     Groups,
     /// Only which of them have new keys, as for `DISTINCT`.
     NewKeys,
@@ -41,18 +41,18 @@ enum Index {
 }
 
 impl GroupKeys {
-    pub(super) fn new(types: Vec<DataType>, lookup: Lookup) -> DfResult<Self> {
+    pub(crate) fn new(types: Vec<DataType>, lookup: Lookup) -> DfResult<Self> {
         let columns = types.iter().map(key_column).collect::<DfResult<_>>()?;
         let index = Index::Hash(HashIndex::default());
         Ok(Self { types, lookup, columns, index, len: 0, groups: Vec::new(), codes: Vec::new() })
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
     /// Returns the memory in use. It follows from the keys, not from the buffers that they came in.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let index = match &self.index {
             Index::Direct(index) => index.bytes(),
             Index::Hash(index) => index.bytes(),
@@ -67,12 +67,12 @@ impl GroupKeys {
     }
 
     /// Returns the groups of the latest rows, if they were looked for.
-    pub(super) fn groups_of_rows(&self) -> &[usize] {
+    pub(crate) fn groups_of_rows(&self) -> &[usize] {
         &self.groups
     }
 
     /// Finds or adds the group of each row. Returns the rows that started new groups.
-    pub(super) fn assign(&mut self, keys: &[ArrayRef]) -> DfResult<UInt32Array> {
+    pub(crate) fn assign(&mut self, keys: &[ArrayRef]) -> DfResult<UInt32Array> {
         let rows = keys.first().map_or(0, |key| key.len());
         self.groups.resize(rows, 0);
         let new_rows = loop {

@@ -84,7 +84,7 @@ pub(super) struct Bounds {
 }
 
 /// Returns the type in which keys are stored, if equal keys of this type have equal bits.
-pub(super) fn stored_type(of: &DataType) -> Option<DataType> {
+pub(crate) fn stored_type(of: &DataType) -> Option<DataType> {
     match of {
         DataType::Boolean => Some(DataType::Int8),
         DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View => Some(DataType::Utf8View),
