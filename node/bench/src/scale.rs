@@ -139,7 +139,7 @@ impl Report {
     fn print(&self) -> Result<(), Failure> {
         let Self { peers, cores, runs, .. } = self;
         eprintln!("{} rows, one peer against {peers}, each with one slot, on the cores {cores:?}", count(self.rows));
-        eprintln!("the median of {runs} runs after a first; the peers keep plans and decoded Parquet columns");
+        eprintln!("after a first run, the median of {runs} more; peers keep plans and decoded Parquet columns");
         eprintln!("'all' has the total seconds; the geometric mean of the gains is {:.2}", self.geometric_mean);
         let cells = |row: &Row| {
             let [one, all] = [row.one_peer_seconds, row.all_peers_seconds].map(|seconds| format!("{seconds:.3}"));

@@ -91,21 +91,22 @@ fn hits(data: DataSet, rows: Range<u64>) -> Result<RecordBatch, ArrowError> {
         _ => 500,
     };
     RecordBatch::try_from_iter([
-        ("id", ids(rows.clone())),
+        ("id", big_integers(rows.clone())),
         ("ts", Arc::new(times)),
-        ("user_id", ids(users.map(|(user, fifth)| if fifth == 0 { 0 } else { user }))),
+        ("user_id", big_integers(users.map(|(user, fifth)| if fifth == 0 { 0 } else { user }))),
         ("url", texts(skewed(14, data.rows / HITS_PER_PAGE).map(url))),
         ("phrase", texts(skewed(15, data.rows / ROWS_PER_KEY).zip(uniform(16, 5)).map(phrase))),
         ("country", texts(skewed(17, COUNTRIES.len() as u64).map(|country| pick(&COUNTRIES, country)))),
         ("status", integers(uniform(18, 100).map(status))),
-        ("bytes", integers(skewed(19, 500_000))),
+        // Polars sums 32-bit integers in 32 bits, which would overflow.
+        ("bytes", big_integers(skewed(19, 500_000))),
         ("ms", floats(uniform(20, 2_000_000), 1e3)),
     ])
 }
 
 fn users(data: DataSet, rows: Range<u64>) -> Result<RecordBatch, ArrowError> {
     RecordBatch::try_from_iter([
-        ("user_id", ids(rows.clone())),
+        ("user_id", big_integers(rows.clone())),
         ("tier", texts(rows.clone().map(|row| pick(&TIERS, data.bits(21, row))))),
         ("age", integers(data.uniform(22, 60, rows).map(|years| 18 + years))),
     ])
@@ -115,7 +116,7 @@ fn users(data: DataSet, rows: Range<u64>) -> Result<RecordBatch, ArrowError> {
 fn clicks(data: DataSet, rows: Range<u64>) -> Result<RecordBatch, ArrowError> {
     let hits = data.skewed(23, data.rows, rows.clone()).zip(data.uniform(24, 10, rows.clone()));
     RecordBatch::try_from_iter([
-        ("hit_id", ids(hits.map(|(hit, tenth)| if tenth < 3 { 0 } else { hit }))),
+        ("hit_id", big_integers(hits.map(|(hit, tenth)| if tenth < 3 { 0 } else { hit }))),
         ("amount", floats(data.uniform(25, 50_000, rows), 100.0)),
     ])
 }
@@ -157,7 +158,7 @@ fn integers(values: impl Iterator<Item = u64>) -> ArrayRef {
     Arc::new(Int32Array::from_iter_values(values.map(|value| value as i32)))
 }
 
-fn ids(values: impl Iterator<Item = u64>) -> ArrayRef {
+fn big_integers(values: impl Iterator<Item = u64>) -> ArrayRef {
     Arc::new(Int64Array::from_iter_values(values.map(u64::cast_signed)))
 }
 
