@@ -21,6 +21,7 @@ mod serve;
 mod size;
 mod sizes;
 mod spill;
+mod spill_index;
 
 pub(crate) use bucket::BATCH_BYTES_TARGET;
 pub use bucket::BucketWriter;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{SchemaRef, ToByteSlice};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
@@ -12,7 +12,9 @@ use super::frames::{FrameEncoder, frames_of};
 use super::outputs::{Bucket, MemoryShare, Output, Outputs};
 use super::parts::Part;
 use super::size::row_bytes;
+use super::sizes::sizes_of;
 use super::spill::{SpillDir, SpillWriter};
+use super::spill_index::SpillIndex;
 
 /// A bucket's rows are concatenated into batches of about this many bytes (or [`BATCH_ROWS`] rows). Smaller batches
 /// have too much overhead.
@@ -21,6 +23,9 @@ pub(crate) const BATCH_BYTES_TARGET: usize = 1 << 20;
 /// A task spills at least this much at once, and this much for each bucket, so that each gets a piece worth a disk read.
 const SPILL_BYTES_MIN: u64 = 16 << 20;
 const SPILL_BUCKET_BYTES_MIN: u64 = 8 << 10;
+
+/// From this many buckets on, their list counts as memory, and is spilled with the rows.
+const INDEXED_BUCKETS_MIN: usize = 128;
 
 /// Collects a task's rows by bucket, spilling when memory is short.
 pub struct BucketWriter {
@@ -105,14 +110,31 @@ impl BucketWriter {
         for bucket in 0..self.buckets.len() {
             self.end_batch(bucket)?;
         }
-        if self.outputs.memory().is_over() {
+        let is_wide = self.buckets.len() >= INDEXED_BUCKETS_MIN;
+        if is_wide {
+            let list_bytes = |bucket: &Bucket| {
+                size_of::<Bucket>() + bucket.parts.capacity() * size_of::<Part>() + size_of_val(&bucket.spans[..])
+            };
+            self.memory.grow(self.buckets.iter().map(|open| list_bytes(&open.bucket) as u64).sum());
+        }
+        let is_over = self.outputs.memory().is_over();
+        if is_over {
             self.spill()?;
         }
         let rows = self.buckets.iter().map(|open| open.bucket.rows).collect();
         let bytes = self.buckets.iter().map(|open| open.memory_bytes).collect();
+        let mut buckets: Vec<Bucket> = self.buckets.into_iter().map(|open| open.bucket).collect();
+        buckets.shrink_to_fit();
+        let (sizes, mut index) = (sizes_of(&buckets), None);
+        if is_wide && is_over {
+            let writer = self.spill_dir.writer_in(&mut self.spill)?;
+            index = Some(SpillIndex::write(&std::mem::take(&mut buckets), &sizes, writer)?);
+        }
         let output = Output {
             schema: self.schema,
-            buckets: self.buckets.into_iter().map(|open| open.bucket).collect(),
+            buckets,
+            index,
+            sizes_hash: xxhash_rust::xxh3::xxh3_128(sizes.to_byte_slice()),
             spilled: self.spill.map(|writer| writer.file()),
             is_answer: self.answer_encoder.is_some(),
             keys: None,
@@ -154,10 +176,7 @@ impl BucketWriter {
             self.concat_pieces(bucket)?;
             let open = &mut self.buckets[bucket];
             for part in std::mem::take(&mut open.bucket.parts) {
-                let writer = match &mut self.spill {
-                    Some(writer) => writer,
-                    none => none.insert(self.spill_dir.create()?),
-                };
+                let writer = self.spill_dir.writer_in(&mut self.spill)?;
                 let frames = match &mut self.answer_encoder {
                     Some(encoder) => encoder.encode(&part.rows)?,
                     None => frames_of(part.encode(true)?),

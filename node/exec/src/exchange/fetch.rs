@@ -148,10 +148,7 @@ impl Fetcher {
             }
             Buffer::Spool(spool) if memory.is_over() => {
                 let mut spool = spool.lock().unwrap_or_else(PoisonError::into_inner);
-                let writer = match &mut *spool {
-                    Some(writer) => writer,
-                    none => none.insert(self.spill_dir.create()?),
-                };
+                let writer = self.spill_dir.writer_in(&mut spool)?;
                 return Ok(Arrival::Spilled(writer.file(), writer.append(&frame)?));
             }
             Buffer::Spool(_) => None,

@@ -10,8 +10,9 @@ use shoal_types::{Error, JobId, OutputId, Result};
 
 use super::parts::Part;
 use super::selection::Selection;
-use super::sizes::sizes_of;
+use super::sizes::{sizes_of, sizes_output};
 use super::spill::{FrameSpan, SpillFile};
+use super::spill_index::SpillIndex;
 
 /// The number of released jobs that are remembered. Otherwise the output of a task that finishes after its job would
 /// be kept forever.
@@ -91,7 +92,11 @@ impl Drop for MemoryShare {
 #[derive(Debug)]
 pub struct Output {
     pub schema: SchemaRef,
+    /// Empty if there is an `index`.
     pub(crate) buckets: Vec<Bucket>,
+    pub(crate) index: Option<SpillIndex>,
+    /// A hash of the sizes that consumers are told.
+    pub sizes_hash: u128,
     pub(crate) spilled: Option<Arc<SpillFile>>,
     /// Whether clients read this output, rather than tasks.
     pub(crate) is_answer: bool,
@@ -101,6 +106,12 @@ pub struct Output {
 }
 
 impl Output {
+    /// Returns an output that lives for one read of this one.
+    pub(super) fn derived(&self, schema: SchemaRef, buckets: Vec<Bucket>) -> Arc<Self> {
+        let (spilled, memory) = (self.spilled.clone(), self.memory.none());
+        Arc::new(Self { schema, buckets, index: None, sizes_hash: 0, spilled, is_answer: false, keys: None, memory })
+    }
+
     pub(crate) fn bucket(&self, bucket: u32) -> Result<&Bucket> {
         let count = self.buckets.len();
         self.buckets.get(bucket as usize).ok_or_else(|| Error::bug(format!("bucket {bucket} of {count} was asked for")))
@@ -134,13 +145,19 @@ impl Outputs {
         }
     }
 
-    /// Returns the output that holds a selection, and the buckets of it to read.
+    /// Returns the output that holds a selection, and the buckets of it to read. An output whose index cannot be read
+    /// is lost.
     pub fn get(&self, id: OutputId, selection: &Selection) -> Option<(Arc<Output>, Range<u32>)> {
         let output = self.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
-        match selection {
-            Selection::Buckets(buckets) => Some((output, buckets.clone())),
-            Selection::Keys => Some((output.keys.clone()?, 0..1)),
-            Selection::Sizes => Some((Arc::new(sizes_of(&output)?), 0..1)),
+        match (selection, output.index.zip(output.spilled.clone())) {
+            (Selection::Keys, _) => Some((output.keys.clone()?, 0..1)),
+            (Selection::Sizes, None) => Some((sizes_output(&output, sizes_of(&output.buckets))?, 0..1)),
+            (Selection::Sizes, Some((index, file))) => Some((sizes_output(&output, index.sizes(&file).ok()?)?, 0..1)),
+            (Selection::Buckets(buckets), None) => Some((output, buckets.clone())),
+            (Selection::Buckets(buckets), Some((index, file))) => {
+                let selected = output.derived(Arc::clone(&output.schema), index.buckets(&file, buckets).ok()?);
+                Some((selected, 0..buckets.end - buckets.start))
+            }
         }
     }
 

@@ -19,25 +19,22 @@ fn schema() -> SchemaRef {
     Arc::new(Schema::new(vec![Field::new("bytes", DataType::UInt64, false)]))
 }
 
-/// Returns an output whose only bucket has the sizes of another's buckets.
+/// Returns the approximate bytes of each bucket.
 ///
 /// Every attempt at a task must give the same sizes. So they are rows times a rounded width, which a few bytes of
 /// bitmaps and offsets do not change.
-pub(super) fn sizes_of(output: &Output) -> Option<Output> {
-    let total = |of: fn(&Bucket) -> u64| output.buckets.iter().map(of).sum::<u64>();
+pub(super) fn sizes_of(buckets: &[Bucket]) -> Vec<u64> {
+    let total = |of: fn(&Bucket) -> u64| buckets.iter().map(of).sum::<u64>();
     let width = (total(|bucket| bucket.bytes) / total(|bucket| bucket.rows).max(1)).max(ROW_BYTES_MIN);
-    let sizes = output.buckets.iter().map(|bucket| bucket.rows.saturating_mul(1 << width.ilog2()));
-    let rows = RecordBatch::try_new(schema(), vec![Arc::new(UInt64Array::from_iter_values(sizes))]).ok()?;
-    let count = rows.num_rows() as u64;
+    buckets.iter().map(|bucket| bucket.rows.saturating_mul(1 << width.ilog2())).collect()
+}
+
+/// Returns an output whose only bucket has the sizes of another's buckets.
+pub(super) fn sizes_output(of: &Output, sizes: Vec<u64>) -> Option<Arc<Output>> {
+    let (count, bytes) = (sizes.len() as u64, size_of_val(&sizes[..]) as u64);
+    let rows = RecordBatch::try_new(schema(), vec![Arc::new(UInt64Array::from(sizes))]).ok()?;
     let parts = vec![Part { rows, starts_batch: true }];
-    Some(Output {
-        schema: schema(),
-        buckets: vec![Bucket { spans: Vec::new(), parts, rows: count, bytes: count * size_of::<u64>() as u64 }],
-        spilled: None,
-        is_answer: false,
-        keys: None,
-        memory: output.memory.none(),
-    })
+    Some(of.derived(schema(), vec![Bucket { spans: Vec::new(), parts, rows: count, bytes }]))
 }
 
 /// Returns the approximate bytes of each of an input's `buckets` buckets, over all producers.

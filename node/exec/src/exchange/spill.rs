@@ -11,9 +11,10 @@ use bytes::Bytes;
 use shoal_types::{Error, PeerId, Result};
 
 /// A file of frames, written once and read at random. Dropping it deletes the file.
+///
+/// It is opened for each read: a peer may have more of them than it may keep open.
 #[derive(Debug)]
 pub(crate) struct SpillFile {
-    file: File,
     path: PathBuf,
     peer: PeerId,
 }
@@ -21,14 +22,15 @@ pub(crate) struct SpillFile {
 /// The position of a frame in a spill file.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FrameSpan {
-    offset: u64,
-    bytes: u32,
+    pub offset: u64,
+    pub bytes: u32,
 }
 
 impl SpillFile {
     pub(crate) fn read(&self, span: FrameSpan) -> Result<Bytes> {
         let mut bytes = vec![0; span.bytes as usize];
-        self.file.read_exact_at(&mut bytes, span.offset).map_err(|error| disk_error(&error, self.peer, 0))?;
+        let read = File::open(&self.path).and_then(|file| file.read_exact_at(&mut bytes, span.offset));
+        read.map_err(|error| disk_error(&error, self.peer, 0))?;
         Ok(bytes.into())
     }
 }
@@ -58,27 +60,31 @@ impl SpillDir {
         Ok(Self { dir, peer, next: AtomicU64::new(0) })
     }
 
-    pub(crate) fn create(&self) -> Result<SpillWriter> {
+    /// Returns the writer in `slot`, and first creates its file if there is none.
+    pub(crate) fn writer_in<'a>(&self, slot: &'a mut Option<SpillWriter>) -> Result<&'a mut SpillWriter> {
+        match slot {
+            Some(writer) => Ok(writer),
+            none => Ok(none.insert(self.create()?)),
+        }
+    }
+
+    fn create(&self) -> Result<SpillWriter> {
         let path = self.dir.join(format!("output-{}", self.next.fetch_add(1, Ordering::Relaxed)));
-        let file = File::options()
-            .read(true)
-            .write(true)
-            .create_new(true)
-            .open(&path)
-            .map_err(|error| disk_error(&error, self.peer, 0))?;
-        Ok(SpillWriter { file: Arc::new(SpillFile { file, path, peer: self.peer }), offset: 0 })
+        let open = File::create_new(&path).map_err(|error| disk_error(&error, self.peer, 0))?;
+        Ok(SpillWriter { open, file: Arc::new(SpillFile { path, peer: self.peer }), offset: 0 })
     }
 }
 
 /// A spill file being written.
 pub(crate) struct SpillWriter {
+    open: File,
     file: Arc<SpillFile>,
     offset: u64,
 }
 
 impl SpillWriter {
     pub(crate) fn append(&mut self, frame: &Bytes) -> Result<FrameSpan> {
-        (&self.file.file).write_all(frame).map_err(|error| disk_error(&error, self.file.peer, frame.len() as u64))?;
+        self.open.write_all(frame).map_err(|error| disk_error(&error, self.file.peer, frame.len() as u64))?;
         // A frame is at most FRAME_BYTES_MAX long.
         let span = FrameSpan { offset: self.offset, bytes: frame.len() as u32 };
         self.offset += frame.len() as u64;

@@ -10,7 +10,7 @@ use shoal_types::{ChunkId, JobId, OutputId, PeerId, Result, StageId, TaskId};
 use tempfile::TempDir;
 
 use super::*;
-use crate::exchange::{BucketWriter, Outputs, SpillDir, output_frames};
+use crate::exchange::{BucketWriter, Outputs, SpillDir, bucket_sizes, output_frames};
 
 const BUCKETS: i64 = 3;
 
@@ -56,6 +56,11 @@ fn peer(number: u32) -> PeerId {
     PeerId::from_bytes([number as u8; 32])
 }
 
+fn pin(partition: u32, peers: u32) -> InputPin {
+    let task = TaskId { job: JobId::from_bytes([1; 10]), stage: StageId(0), partition };
+    InputPin { output: OutputId { task, attempt: 0 }, holder: peer(partition % peers) }
+}
+
 fn schema() -> SchemaRef {
     Arc::new(Schema::new(vec![Field::new("n", DataType::Int64, false)]))
 }
@@ -73,8 +78,7 @@ fn consumer(producers: u32, peers: u32, memory_bytes: u64) -> (Arc<TaskInputs>, 
             let number = Int64Array::from(vec![i64::from(partition) * BUCKETS + bucket]);
             writer.push(bucket as usize, RecordBatch::try_new(schema(), vec![Arc::new(number)]).unwrap()).unwrap();
         }
-        let task = TaskId { job: JobId::from_bytes([1; 10]), stage: StageId(0), partition };
-        let pin = InputPin { output: OutputId { task, attempt: 0 }, holder: peer(partition % peers) };
+        let pin = pin(partition, peers);
         let holder = if holders.is_local(&pin) { &*outputs } else { &holders.outputs };
         holder.put(pin.output, writer.finish().unwrap().0);
         pins.push(pin);
@@ -110,6 +114,35 @@ async fn a_wide_merge_reads_its_producers_in_any_order_with_one_flow_from_each_p
         assert_eq!(numbers(rows).await.unwrap(), [producer as i64 * BUCKETS + 2]);
     }
     assert_eq!(flows_of(&holders), [1, 1]);
+}
+
+#[tokio::test]
+async fn spilled_outputs_with_thousands_of_buckets_hold_no_memory_and_give_the_same_rows_and_sizes() {
+    const WIDE: usize = 4096;
+    let numbers_of = |bucket: usize| vec![bucket as i64; bucket % 3];
+    for memory_bytes in [u64::MAX, 0] {
+        let (inputs, holders, _dir) = consumer(0, 2, memory_bytes);
+        let (Fetcher { outputs, spill_dir, .. }, mut pins) = (&inputs.fetcher, Vec::new());
+        for (partition, holder) in [(0, &**outputs), (1, &holders.outputs)] {
+            let mut writer = BucketWriter::new(schema(), WIDE, Arc::clone(outputs), Arc::clone(spill_dir));
+            for bucket in 0..WIDE {
+                let column = Arc::new(Int64Array::from(numbers_of(bucket)));
+                writer.push(bucket, RecordBatch::try_new(schema(), vec![column]).unwrap()).unwrap();
+            }
+            let output = writer.finish().unwrap().0;
+            assert_eq!(output.buckets.is_empty() && output.memory.bytes() == 0, memory_bytes == 0);
+            pins.push(pin(partition, 2));
+            holder.put(pin(partition, 2).output, output);
+        }
+        let inputs = Arc::new(TaskInputs::new(vec![pins], inputs.fetcher.clone()));
+        for buckets in [0..1, 5..6, 7..300, 4090..4096] {
+            let expected: Vec<_> = buckets.clone().flat_map(|bucket| numbers_of(bucket as usize)).collect();
+            let read = inputs.in_order(&inputs.pins[0], Selection::Buckets(buckets), &schema());
+            assert_eq!(numbers(read).await.unwrap(), expected.repeat(2));
+        }
+        let sizes: Vec<_> = (0..WIDE).map(|bucket| numbers_of(bucket).len() as u64 * 2 * 16).collect();
+        assert_eq!(bucket_sizes(&inputs, 0, WIDE).await.unwrap(), sizes);
+    }
 }
 
 #[tokio::test]
