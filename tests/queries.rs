@@ -128,6 +128,38 @@ fn an_answer_that_is_made_again_while_its_reader_pauses_arrives_once() {
 }
 
 #[test]
+fn a_join_with_a_split_hot_key_goes_on_when_a_holder_dies() {
+    const FACTS: usize = 400_000;
+    let mut mesh = Mesh::of(2);
+    let key_of = |id: usize| if id % 10 < 7 { 7 } else { id % 1000 };
+    let name_of = |key: usize| blake3::hash(&key.to_le_bytes()).to_hex().repeat(2);
+    for file in 0..4 {
+        let facts: String = (file..FACTS).step_by(4).map(|id| format!("{id},{},unused\n", key_of(id))).collect();
+        let name = format!("facts/{file}.csv");
+        mesh.peers[0].ok(&["put", &mesh.file(&name, format!("id,k,note\n{facts}").as_bytes()), &name]);
+    }
+    let dims: String = (0..1000).map(|key| format!("{key},{}\n", name_of(key))).collect();
+    mesh.peers[0].ok(&["put", &mesh.file("dims.csv", format!("k,name\n{dims}").as_bytes()), "dims.csv"]);
+    // Without estimates no side is broadcast.
+    let sql = "SELECT id, name FROM (SELECT unnest([k]) AS k, id FROM 'facts/*.csv') \
+        JOIN (SELECT unnest([k]) AS k, name FROM 'dims.csv') USING (k)";
+    let plan = mesh.peers[0].ok(&["sql", &format!("EXPLAIN {sql}"), "--format", "csv"]);
+    assert!(plan.contains("tasks share a large one"), "{plan}");
+
+    let mut reader = begin(&mesh.peers[0], &["sql", sql, "--format", "csv"]);
+    let mut first = vec![0; 1 << 20];
+    reader.stdout.as_mut().unwrap().read_exact(&mut first).unwrap();
+    mesh.peers[1].kill();
+    let answer = String::from_utf8(first).unwrap() + &said(&["sql"], reader.wait_with_output().unwrap());
+    let (names, mut is_seen): (Vec<_>, _) = ((0..1000).map(name_of).collect(), vec![false; FACTS]);
+    for (id, name) in answer.lines().skip(1).map(|line| line.split_once(',').unwrap()) {
+        let id: usize = id.parse().unwrap();
+        assert!(name == names[key_of(id)] && !std::mem::replace(&mut is_seen[id], true), "row {id}");
+    }
+    assert!(!is_seen.contains(&false));
+}
+
+#[test]
 fn a_worker_that_is_killed_in_the_middle_of_a_query_changes_nothing_in_the_answer() {
     let mut mesh = Mesh::of(5);
     for n in 0..6 {
