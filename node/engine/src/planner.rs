@@ -262,15 +262,15 @@ impl PlanningContext<'_> {
     /// Cuts a physical plan into the stages of a job.
     fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Fallback> {
         let may_balance = !balancing::has_programs(&plan);
-        let drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
+        let mut drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
+        if may_balance {
+            balancing::balance_stages(&mut drafts, self.planner.config.shuffle_bytes_target);
+        }
         let last = drafts.len() - 1;
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
             check_cancelled()?;
-            let mut draft = distinct.redirect_inputs(draft)?;
-            if may_balance {
-                draft.balancing = Balancing::of(&draft.plan, self.planner.config.shuffle_bytes_target);
-            }
+            let draft = distinct.redirect_inputs(draft)?;
             if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
                 displays.push(draft.display());
             }

@@ -116,6 +116,7 @@ struct Bound {
     joins: Joins,
     join_keys: JoinKeys,
     balancing: Option<Balancing>,
+    reports_sizes: bool,
     /// The names of the files that the task reads, for error messages.
     reads: String,
 }
@@ -209,6 +210,7 @@ impl TaskRunner {
             answer: stage.answer,
             join_keys: stage.join_keys,
             balancing: stage.balancing.clone(),
+            reports_sizes: stage.reports_sizes,
             joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared(stage.refutable) },
             reads: names(&stage.snapshots),
         })
@@ -238,6 +240,7 @@ impl TaskRunner {
             answer: true,
             join_keys: JoinKeys::Unused,
             balancing: None,
+            reports_sizes: false,
             joins: Joins::AsPlanned,
             reads: names(&snapshots),
         })
@@ -367,6 +370,9 @@ impl TaskRunner {
         let (mut output, rows, bytes) = writer.finish()?;
         if let Some(key_writer) = key_writer {
             output.keys = Some(key_writer.finish(&self.worker.outputs, &self.worker.spill_dir).map_err(failed)?);
+        }
+        if bound.reports_sizes {
+            fingerprinter.sum.sum = output.sizes_hash;
         }
         self.worker.outputs.put(self.task.output, output);
         let counters = bound.store.counters();

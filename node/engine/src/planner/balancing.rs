@@ -18,7 +18,7 @@ use shoal_exec::operators::may_broadcast;
 use shoal_exec::programs::{PipeExec, ProgramExec};
 use shoal_types::StageInput;
 
-use super::cut_into_stages::partitions;
+use super::cut_into_stages::{StageDraft, partitions};
 use crate::writer::WriteExec;
 
 /// With fewer tasks, asking for the sizes costs more than small tasks do. Only joins are then balanced.
@@ -58,7 +58,7 @@ pub(crate) struct BalancedInput {
 
 impl Balancing {
     /// Returns `None` if each task must read its own bucket, or balancing is not worth its cost.
-    pub(super) fn of(stage: &Arc<dyn ExecutionPlan>, shuffle_bytes_target: u64) -> Option<Self> {
+    fn of(stage: &Arc<dyn ExecutionPlan>, shuffle_bytes_target: u64) -> Option<Self> {
         let (tasks, mut inputs) = (partitions(stage), Vec::new());
         if tasks == 1 || !find_inputs(stage, tasks, true, &mut inputs) || inputs.is_empty() {
             return None;
@@ -79,6 +79,14 @@ impl Balancing {
         let split = if stages.is_empty() { "" } else { ", and tasks share a large one of stage " };
         format!("Balanced by size: small buckets share a task{split}{}", stages.join(" or "))
     }
+}
+
+/// Marks the stages that are balanced.
+pub(super) fn balance_stages(drafts: &mut [StageDraft], shuffle_bytes_target: u64) {
+    drafts.iter_mut().for_each(|draft| draft.balancing = Balancing::of(&draft.plan, shuffle_bytes_target));
+    // All shuffles of the job report, so that identical stages stay identical.
+    let is_any_balanced = drafts.iter().any(|draft| draft.balancing.is_some());
+    drafts.iter_mut().for_each(|draft| draft.reports_sizes = is_any_balanced && draft.partitioning.is_some());
 }
 
 /// Whether a plan runs programs. They may give other rows when a task runs again, and so other sizes.

@@ -30,6 +30,7 @@ impl Planner {
             is_partitioned: false,
             join_keys: JoinKeys::Unused,
             balancing: None,
+            reports_sizes: false,
             refutable: None,
             bucket_offset: 0,
             buckets: 1,

@@ -40,6 +40,7 @@ pub(super) struct StageDraft {
     pub partitioning: Option<Partitioning>,
     pub join_keys: JoinKeys,
     pub balancing: Option<Balancing>,
+    pub reports_sizes: bool,
     pub inputs: Vec<StageInput>,
     /// The files that each partition reads: key and byte range.
     pub reads: Vec<Vec<assign_partitions::FileRange>>,
@@ -241,6 +242,7 @@ impl StageCutter {
             partitioning,
             join_keys: JoinKeys::Unused,
             balancing: None,
+            reports_sizes: false,
             inputs,
             reads,
             bucket_offset: 0,

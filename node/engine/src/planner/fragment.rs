@@ -45,6 +45,8 @@ pub(crate) struct StageFragment {
     pub is_partitioned: bool,
     pub join_keys: JoinKeys,
     pub balancing: Option<Balancing>,
+    /// Whether a task's fingerprint is that of its buckets' sizes. Balancing is right only if all attempts agree on them.
+    pub reports_sizes: bool,
     /// Set if a broadcast side that proves too large should have the query planned again.
     pub refutable: Option<PlanIdentity>,
     pub bucket_offset: u32,
@@ -122,6 +124,7 @@ pub(super) fn stage_plan(
         is_partitioned: draft.partitioning.is_some(),
         join_keys: draft.join_keys,
         balancing: draft.balancing.clone(),
+        reports_sizes: draft.reports_sizes,
         refutable: context.refutable.filter(|_| partitions >= REFUTING_TASKS_MIN),
         bucket_offset: narrow(draft.bucket_offset)?,
         buckets,

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use shoal_types::{Query, StageInput};
+use shoal_types::{Fingerprint, Query, StageInput};
 
 use super::mesh::{Answer, CUTS, Mesh};
 use crate::{CutLimits, EngineConfig};
@@ -15,8 +15,16 @@ const OPAQUE: &str = "WITH f AS (SELECT unnest([k]) AS k, id, x FROM facts), \
 
 /// A mesh with one partition for each `target` bytes. Seven in ten facts have one key.
 fn mesh(peers: usize, target: u64) -> Arc<Mesh> {
-    let mesh =
-        Mesh::with(peers, |config| EngineConfig { scan_bytes_target: target, shuffle_bytes_target: target, ..config });
+    mesh_with(peers, target, 64 << 20)
+}
+
+fn mesh_with(peers: usize, target: u64, exchange_memory_bytes: u64) -> Arc<Mesh> {
+    let mesh = Mesh::with(peers, |config| EngineConfig {
+        scan_bytes_target: target,
+        shuffle_bytes_target: target,
+        exchange_memory_bytes,
+        ..config
+    });
     let (mut facts, mut dims) = (String::from("id,k,x\n"), String::from("k,name\n"));
     for id in 0..8000 {
         let key = match id % 10 {
@@ -72,16 +80,22 @@ async fn a_hot_key_is_split_where_no_operator_needs_all_its_rows() {
 }
 
 #[tokio::test]
-async fn a_balanced_stage_gives_the_same_bits_on_any_number_of_peers() {
+async fn a_balanced_stage_gives_the_same_bits_on_any_number_of_peers_and_spilled() {
     let sql = format!("{OPAQUE} SELECT length(name), sum(x), avg(x * x) FROM f JOIN d USING (k) GROUP BY 1");
     let one = mesh(1, 12 << 10).sql(&sql).await.unwrap();
-    assert!(one.frames == mesh(12, 12 << 10).sql(&sql).await.unwrap().frames);
+    let sizes = |answer: &Answer| answer.reports.iter().map(|report| report.fingerprint).collect::<Vec<_>>();
+    assert_ne!(sizes(&one)[0], Fingerprint::default());
+    for exchange_memory_bytes in [1 << 30, 0] {
+        let many = mesh_with(12, 12 << 10, exchange_memory_bytes).sql(&sql).await.unwrap();
+        assert!(one.frames == many.frames);
+        assert_eq!(sizes(&one), sizes(&many));
+    }
 }
 
 #[tokio::test]
 async fn small_buckets_of_a_wide_shuffle_share_a_task() {
     let sql = "SELECT k, count(*) FROM facts WHERE id BETWEEN 11 AND 14 GROUP BY k";
-    let answer = mesh(2, 1 << 10).sql(sql).await.unwrap();
+    let answer = mesh_with(2, 1 << 10, 0).sql(sql).await.unwrap();
     let rows = task_rows(&answer);
     assert!(rows.len() > 128 && rows[0] == 3 && answer.rows() == 3, "{rows:?}");
 }
