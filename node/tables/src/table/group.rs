@@ -18,12 +18,16 @@ pub(crate) fn scan_bytes(total: u64, target: u64) -> u64 {
 }
 
 /// Groups adjacent splits into partitions of up to `target` bytes. Contiguous splits of a file are merged.
+///
+/// The last one may be a quarter larger: a task for a small rest would spoil an even share among peers.
 pub(crate) fn partitions(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
     let mut partitions: Vec<Vec<Split>> = Vec::new();
-    let mut filled = 0;
+    let (mut filled, mut rest) = (0, splits.iter().map(Split::bytes).sum::<u64>());
     for split in splits {
         match partitions.last_mut() {
-            Some(partition) if filled + split.bytes() <= target => {
+            Some(partition)
+                if filled + split.bytes() <= target || filled + rest <= target.saturating_add(target / 4) =>
+            {
                 filled += split.bytes();
                 match partition.last_mut() {
                     Some(last) if last.file == split.file && last.end == split.start => last.end = split.end,
@@ -35,6 +39,7 @@ pub(crate) fn partitions(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
                 partitions.push(vec![*split]);
             }
         }
+        rest -= split.bytes();
     }
     partitions
 }
@@ -51,6 +56,7 @@ mod tests {
             partitions(&splits, 10),
             [vec![split(0, 0, 8), split(1, 0, 2)], vec![split(1, 2, 22)], vec![split(2, 0, 1)]]
         );
+        assert_eq!(partitions(&splits[..3], 8), [vec![split(0, 0, 8), split(1, 0, 2)]]);
         assert_eq!(partitions(&[], 10), Vec::<Vec<Split>>::new());
     }
 
