@@ -32,6 +32,7 @@ use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 
 use super::demote_broadcast::may_broadcast;
+use super::partitioner::key_blocks;
 use super::streamed_input::StreamedInput;
 use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limit_stream, read_local, row_bytes};
 
@@ -135,7 +136,8 @@ impl GraceJoinExec {
         let join = self.join()?;
         let sides =
             vec![StreamedInput::plan(join.left().schema(), build)?, StreamedInput::plan(join.right().schema(), probe)?];
-        Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
+        let on = key_blocks(join).map_or_else(|| join.on().to_vec(), |blocks| vec![blocks]);
+        Ok(join.builder().reset_state().with_new_children(sides)?.with_on(on).build()?.execute(0, context)?.boxed())
     }
 
     async fn join_in_parts(
