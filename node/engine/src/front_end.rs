@@ -30,8 +30,8 @@ pub use self::functions::FrontEndFunctions;
 pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
 pub(crate) use self::sql::{Derivation, SqlQuery};
-pub use self::table_request::{Listing, TableRequest, table_files};
-pub(crate) use self::table_request::{OptionalTable, TableFiles};
+pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
+pub use self::table_request::{Listing, TableRequest, declared_schema, table_files};
 pub use self::write_request::{Codec, WriteFormat, WriteMode, WriteRequest};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).

@@ -60,7 +60,7 @@ pub use config::EngineConfig;
 pub use engine::Engine;
 pub use front_end::{
     Codec, Evaluator, FrontEnd, FrontEndFunctions, Listing, ParsedQuery, TableRequest, WriteFormat, WriteMode,
-    WriteRequest, table_files,
+    WriteRequest, declared_schema, table_files,
 };
 pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_session};

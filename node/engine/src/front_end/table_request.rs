@@ -4,7 +4,10 @@ use std::collections::HashMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use arrow::datatypes::SchemaRef;
+use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
+use shoal_arrow::schema_codec::decode_schema;
 use shoal_arrow::table_kind::TableKind;
 use shoal_sql::{HiddenColumns, TableVersion, table_folder};
 use shoal_tables::table::{ReadOptions, Reference, TableSnapshot};
@@ -127,4 +130,20 @@ impl TableFiles {
 pub fn table_files(session: &SessionState, table: &str) -> Vec<String> {
     let all = session.config().get_extension::<TableFiles>();
     all.and_then(|all| all.0.get(table).cloned()).unwrap_or_default()
+}
+
+/// The encoded schemas of the tables that have a log. It is an extension of a planning session.
+pub(crate) struct DeclaredSchemas(HashMap<String, Vec<u8>>);
+
+impl DeclaredSchemas {
+    pub(crate) fn of(tables: &[TableSnapshot]) -> Self {
+        let schema = |it: &TableSnapshot| Some((it.reference.path.join("."), it.delta.as_ref()?.schema.clone()));
+        Self(tables.iter().filter_map(schema).collect())
+    }
+}
+
+/// Returns the columns that the log of a session's table declares. Unlike those of its scan, they have comments.
+pub fn declared_schema(session: &SessionState, table: &str) -> DfResult<Option<SchemaRef>> {
+    let all = session.config().get_extension::<DeclaredSchemas>();
+    all.and_then(|all| all.0.get(table).map(|schema| decode_schema(schema))).transpose()
 }

@@ -24,7 +24,7 @@ use super::prepared_query::several_at_once;
 use super::session_pool::Session;
 use super::text_columns::{Findings, TextColumns};
 use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
-use crate::front_end::{ParsedQuery, SqlQuery, TableFiles};
+use crate::front_end::{DeclaredSchemas, ParsedQuery, SqlQuery, TableFiles};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
 use crate::task::TaskMemory;
@@ -111,6 +111,7 @@ impl Planner {
         state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
         let opener = TableOpener { planner: self, store: &store, whole, unseen };
         state.config_mut().set_extension(Arc::new(TableFiles::of(tables)));
+        state.config_mut().set_extension(Arc::new(DeclaredSchemas::of(tables)));
         let mut planned_views = Vec::with_capacity(views.len());
         for view in views {
             let (query, _) = SqlQuery::derive(&view.source, &view.derivation)?;

@@ -25,7 +25,9 @@ impl Resolver<'_> {
         let Some(scan) = table.scan()? else { return Ok(None) };
         let column = |field: &FieldRef| {
             let mut column = StructField::of(field).map_err(external)?;
-            column.metadata = column.metadata.or_else(|| stored_metadata(field));
+            column.metadata = column
+                .metadata
+                .or_else(|| stored_metadata(table.declared.as_ref()?.field_with_name(field.name()).ok()?));
             let value = as_type(field, &column.data_type);
             Ok((column, value))
         };

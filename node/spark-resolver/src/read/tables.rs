@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use shoal_arrow::error::external;
-use shoal_engine::{TableRequest, table_files};
+use shoal_engine::{TableRequest, declared_schema, table_files};
 use shoal_spark_plan::{Expression, Plan, Query, RelationKind, StructField, with_stack};
 
 use super::source::Source;
@@ -30,6 +31,8 @@ pub(crate) struct Table {
     /// `None` if there is no such table, or no file.
     provider: Option<Arc<dyn TableProvider>>,
     pub(super) files: Vec<String>,
+    /// The columns as its log has them, with their comments.
+    pub(super) declared: Option<SchemaRef>,
     pub(super) inferred: Option<Vec<StructField>>,
 }
 
@@ -117,7 +120,8 @@ impl Table {
             Ok(schema) => schema.table(&name).await?,
             Err(_) => None,
         };
-        Ok(Self { files: table_files(session, &name), name, provider, inferred: None })
+        let declared = declared_schema(session, &name)?;
+        Ok(Self { files: table_files(session, &name), declared, name, provider, inferred: None })
     }
 
     pub(super) fn scan(&self) -> Result<Option<LogicalPlan>> {
