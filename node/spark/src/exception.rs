@@ -58,7 +58,8 @@ impl Reporter {
         let hierarchy = exception.hierarchy();
         let mut metadata = BTreeMap::from([("classes".into(), serde_json::Value::from(hierarchy).to_string())]);
         metadata.extend(sql_state.map(|state| ("sqlState".into(), state.into())));
-        metadata.extend(class.filter(|_| !self.is_jvm).map(|class| ("errorClass".into(), class.into())));
+        let class = class.filter(|class| !self.is_jvm && *class != classes::ILLEGAL_ARGUMENT);
+        metadata.extend(class.map(|class| ("errorClass".into(), class.into())));
         // The JVM's client logs a warning for each error without an id.
         if self.is_jvm || whole.len() > STATUS_MESSAGE_BYTES_MAX {
             let error_type_hierarchy = hierarchy.iter().map(ToString::to_string).collect();

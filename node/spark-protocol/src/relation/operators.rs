@@ -76,6 +76,9 @@ impl Decoder<'_> {
             Kind::Offset(it) => R::Offset { input: self.relation(it.input)?, rows: count(it.offset, "offset")?.into() },
             Kind::Tail(it) => R::Tail { input: self.relation(it.input)?, rows: count(it.limit, "tail")?.into() },
             Kind::Deduplicate(it) if it.within_watermark => return Err(no_streaming()),
+            Kind::Deduplicate(it) if !it.all_columns_as_keys && it.column_names.is_empty() => {
+                return Err(invalid("dropDuplicates has an empty list of columns"));
+            }
             Kind::Deduplicate(it) => R::Deduplicate {
                 input: self.relation(it.input)?,
                 columns: (!it.all_columns_as_keys).then_some(it.column_names),

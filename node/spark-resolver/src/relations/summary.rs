@@ -75,7 +75,16 @@ fn compute(measure: &Measure, column: &Value, shares: &Value, context: Context<'
         Measure::DistinctCount => call_distinct("count", column.clone(), context),
         Measure::Percentile(at) => {
             let all = context.call("percentile_approx", vec![number()?, shares.clone()])?;
-            extract(all, constant(Literal::Integer(*at), context)?, context)
+            let value = extract(all, constant(Literal::Integer(*at), context)?, context)?;
+            if matches!(value.data_type, SparkType::Decimal { .. }) { decimal_text(value, context) } else { Ok(value) }
         }
     }
+}
+
+/// Spark prints the percentile of decimals with the digits of a double, but never with an exponent.
+fn decimal_text(decimal: Value, context: Context<'_>) -> Result<Value> {
+    let short = convert(convert(decimal.clone(), &SparkType::Double, context)?, &SparkType::String, context)?;
+    let has_exponent =
+        context.call("contains", vec![short.clone(), constant(Literal::String("E".into()), context)?])?;
+    context.call("if", vec![has_exponent, convert(decimal, &SparkType::String, context)?, short])
 }

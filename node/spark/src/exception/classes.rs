@@ -98,6 +98,9 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("_LEGACY_ERROR_TEMP_3243", IllegalArgument, "22023"),
 ];
 
+/// Marks an error that Spark raises as a bare `IllegalArgumentException`. Clients are told no class for it.
+pub(super) const ILLEGAL_ARGUMENT: &str = "ILLEGAL_ARGUMENT";
+
 impl Exception {
     /// The names of the JVM's classes, the most specific first. A client takes the first that it knows.
     pub(super) fn hierarchy(self) -> &'static [&'static str] {
@@ -128,7 +131,7 @@ pub(super) fn exception_of(class: Option<&str>, message: &str, error: &Error) ->
     match CLASSES.iter().find(|(name, ..)| Some(*name) == main) {
         Some(("CAST_INVALID_INPUT", _, state)) if is_to_datetime() => (DateTime, Some(state)),
         Some(("CAST_INVALID_INPUT", _, state)) if message.contains("cast to \"BOOLEAN") => (Runtime, Some(state)),
-        None if class == Some("ILLEGAL_ARGUMENT") => (IllegalArgument, None),
+        None if class == Some(ILLEGAL_ARGUMENT) => (IllegalArgument, None),
         Some((_, exception, state)) => (*exception, Some(state)),
         None if class.is_some() || matches!(error, Error::Invalid { .. } | Error::NotFound { .. }) => (Analysis, None),
         None => (Spark, None),
