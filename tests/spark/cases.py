@@ -124,10 +124,21 @@ def differences(path: Path, remote: str) -> list[str]:
 
 
 def record(path: Path, remote: str) -> None:
+    """Writes Spark's answers into a file. It is left as it was unless Spark answers all cases."""
+    check_is_spark(remote)
     cases = read(path)
     for case, lines, _ in answers(cases, remote, is_spark=True):
         case.answer = lines
+        if lines[0].startswith("error"):
+            # The client reports a server that is gone as an error like any other.
+            check_is_spark(remote)
     path.write_text("\n\n".join("\n".join(case.head + case.answer) for case in cases) + "\n")
+
+
+def check_is_spark(remote: str) -> None:
+    with session(remote) as spark:
+        if "shoal" in spark.sql("SELECT version()").first()[0].lower():
+            sys.exit(f"{remote} is Shoal, and answers are recorded from Apache Spark")
 
 
 def main() -> int:
