@@ -32,8 +32,8 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 @pytest.fixture(scope="session")
 def mesh(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    """Three peers that all tests share. They run Python functions."""
-    with dev(tmp_path_factory.mktemp("mesh"), "--allow-exec") as started:
+    """Three peers that all tests share. They run Python functions, and serve S3."""
+    with dev(tmp_path_factory.mktemp("mesh"), "--allow-exec", "--s3") as started:
         yield started
 
 

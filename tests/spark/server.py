@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -51,10 +51,20 @@ class Server:
         assert done.returncode == 0, f"shoal {' '.join(args)}\n{done.stderr.decode()[-4000:]}"
         return done.stdout.decode()
 
+    def new_key(self, name: str, *rights: str) -> str:
+        return str(json.loads(self.run("key", "new", name, "--json", *rights))["token"])
+
+
+def eventually(condition: Callable[[], Any]) -> None:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
 
 @contextmanager
-def started(home: Path, *args: str) -> Iterator[Server]:
-    variables = {"PATH": os.environ["PATH"], "HOME": str(home), "PYSPARK_PYTHON": sys.executable}
+def started(home: Path, *args: str, **more: str) -> Iterator[Server]:
+    variables = {"PATH": os.environ["PATH"], "HOME": str(home), "PYSPARK_PYTHON": sys.executable, **more}
     command = [os.environ["SHOAL"], *args, "--", sys.executable, "-c", HOLD]
     with subprocess.Popen(command, env=variables, cwd=home, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdout
@@ -64,16 +74,16 @@ def started(home: Path, *args: str) -> Iterator[Server]:
 
 
 @contextmanager
-def local(home: Path) -> Iterator[Server]:
+def local(home: Path, **variables: str) -> Iterator[Server]:
     """`shoal spark` over the files of this machine, with `home` as its working directory."""
-    with started(home, "spark", "--listen", "127.0.0.1:0") as server:
+    with started(home, "spark", "--listen", "127.0.0.1:0", **variables) as server:
         yield server
 
 
 @contextmanager
-def dev(home: Path, *options: str) -> Iterator[Server]:
-    """Three peers, named peer-1 to peer-3."""
-    with started(home, "dev", "-n", "3", "--spark", "--dir", str(home / "mesh"), *options) as server:
+def dev(home: Path, *options: str, peers: int = 3) -> Iterator[Server]:
+    """Peers named peer-1, peer-2 and so on."""
+    with started(home, "dev", "-n", str(peers), "--spark", "--dir", str(home / "mesh"), *options) as server:
         yield server
 
 

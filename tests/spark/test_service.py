@@ -18,26 +18,15 @@ import pytest
 from pyspark import errors
 from pyspark.sql import functions as F
 from pyspark.sql.connect import plan, proto
-from server import PATIENCE_SECONDS, Server, session
+from server import PATIENCE_SECONDS, Server, eventually, session
 
 #: A query that runs for hours, in little memory.
 ENDLESS = "SELECT max(hash(id)) FROM range(100000000000000)"
 
 
-def eventually(condition: Callable[[], Any]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-
-
 def states(mesh: Server, application: str) -> list[str]:
     jobs = json.loads(mesh.run("job", "ls", "--json"))
     return [job["state"] for job in jobs if job["title"].startswith(f"Spark ({application})")]
-
-
-def new_key(server: Server, name: str, *rights: str) -> str:
-    return str(json.loads(server.run("key", "new", name, "--json", *rights))["token"])
 
 
 def request(spark: Any, what: Any) -> Any:
@@ -73,7 +62,7 @@ def test_a_key_has_its_rights_and_its_own_sessions(mesh: Server, remote: Any) ->
         remote.range(3).write.saveAsTable(table)
     remote.range(1).createTempView("mine")
     remote.range(1).createGlobalTempView("ours")
-    key = new_key(mesh, "reader", "--bucket", "open", "--read-only")
+    key = mesh.new_key("reader", "--bucket", "open", "--read-only")
     with session(f"{mesh.remote}/;x-shoal={key};session_id={remote.session_id}") as spark:
         assert spark.table("open.t").count() == 3
         assert spark.sql("SELECT current_user()").first()[0] == "reader"
@@ -93,12 +82,16 @@ def test_a_key_has_its_rights_and_its_own_sessions(mesh: Server, remote: Any) ->
         remote.client._stub.Config(proto.ConfigRequest(), metadata=[("x-shoal", f"{key[:-4]}AAAA")])
 
 
-def test_over_tls_only_a_key_is_served(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "face", [["127.0.0.1:0", "--tls"], pytest.param(["0.0.0.0:0"], marks=pytest.mark.slow)], ids=["asked", "beyond"]
+)
+def test_over_tls_only_a_key_is_served(tmp_path: Path, face: list[str]) -> None:
     home = Server(tmp_path, {"PATH": os.environ["PATH"], "HOME": str(tmp_path)})
     free = "127.0.0.1:0"
-    home.run("up", "-d", "--new", "--no-mdns", "--listen", free, "--gateway", free, "--spark", free, "--tls")
+    home.run("up", "-d", "--new", "--no-mdns", "--listen", free, "--gateway", free, "--spark", *face)
     try:
-        [url] = re.findall(r"sc://\S+;use_ssl=true", home.run("status"))
+        [port] = re.findall(r"sc://\S+:(\d+)/;use_ssl=true", home.run("status"))
+        plain, url = f"sc://127.0.0.1:{port}", f"sc://127.0.0.1:{port}/;use_ssl=true"
         (tmp_path / "mesh.pem").write_text(home.run("cert"))
         # gRPC reads its authorities once in a process.
         program = """
@@ -114,9 +107,11 @@ for url in sys.argv[1:]:
         variables = {**os.environ, "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": str(tmp_path / "mesh.pem")}
         variables["PYTHONPATH"] = str(Path(__file__).parent)
         (tmp_path / "program.py").write_text(program)
-        command = [sys.executable, "program.py", f"{url};token={new_key(home, 'far')}", url]
+        key = home.new_key("far")
+        command = [sys.executable, "program.py", f"{url};token={key}", url, f"{plain}/;x-shoal={key}"]
         printed = subprocess.check_output(command, env=variables, cwd=tmp_path, timeout=PATIENCE_SECONDS)
-        assert printed.decode().splitlines() == ["3", "this peer wants a key"]
+        with_key, without_key, without_tls = printed.decode().splitlines()
+        assert (with_key, without_key) == ("3", "this peer wants a key") and without_tls != "3"
     finally:
         home.run("down")
 
@@ -186,6 +181,7 @@ def test_a_write_that_is_sent_again_is_made_once(mesh: Server, spark: Any, remot
 
 def test_an_idle_session_ends_and_its_client_is_told(spark: Any) -> None:
     spark.conf.set("spark.connect.session.manager.defaultSessionTimeout", "1s")
+    # Any request would keep the session, so none can ask. A longer sleep on a loaded machine does no harm.
     time.sleep(1.2)
     with pytest.raises(Exception, match="SESSION_CHANGED.*idle"):
         next(spark.client._stub.ExecutePlan(request(spark, spark.range(1)._plan.to_proto(spark.client))))

@@ -1,0 +1,66 @@
+"""Python functions on a mesh: who may run them, in which process, and what the death of a peer does."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql import functions as F
+from server import PATIENCE_SECONDS, Server, dev, eventually, session
+
+
+def test_a_key_needs_the_right_to_run_programs(mesh: Server, tmp_path: Path) -> None:
+    mark = str(tmp_path / "ran")
+    with session(f"{mesh.remote}/;x-shoal={mesh.new_key('plain')}") as spark:
+        touch = F.udf(lambda _: Path(mark).touch(), "int")
+        spark.udf.register("touch", touch)
+        for frame in [
+            lambda: spark.range(1).select(touch("id")),
+            lambda: spark.range(1).mapInArrow(lambda batches: Path(mark).touch() or batches, "id long"),
+            lambda: spark.sql("SELECT (SELECT max(touch(id)) FROM range(1))"),
+            lambda: spark.read.json(spark.range(1).select(touch("id").cast("string"))),
+        ]:
+            with pytest.raises(PySparkException, match="'plain' may not run programs"):
+                frame().collect()
+    assert not Path(mark).exists()
+
+
+def test_keys_share_no_process(tmp_path: Path) -> None:
+    def process_of(remote: str) -> Any:
+        with session(remote) as spark:
+            return spark.range(0, 1, 1, 1).select(F.udf(lambda: os.getpid(), "int")()).first()[0]
+
+    with dev(tmp_path, "--allow-exec", peers=1) as mesh:
+        remotes = [f"{mesh.remote}/;x-shoal={mesh.new_key(name, '--exec')}" for name in ["one", "other"]]
+        assert len({process_of(remote) for remote in remotes}) == 2
+
+
+@pytest.mark.slow
+def test_a_function_runs_again_when_its_peer_is_killed(tmp_path: Path) -> None:
+    marks, gate = tmp_path / "marks", tmp_path / "gate"
+    marks.mkdir()
+
+    def doubled(n: int) -> int:
+        import time
+
+        # A program's directory lies in the home of its peer.
+        (marks / next(part for part in Path.cwd().parts if part.startswith("peer-"))).touch()
+        while not gate.exists():
+            time.sleep(0.05)
+        return 2 * n
+
+    with dev(tmp_path, "--allow-exec") as mesh, session(mesh.remote) as spark, ThreadPoolExecutor() as threads:
+        total = threads.submit(spark.range(0, 600, 1, 6).select(F.sum(F.udf(doubled, "long")("id"))).collect)
+        try:
+            eventually(lambda: total.done() or (marks / "peer-3").exists())
+            members = json.loads(mesh.run("status", "--json"))["members"]
+            os.kill(next(int(member["pid"]) for member in members if member["name"] == "peer-3"), signal.SIGKILL)
+        finally:
+            gate.touch()
+        assert total.result(PATIENCE_SECONDS)[0][0] == 599 * 600
