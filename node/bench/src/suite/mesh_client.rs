@@ -12,6 +12,8 @@ use shoal_gateway::Client;
 use super::queries::NamedQuery;
 use crate::versus::{PythonEngine, ResultSummary, query_on_mesh};
 
+const PACKAGE_HINT: &str = "--from-python needs the package shoal: install its wheel, or put python/src on PYTHONPATH";
+
 pub(super) enum MeshClient {
     Rust(Client),
     Python(Box<PythonEngine>),
@@ -34,7 +36,9 @@ impl MeshClient {
                 summary.fingerprint = Some(fingerprint(&answer)?.to_string());
                 Ok(summary)
             }
-            Self::Python(engine) => engine.ask(query.sql).await.map_err(|failure| failure.about(query.name)),
+            Self::Python(engine) => {
+                engine.ask(query.sql).await.map_err(|failure| failure.about(query.name).hinting(PACKAGE_HINT))
+            }
         }
     }
 }
