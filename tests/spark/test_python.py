@@ -31,14 +31,19 @@ def test_a_key_needs_the_right_to_run_programs(mesh: Server, tmp_path: Path) -> 
     assert not Path(mark).exists()
 
 
-def test_keys_share_no_process(tmp_path: Path) -> None:
+def test_a_process_is_used_again_only_by_its_key(tmp_path: Path) -> None:
     def process_of(remote: str) -> Any:
         with session(remote) as spark:
-            return spark.range(0, 1, 1, 1).select(F.udf(lambda: os.getpid(), "int")()).first()[0]
+            # A limit, as in `first`, would end the process.
+            return spark.range(0, 1, 1, 1).select(F.udf(lambda: os.getpid(), "int")()).collect()[0][0]
 
     with dev(tmp_path, "--allow-exec", peers=1) as mesh:
-        remotes = [f"{mesh.remote}/;x-shoal={mesh.new_key(name, '--exec')}" for name in ["one", "other"]]
-        assert len({process_of(remote) for remote in remotes}) == 2
+        one, other = (f"{mesh.remote}/;x-shoal={mesh.new_key(name, '--exec')}" for name in ["one", "other"])
+        used = [process_of(one)]
+        while used[-1] not in used[:-1]:
+            assert len(used) < 5, "no process is used again"
+            used.append(process_of(one))
+        assert process_of(other) not in used
 
 
 @pytest.mark.slow
