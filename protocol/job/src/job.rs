@@ -283,6 +283,12 @@ impl Job {
             actions.push(Action::Abort { output, peer });
             return;
         };
+        // Consumers of both attempts could together lose or repeat rows. The last stage has none.
+        let earlier = self.stages[place.0].tasks[place.1].fingerprint.filter(|_| place.0 + 1 < self.stages.len());
+        if earlier.is_some_and(|earlier| earlier != report.fingerprint) {
+            let error = Error::bug(format!("task {} gave other rows when it ran again", output.task));
+            return self.give_up(error, actions);
+        }
         let took = self.now().saturating_sub(winner.since);
         for loser in self.accept(place, output, peer, report, took, actions).attempts().filter(|it| *it != winner) {
             self.judge_race(winner, loser);
@@ -304,7 +310,7 @@ impl Job {
         let rows = report.rows.iter().fold(0u64, |sum, rows| sum.saturating_add(*rows));
         actions.push(Action::Happened(JobEvent::Finished { output, peer, rows, elapsed_ms: report.elapsed_ms }));
         let stage = &mut self.stages[at];
-        if !std::mem::replace(&mut stage.tasks[partition].has_finished, true) {
+        if stage.tasks[partition].fingerprint.replace(report.fingerprint).is_none() {
             stage.durations.push(took);
         }
         self.set_state((at, partition), TaskState::Done { attempt: output.attempt, peer, report })

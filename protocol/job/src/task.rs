@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_types::{Error, PeerId, TaskReport};
+use shoal_types::{Error, Fingerprint, PeerId, TaskReport};
 
 /// One try at a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,8 +72,8 @@ pub(crate) struct Task {
     /// Times that a finished output, or an input under its reader, was lost.
     pub(crate) losses: u32,
     pub(crate) deaths: Vec<Death>,
-    /// Whether an attempt has ever finished: such a task kills no peer.
-    pub(crate) has_finished: bool,
+    /// That of the attempts that have finished. A task that has one kills no peer.
+    pub(crate) fingerprint: Option<Fingerprint>,
     pub(crate) first_cause: Option<Error>,
 }
 
@@ -87,7 +87,7 @@ impl Task {
             failures: 0,
             losses: 0,
             deaths: Vec::new(),
-            has_finished: false,
+            fingerprint: None,
             first_cause: None,
         }
     }

@@ -126,7 +126,7 @@ impl Job {
     }
 
     fn has_finished(&self, (at, partition): Place) -> bool {
-        self.stages[at].tasks[partition].has_finished
+        self.stages[at].tasks[partition].fingerprint.is_some()
     }
 
     fn death_now(&self, peer: PeerId, running_since: Duration) -> Death {

@@ -1,7 +1,7 @@
 mod over_time;
 
 use bytes::Bytes;
-use shoal_types::{StageInput, StagePlan};
+use shoal_types::{Fingerprint, StageInput, StagePlan};
 
 use super::*;
 
@@ -118,6 +118,23 @@ fn a_consumer_waits_for_all_producers_and_pins_their_attempts() {
     assert_eq!(running.len(), 2);
     let pins = &running[0].2[0];
     assert_eq!(pins.iter().map(|pin| pin.output.task.partition).collect::<Vec<_>>(), [0, 1, 2, 3]);
+}
+
+#[test]
+fn a_producer_that_gives_other_rows_the_second_time_fails_the_job() {
+    for sum in [0, 1] {
+        let (mut job, mut running) = (job(|_, _| vec![]), vec![]);
+        apply(&mut running, job.handle(up(&[(1, 1)])));
+        let first = running[0].0.task;
+        finish(&mut job, &mut running, 0);
+        job.handle(Event::PeerLost { peer: peer(1) });
+        running.clear();
+        apply(&mut running, job.handle(up(&[(2, 4)])));
+        let (output, peer, _) = running.into_iter().find(|(output, ..)| output.task == first).unwrap();
+        let report = TaskReport { fingerprint: Fingerprint { rows: 0, sum }, ..TaskReport::default() };
+        let actions = job.handle(Event::Finished { output, peer, report });
+        assert_eq!(failed(&actions).is_some_and(|error| error.to_string().contains("other rows")), sum == 1);
+    }
 }
 
 #[test]
