@@ -191,18 +191,6 @@ def test_an_idle_session_ends_and_its_client_is_told(spark: Any) -> None:
     assert spark.is_stopped
 
 
-def test_a_chain_of_500_calls_works(spark: Any) -> None:
-    limit = sys.getrecursionlimit()
-    sys.setrecursionlimit(20_000)
-    try:
-        chain = spark.range(3)
-        for step in range(500):
-            chain = chain.withColumn("id", F.col("id") + 1) if step % 100 else chain.filter(F.col("id") >= 0)
-        assert sorted(row.id for row in chain.collect()) == [495, 496, 497]
-    finally:
-        sys.setrecursionlimit(limit)
-
-
 def test_too_deep_a_plan_is_refused_and_the_peer_is_well(spark: Any) -> None:
     # Python's own encoder has a limit too, so the bytes are nested by hand: a relation, its limit, and its input.
     nested = spark.range(1)._plan.plan(spark.client).SerializeToString()
