@@ -7,9 +7,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
 use datafusion::functions_aggregate::expr_fn::max;
-use datafusion::functions_aggregate::min_max::max_udaf;
-use datafusion::logical_expr::expr::WindowFunction;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, col, lit};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, col};
 use serde::{Deserialize, Serialize};
 use shoal_ports::Compute;
 use shoal_types::{Error, Query, QuerySource, Result, wire};
@@ -21,7 +19,7 @@ use crate::{FrontEnd, ParsedQuery, TableRequest};
 #[derive(Clone, Copy, Serialize, Deserialize)]
 enum Largest {
     ByKey,
-    /// A window with a filter, which runs in one task.
+    /// A recursive query, which runs in one task.
     OfKeyOne,
 }
 
@@ -55,9 +53,9 @@ impl ParsedQuery for LargestQuery {
         match self.0 {
             Largest::ByKey => scan.aggregate([col("k")], [max(col("x")).alias("m")])?.sort_by([col("k")])?.build(),
             Largest::OfKeyOne => {
-                let mut window = WindowFunction::new(max_udaf(), vec![col("x")]);
-                window.params.filter = Some(Box::new(col("k").eq(lit(1))));
-                scan.window([Expr::from(window).alias("m")])?.project([col("m")])?.limit(0, Some(1))?.build()
+                let sql = "WITH RECURSIVE r AS (SELECT max(x) AS m FROM t WHERE k = 1 \
+                           UNION ALL SELECT m FROM r WHERE m < 0) SELECT m FROM r";
+                session.create_logical_plan(sql).await
             }
         }
     }
