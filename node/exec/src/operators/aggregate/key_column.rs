@@ -32,12 +32,6 @@ const FACTOR: u64 = 0xf9c1_fec0_fbf6_c1f5;
 /// NULL is hashed as this rare value.
 const NULL_WORD: i128 = 0x5851_f42d_4c95_7f2d;
 
-/// Stored texts beyond this size are unlikely to be in the processor's caches.
-const CACHED_BYTES_MAX: usize = 1 << 19;
-
-/// The texts of this many candidates are fetched together.
-const FETCHED_ROWS: usize = 128;
-
 /// The stored keys of a column, and the *loaded* keys of the rows whose groups are sought.
 pub(super) trait KeyColumn: Send + Sync {
     fn load(&mut self, keys: &ArrayRef) -> DfResult<()>;
@@ -154,32 +148,6 @@ impl<W: Word> Column<W> {
         self.dictionary = Some(dictionary);
         Some(numbers)
     }
-
-    /// Verifies keys among which are NULLs or long texts.
-    fn verify_any(&self, groups: &mut [usize]) -> bool {
-        let (loaded, mut are_equal) = (&self.loaded, true);
-        for (groups, first) in groups.chunks_mut(FETCHED_ROWS).zip((0..).step_by(FETCHED_ROWS)) {
-            if loaded.texts.is_some() && self.bytes > CACHED_BYTES_MAX {
-                self.fetch_texts(groups);
-            }
-            are_equal &= reject(&loaded.words[first..], groups, |row, _, group| {
-                let chunk = self.chunks.get(group / CHUNK_GROUPS);
-                chunk.is_some_and(|chunk| !loaded.equals(first + row, chunk, group % CHUNK_GROUPS))
-            });
-        }
-        are_equal
-    }
-
-    /// Reads both ends of the groups' texts, so that their cache misses overlap. Comparisons would wait for each.
-    fn fetch_texts(&self, groups: &[usize]) {
-        let mut keys = Vec::with_capacity(groups.len());
-        keys.extend((!&rows_without_group(groups)).set_indices().filter_map(|row| {
-            let (chunk, at) = (&self.chunks[groups[row] / CHUNK_GROUPS], groups[row] % CHUNK_GROUPS);
-            (!chunk.is_null(at)).then(|| (chunk, chunk.words[at]))
-        }));
-        let texts = keys.into_iter().filter_map(|(chunk, word)| chunk.long_text(word));
-        std::hint::black_box(texts.fold(0, |bits, text| bits ^ text[0] ^ text[text.len() - 1]));
-    }
 }
 
 impl<W: Word> KeyColumn for Column<W> {
@@ -234,7 +202,10 @@ impl<W: Word> KeyColumn for Column<W> {
     fn verify(&self, groups: &mut [usize]) -> bool {
         let (loaded, words) = (&self.loaded, &self.loaded.words[..]);
         match &self.chunks[..] {
-            _ if !loaded.is_plain() || self.bounds.has_null => self.verify_any(groups),
+            chunks if !loaded.is_plain() || self.bounds.has_null => reject(words, groups, |row, _, group| {
+                let chunk = chunks.get(group / CHUNK_GROUPS);
+                chunk.is_some_and(|chunk| !loaded.equals(row, chunk, group % CHUNK_GROUPS))
+            }),
             [chunk] => {
                 let stored = &chunk.words[..];
                 reject(words, groups, |_, word, group| stored.get(group).is_some_and(|stored| *stored != word))
