@@ -20,10 +20,17 @@ use super::key_column::stored_type;
 /// The hash index has room for no more pairs.
 const PAIRS_MAX: usize = 1 << 31;
 
+/// With more pairs of integers outside a bitmap, DataFusion's accumulator is faster: its set holds the pairs
+/// themselves.
+const HASHED_INTEGERS_MAX: usize = 1 << 17;
+
 pub(super) struct DistinctCount {
     item: FieldRef,
     pairs: GroupKeys,
     counts: Vec<i64>,
+    /// DataFusion's accumulator, if it has one for groups of this type.
+    plain: Option<Box<dyn GroupsAccumulator>>,
+    is_handed_over: bool,
 }
 
 impl DistinctCount {
@@ -36,7 +43,9 @@ impl DistinctCount {
         match call.state_fields()?.first().map(|state| state.data_type()) {
             Some(DataType::List(item)) if stored_type(item.data_type()).is_some() => {
                 let pairs = GroupKeys::new(vec![DataType::UInt32, item.data_type().clone()], Lookup::NewKeys)?;
-                Ok(Some(Self { item: Arc::clone(item), pairs, counts: Vec::new() }))
+                let plain =
+                    call.groups_accumulator_supported().then(|| call.create_groups_accumulator()).transpose()?;
+                Ok(Some(Self { item: Arc::clone(item), pairs, counts: Vec::new(), plain, is_handed_over: false }))
             }
             _ => Ok(None),
         }
@@ -53,7 +62,22 @@ impl DistinctCount {
             let groups = &groups.as_primitive::<UInt32Type>().values()[start..];
             new_rows.values().iter().for_each(|row| self.counts[groups[*row as usize] as usize] += 1);
         }
+        if self.plain.is_some() && self.pairs.len() > HASHED_INTEGERS_MAX && !self.pairs.has_bitmap() {
+            self.hand_over()?;
+        }
         Ok(())
+    }
+
+    fn hand_over(&mut self) -> DfResult<()> {
+        let groups: Vec<usize> = (0..self.counts.len()).collect();
+        let states = self.state(EmitTo::All)?;
+        self.is_handed_over = true;
+        self.successor().map_or(Ok(()), |plain| plain.merge_batch(&states, &groups, groups.len()))
+    }
+
+    /// Returns DataFusion's accumulator once it has all pairs.
+    fn successor(&mut self) -> Option<&mut Box<dyn GroupsAccumulator>> {
+        self.plain.as_mut().filter(|_| self.is_handed_over)
     }
 
     fn lists(&self, lengths: impl Iterator<Item = usize>, values: ArrayRef) -> DfResult<Vec<ArrayRef>> {
@@ -78,11 +102,17 @@ impl GroupsAccumulator for DistinctCount {
         _: Option<&BooleanArray>,
         total: usize,
     ) -> DfResult<()> {
+        if let Some(plain) = self.successor() {
+            return plain.update_batch(values, groups, None, total);
+        }
         self.counts.resize(total, 0);
         self.add(narrow(groups), &values[0])
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], total: usize) -> DfResult<()> {
+        if let Some(plain) = self.successor() {
+            return plain.merge_batch(states, groups, total);
+        }
         self.counts.resize(total, 0);
         // A NULL list may still span values.
         let [groups, lists] = without_nulls(narrow(groups), &states[0])?;
@@ -96,12 +126,18 @@ impl GroupsAccumulator for DistinctCount {
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
+        if let Some(plain) = self.successor() {
+            return plain.evaluate(emit_to);
+        }
         drop(self.pairs.take()?);
         Ok(Arc::new(Int64Array::from(self.take_counts(emit_to)?)))
     }
 
     /// Sorts the values by group, with a counting sort.
     fn state(&mut self, emit_to: EmitTo) -> DfResult<Vec<ArrayRef>> {
+        if let Some(plain) = self.successor() {
+            return plain.state(emit_to);
+        }
         let counts = self.take_counts(emit_to)?;
         let start_of_next = |start: &mut usize, count: &i64| Some(std::mem::replace(start, *start + *count as usize));
         let mut places: Vec<usize> = counts.iter().scan(0, start_of_next).collect();
@@ -129,7 +165,8 @@ impl GroupsAccumulator for DistinctCount {
     }
 
     fn size(&self) -> usize {
-        self.pairs.bytes() + self.counts.capacity() * size_of::<i64>()
+        let plain = self.plain.as_ref().map_or(0, |plain| plain.size());
+        plain + self.pairs.bytes() + self.counts.capacity() * size_of::<i64>()
     }
 }
 

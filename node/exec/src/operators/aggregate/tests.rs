@@ -180,6 +180,13 @@ async fn distinct_counts_equal_those_of_datafusion() {
 }
 
 #[tokio::test]
+async fn distinct_counts_stay_exact_when_many_sparse_integers_are_handed_over() {
+    let values = "SELECT v, unnest([k, k + 1, k + 2, k + 3, k + 4, k]) AS x FROM rows";
+    let sql = format!("SELECT v IS NULL, count(DISTINCT x), avg(x % 7) FROM ({values}) GROUP BY 1");
+    check_query(&sql, 1 << 40, 2, usize::MAX).await;
+}
+
+#[tokio::test]
 async fn distinct_counts_stay_exact_when_rows_pass_through_or_spill() {
     let sql = "SELECT k, count(DISTINCT v), count(DISTINCT v + 1) FILTER (WHERE v > 2), sum(v) FROM rows GROUP BY k";
     check_query(sql, 1 << 40, 2, usize::MAX).await;
