@@ -54,6 +54,8 @@ impl Config {
             is_case_sensitive: get(CASE_SENSITIVE).eq_ignore_ascii_case("true"),
             default_format: get(DEFAULT_FORMAT).to_lowercase(),
             overwrites_partitions: get(OVERWRITE_MODE).eq_ignore_ascii_case("dynamic"),
+            merges_schemas: get(keys::MERGE_SCHEMA).eq_ignore_ascii_case("true"),
+            file_rows_max: get(keys::FILE_ROWS).parse().unwrap_or(0),
             ..Settings::default()
         }
     }

@@ -5,7 +5,9 @@ use self::Rule::*;
 pub(super) const ANSI: &str = "spark.sql.ansi.enabled";
 pub(super) const CASE_SENSITIVE: &str = "spark.sql.caseSensitive";
 pub(super) const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
+pub(super) const FILE_ROWS: &str = "spark.sql.files.maxRecordsPerFile";
 pub(super) const IDLE_TIME: &str = "spark.connect.session.manager.defaultSessionTimeout";
+pub(super) const MERGE_SCHEMA: &str = "spark.sql.parquet.mergeSchema";
 pub(super) const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
 pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
 
@@ -27,7 +29,9 @@ pub(super) const KEYS: &[(&str, &str, Rule)] = &[
     // These are followed.
     (CASE_SENSITIVE, "false", Boolean),
     (DEFAULT_FORMAT, "parquet", Any),
+    (FILE_ROWS, "0", Number),
     (IDLE_TIME, "60m", IdleTime),
+    (MERGE_SCHEMA, "false", Boolean),
     (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
     (TIME_ZONE, "UTC", Zone),
     ("spark.sql.variable.substitute", "true", Boolean),
@@ -54,7 +58,6 @@ pub(super) const KEYS: &[(&str, &str, Rule)] = &[
     ("spark.sql.orderByOrdinal", "true", Fixed),
     ("spark.sql.parquet.binaryAsString", "false", Fixed),
     ("spark.sql.parquet.inferTimestampNTZ.enabled", "true", Fixed),
-    ("spark.sql.parquet.mergeSchema", "false", Fixed),
     ("spark.sql.parser.escapedStringLiterals", "false", Fixed),
     ("spark.sql.parser.quotedRegexColumnNames", "false", Fixed),
     ("spark.sql.retainGroupColumns", "true", Fixed),
