@@ -145,6 +145,7 @@ pub enum CatalogOperation {
     TableExists(Vec<String>),
     /// `listColumns` and `DESCRIBE`.
     ListColumns(Vec<String>),
+    ListPartitions(Vec<String>),
     DropTable {
         name: Vec<String>,
         if_exists: bool,
