@@ -1,5 +1,6 @@
 //! Functions that choose among values, test them, or fail; and those that describe the session.
 
+mod pinned;
 mod session;
 
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::function::{Family, Function};
 use crate::operators::{check_is_ordered, comparable};
 use crate::{Arguments, Call, CastMode, Kernel, Value, coerce_all, coercion, error};
 
-pub(crate) const FAMILIES: &[Family] = &[FAMILY, session::FAMILY];
+pub(crate) const FAMILIES: &[Family] = &[FAMILY, pinned::FAMILY, session::FAMILY];
 
 const FAMILY: Family = Family {
     functions: &[

@@ -15,6 +15,7 @@ mod error;
 mod expression;
 mod inference;
 mod literal;
+mod pin;
 mod plan;
 mod query;
 mod relation;
@@ -26,6 +27,7 @@ pub use error::{error_class, spark_error, unsupported};
 pub use expression::{Expression, Frame, FrameBound, PythonFunction, SortOrder, SubqueryKind, Window};
 pub use inference::{Inference, Question};
 pub use literal::Literal;
+pub use pin::{DRAWS, PINNED_CALL, Pin};
 pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
 pub use query::{Query, Settings};
 pub use relation::{

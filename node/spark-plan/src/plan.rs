@@ -27,6 +27,9 @@ pub struct RelationId(u32);
 pub struct Plan {
     relations: Vec<Relation>,
     pub inference: Inference,
+    /// The client's id for each `plan_id`. Only the session needs them, so they are not encoded.
+    #[serde(skip)]
+    pub client_ids: Vec<i64>,
 }
 
 impl Plan {

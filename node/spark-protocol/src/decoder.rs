@@ -32,8 +32,11 @@ impl<'a> Decoder<'a> {
 
     /// Numbers the client's DataFrames from 0. So a plan that is built again is the same, and is planned once.
     pub(crate) fn renumber(&mut self, plan_id: Option<i64>) -> Option<i64> {
-        let next = self.plan_ids.len() as i64;
-        Some(*self.plan_ids.entry(plan_id?).or_insert(next))
+        let client_ids = &mut self.plan.client_ids;
+        Some(*self.plan_ids.entry(plan_id?).or_insert_with_key(|id| {
+            client_ids.push(*id);
+            client_ids.len() as i64 - 1
+        }))
     }
 
     /// Decodes one level of an expression or a literal.

@@ -71,7 +71,11 @@ impl Runner {
             CacheTable(name) => self.set_cached(&name, true).await?,
             UncacheTable { name, if_exists: true } if !self.has_table(&name).await? => {}
             UncacheTable { name, .. } => self.set_cached(&name, false).await?,
-            ClearCache => self.session.state().persisted.clear(),
+            ClearCache => {
+                let mut state = self.session.state();
+                state.persisted.clear();
+                state.forget_pins();
+            }
             RefreshTable(name) => drop(self.table_fields(&name).await?),
             RefreshPath => {}
         }

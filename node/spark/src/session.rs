@@ -3,6 +3,7 @@
 mod config;
 mod memory;
 mod operations;
+mod pins;
 mod registry;
 mod uploads;
 mod views;
@@ -48,6 +49,8 @@ pub(crate) struct State {
     pub checkpoints: BTreeMap<String, Held<RelationKind>>,
     /// The storage levels that the client has asked for, by the hash of a plan or a table's name.
     pub persisted: BTreeMap<[u8; 32], Held<Bytes>>,
+    /// By the client's ids of DataFrames.
+    pins: BTreeMap<i64, Held<pins::CachedPin>>,
     views: Views,
     uploads: Uploads,
     last_used: Instant,
@@ -61,6 +64,7 @@ impl Session {
             functions: BTreeMap::new(),
             checkpoints: BTreeMap::new(),
             persisted: BTreeMap::new(),
+            pins: BTreeMap::new(),
             views: Views::new(),
             uploads: Uploads::default(),
             last_used: Instant::now(),

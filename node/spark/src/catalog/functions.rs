@@ -20,7 +20,8 @@ impl Runner {
 
     pub(super) fn list_functions(&self, pattern: &Pattern, form: Form) -> Result<Table> {
         let state = self.session.state();
-        let mut names: BTreeSet<&str> = function_names().collect();
+        // Names with a blank are those of Shoal's own calls.
+        let mut names: BTreeSet<&str> = function_names().filter(|name| !name.contains(' ')).collect();
         names.extend(state.functions.keys().map(String::as_str));
         let names: Vec<_> = names.into_iter().filter(|name| pattern.matches(name)).collect();
         match form {

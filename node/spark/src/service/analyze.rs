@@ -56,10 +56,15 @@ impl Client {
             let level = persist.storage_level.map_or_else(|| usual.encode_to_vec(), |level| level.to_vec());
             let bytes = level.len();
             let level = session.hold(Bytes::from(level), bytes)?;
-            session.state().persisted.entry(blake3::hash(&persist.relation).into()).or_insert(level);
+            let key = blake3::hash(&persist.relation).into();
+            // A `Plan` has its relation in the field that `Encoded` has.
+            let (plan, _) = runner.decode(Encoded { bytes: persist.relation }.encode_to_vec().into()).await?;
+            session.choose_pins(plan, key)?;
+            session.state().persisted.entry(key).or_insert(level);
             response.persist = Some(Empty {});
         } else if let Some(relation) = request.unpersist {
             session.state().persisted.remove(blake3::hash(&relation.bytes).as_bytes());
+            session.state().forget_pins();
             response.unpersist = Some(Empty {});
         } else if let Some(relation) = request.get_storage_level {
             let level =

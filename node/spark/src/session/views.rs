@@ -85,8 +85,9 @@ impl Session {
         })
     }
 
-    /// Puts the session's views, uploads and checkpoints into a plan, which then stands by itself.
+    /// Puts the session's views, uploads, checkpoints and pins into a plan, which then stands by itself.
     pub(crate) fn bind(&self, plan: &mut Plan) -> Result<()> {
+        self.state().apply_pins(plan);
         Binder { session: self, bound: BTreeMap::new(), open: Vec::new() }.bind(plan)?;
         plan.all_relations().map(drop)
     }
