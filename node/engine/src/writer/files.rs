@@ -200,7 +200,7 @@ impl<'a> FileWriter<'a> {
         };
         let mut done = 0;
         loop {
-            if may_split && self.open.as_ref().is_some_and(is_over) {
+            if may_split && rows.num_rows() > 0 && self.open.as_ref().is_some_and(is_over) {
                 self.close().await?;
             }
             let room = rows_max - self.open.as_ref().map_or(0, |open| open.rows);
