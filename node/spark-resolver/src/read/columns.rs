@@ -63,7 +63,9 @@ impl Resolver<'_> {
         };
         let wanted = |column: &StructField| {
             let to = nullable(&column.data_type);
-            let Some(field) = fields.clone().find(|field| self.settings.same_name(field.name(), &column.name)) else {
+            let mut namesakes = fields.clone().filter(|field| self.settings.same_name(field.name(), &column.name));
+            check_distinct(namesakes.clone().map(|field| field.name().as_str()), self.settings)?;
+            let Some(field) = namesakes.next() else {
                 return Ok((column.clone(), lit(ScalarValue::try_from(to.to_arrow())?)));
             };
             read(field, Some(&to)).map(|(_, value)| (column.clone(), value))
@@ -152,6 +154,8 @@ fn is_readable_as(from: &SparkType, to: &SparkType) -> bool {
         (Decimal { precision, scale }, Decimal { precision: wider, scale: finer }) => {
             finer >= scale && *wider as i8 - finer >= *precision as i8 - scale
         }
+        (Byte | Short | Integer, Decimal { precision, scale }) => *precision as i8 - scale >= 10,
+        (Long, Decimal { precision, scale }) => *precision as i8 - scale >= 20,
         (Array { element: from, .. }, Array { element: to, .. }) => is_readable_as(from, to),
         (Map { key, value, .. }, Map { key: to_key, value: to_value, .. }) => {
             is_readable_as(key, to_key) && is_readable_as(value, to_value)
