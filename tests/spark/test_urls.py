@@ -37,6 +37,7 @@ def test_a_file_on_the_web_is_read_and_not_written(spark: Any, web: str, tmp_pat
         days.write.csv(f"{web}/out")
 
 
+@pytest.mark.slow
 def test_folders_and_tables_in_s3_are_written_and_read(mesh: Server, tmp_path: Path) -> None:
     mesh.run("put", "-", "store/seed.txt", stdin=b"seed\n")
     keys = {name: value for name, value in mesh.variables.items() if name.startswith("AWS_")}
