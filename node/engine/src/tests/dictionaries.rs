@@ -19,11 +19,16 @@ fn rows(file: usize, of: &DataType) -> RecordBatch {
     let words = cast(&words, of).unwrap();
     let item = Arc::new(Field::new("item", of.clone(), true));
     let list = ListArray::new(Arc::clone(&item), OffsetBuffer::from_lengths([1; ROWS]), Arc::clone(&words), None);
-    let offsets: Vec<u32> = (0..=ROWS as u32).collect();
+    let keys: ArrayRef = Arc::new(StringArray::from(vec!["key"; ROWS]));
+    let entries = StructArray::from(vec![
+        (Arc::new(Field::new("key", DataType::Utf8, false)), keys),
+        (Arc::new(Field::new("value", of.clone(), true)), Arc::clone(&words)),
+    ]);
+    let entry = Arc::new(Field::new("entries", entries.data_type().clone(), false));
     let columns: [(&str, ArrayRef); 4] = [
         ("l", Arc::new(list)),
         ("s", Arc::new(StructArray::from(vec![(item, Arc::clone(&words))]))),
-        ("m", Arc::new(MapArray::new_from_strings(["key"; ROWS].into_iter(), words.as_ref(), &offsets).unwrap())),
+        ("m", Arc::new(MapArray::new(entry, OffsetBuffer::from_lengths([1; ROWS]), entries, None, false))),
         ("w", words),
     ];
     RecordBatch::try_from_iter_with_nullable(columns.map(|(name, values)| (name, values, true))).unwrap()
