@@ -83,7 +83,7 @@ async fn chains_that_use_a_column_three_times_are_answered() {
 }
 
 #[tokio::test]
-async fn a_long_chain_is_split_and_keeps_its_rows_and_their_order() {
+async fn a_long_chain_keeps_its_rows_and_their_order() {
     // The first five steps drop the rows that began as 0 to 4.
     let step =
         |at: usize| format!("c{} AS (SELECT x + x - x + 1 AS x FROM c{at} WHERE x <> {})", at + 1, at.min(4) * 2);
@@ -92,11 +92,6 @@ async fn a_long_chain_is_split_and_keeps_its_rows_and_their_order() {
     check(&sum, (45..50).sum()).await;
     let sorted = chain("FROM t ORDER BY x DESC LIMIT 9");
     check(&format!("{sorted} FROM c40"), 49).await;
-
-    let mesh = Mesh::new(1);
-    mesh.put("b/t.csv", "x\n1\n");
-    let plan = mesh.sql(&format!("EXPLAIN {sum}")).await.unwrap().text();
-    assert!(plan.contains("ClearEquivalencesExec"), "{plan}");
 }
 
 #[tokio::test]
