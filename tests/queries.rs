@@ -139,10 +139,10 @@ fn a_join_with_a_split_hot_key_goes_on_when_a_holder_dies() {
         mesh.peers[0].ok(&["put", &mesh.file(&name, format!("id,k,note\n{facts}").as_bytes()), &name]);
     }
     let dims: String = (0..1000).map(|key| format!("{key},{}\n", name_of(key))).collect();
-    mesh.peers[0].ok(&["put", &mesh.file("dims.csv", format!("k,name\n{dims}").as_bytes()), "dims.csv"]);
+    mesh.peers[0].ok(&["put", &mesh.file("dims.csv", format!("k,name\n{dims}").as_bytes()), "dims/all.csv"]);
     // Without estimates no side is broadcast.
     let sql = "SELECT id, name FROM (SELECT unnest([k]) AS k, id FROM 'facts/*.csv') \
-        JOIN (SELECT unnest([k]) AS k, name FROM 'dims.csv') USING (k)";
+        JOIN (SELECT unnest([k]) AS k, name FROM 'dims/all.csv') USING (k)";
     let plan = mesh.peers[0].ok(&["sql", &format!("EXPLAIN {sql}"), "--format", "csv"]);
     assert!(plan.contains("tasks share a large one"), "{plan}");
 
