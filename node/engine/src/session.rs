@@ -61,6 +61,8 @@ pub(crate) fn settings() -> SessionConfig {
     options.optimizer.enable_sort_pushdown = false;
 
     options.optimizer.prefer_hash_join = true;
+    // A shuffle spreads dense keys over its partitions. An array of them is still faster than a hash table.
+    options.execution.perfect_hash_join_min_key_density = 0.06;
     // Half of a task's memory is already free for merges.
     options.execution.sort_spill_reservation_bytes = 0;
     // Decoding only the selected rows costs more than decoding all of them.

@@ -80,23 +80,6 @@ async fn a_hot_key_is_split_where_no_operator_needs_all_its_rows() {
 }
 
 #[tokio::test]
-async fn shuffled_joins_by_integers_match_only_equal_keys() {
-    let (plain, meshes) = (mesh(1, 1 << 30), [mesh(2, 28 << 10), mesh(2, 14 << 10)]);
-    for query in [
-        "SELECT id, name FROM f FULL JOIN d ON (f.k - 500)::INT = (d.k - 501)::INT",
-        "SELECT id, t.k FROM f JOIN (SELECT nullif(k, 3) AS k FROM t) t ON f.k IS NOT DISTINCT FROM t.k",
-        "SELECT n, name FROM (SELECT k, count(*) AS n FROM f GROUP BY k) LEFT JOIN d USING (k) FULL JOIN t USING (k)",
-        "SELECT name FROM d WHERE NOT EXISTS (SELECT 1 FROM f WHERE f.k = d.k)",
-    ] {
-        let sql = format!("{OPAQUE} {query}");
-        let expected = plain.sql(&sql).await.unwrap().fingerprint;
-        for mesh in &meshes {
-            assert_eq!(mesh.sql(&sql).await.unwrap().fingerprint, expected, "{query}");
-        }
-    }
-}
-
-#[tokio::test]
 async fn a_balanced_stage_gives_the_same_bits_on_any_number_of_peers_and_spilled() {
     let sql = format!("{OPAQUE} SELECT length(name), sum(x), avg(x * x) FROM f JOIN d USING (k) GROUP BY 1");
     let one = mesh(1, 12 << 10).sql(&sql).await.unwrap();

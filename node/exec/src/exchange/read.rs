@@ -71,12 +71,6 @@ impl ExchangeReadExec {
         self.properties.output_partitioning().partition_count()
     }
 
-    /// Whether the task's portion gives this reader the rows of more than one bucket.
-    pub(crate) fn reads_several_buckets(&self) -> bool {
-        let portion = self.inputs.as_ref().and_then(|inputs| inputs.portion.get());
-        !self.broadcast && portion.is_some_and(|portion| portion.buckets.len() > 1)
-    }
-
     /// Returns the outputs that a partition reads.
     fn producers<'a>(&self, inputs: &'a TaskInputs, partition: usize) -> DfResult<&'a [InputPin]> {
         let all = inputs.producers(self.input)?;

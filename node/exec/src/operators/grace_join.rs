@@ -32,7 +32,6 @@ use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 
 use super::demote_broadcast::may_broadcast;
-use super::partitioner::key_blocks;
 use super::streamed_input::StreamedInput;
 use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limit_stream, read_local, row_bytes};
 
@@ -136,8 +135,7 @@ impl GraceJoinExec {
         let join = self.join()?;
         let sides =
             vec![StreamedInput::plan(join.left().schema(), build)?, StreamedInput::plan(join.right().schema(), probe)?];
-        let on = key_blocks(join).map_or_else(|| join.on().to_vec(), |blocks| vec![blocks]);
-        Ok(join.builder().reset_state().with_new_children(sides)?.with_on(on).build()?.execute(0, context)?.boxed())
+        Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
     }
 
     async fn join_in_parts(

@@ -1,7 +1,5 @@
 //! Partitions a task's rows for the next stage, by hash or by range.
 
-mod integers;
-
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
@@ -13,8 +11,6 @@ use datafusion::physical_plan::metrics::Time;
 use datafusion::physical_plan::repartition::BatchPartitioner;
 use shoal_arrow::error::external;
 
-use self::integers::Integers;
-pub(super) use self::integers::key_blocks;
 use super::key_words::{has_words, read_first_words};
 use super::sort::sort_fields;
 use crate::exchange::BucketWriter;
@@ -22,7 +18,6 @@ use crate::exchange::BucketWriter;
 /// Assigns each row to a bucket.
 pub enum Partitioner {
     Hash(BatchPartitioner, Vec<Arc<dyn PhysicalExpr>>),
-    Integers(Integers),
     Ranges(Ranges),
 }
 
@@ -30,9 +25,6 @@ impl Partitioner {
     /// Returns `None` for a partitioning that stages never use.
     pub fn new(partitioning: &Partitioning, input: &arrow::datatypes::Schema) -> DfResult<Option<Self>> {
         Ok(match partitioning {
-            Partitioning::Hash(keys, count) if keys.len() == 1 && Integers::supports(&keys[0].data_type(input)?) => {
-                Some(Self::Integers(Integers { key: Arc::clone(&keys[0]), buckets: *count as u32 }))
-            }
             Partitioning::Hash(exprs, count) => Some(Self::Hash(
                 BatchPartitioner::new_hash_partitioner(exprs.clone(), *count, Time::new())?,
                 exprs.clone(),
@@ -46,7 +38,6 @@ impl Partitioner {
     pub fn keys(&self) -> Vec<Arc<dyn PhysicalExpr>> {
         match self {
             Self::Hash(_, keys) | Self::Ranges(Ranges { keys, .. }) => keys.clone(),
-            Self::Integers(integers) => vec![Arc::clone(&integers.key)],
         }
     }
 
@@ -60,7 +51,6 @@ impl Partitioner {
     fn partition(&mut self, batch: RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         match self {
             Self::Hash(hash, _) => hash.partition_iter(batch)?.collect(),
-            Self::Integers(integers) => integers.partition(&batch),
             Self::Ranges(ranges) => ranges.partition(&batch),
         }
     }
