@@ -15,6 +15,7 @@ mod intersect_except_all;
 mod keep_order;
 mod lateral_unnest;
 mod like_patterns;
+mod null_offsets;
 mod operands;
 mod overflow;
 mod range_frames;
@@ -41,6 +42,7 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = overflow::analyze(plan)?;
     let plan = time_units::analyze(plan)?;
     let plan = range_frames::analyze(plan)?;
+    let plan = null_offsets::analyze(plan)?;
     let plan = compare_intervals::analyze(plan)?;
     let plan = compare_floats::analyze(plan)?;
     let plan = round_casts::analyze(plan)?;
