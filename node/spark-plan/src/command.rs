@@ -145,7 +145,6 @@ pub enum CatalogOperation {
     TableExists(Vec<String>),
     /// `listColumns` and `DESCRIBE`.
     ListColumns(Vec<String>),
-    ListPartitions(Vec<String>),
     DropTable {
         name: Vec<String>,
         if_exists: bool,

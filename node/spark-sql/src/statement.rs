@@ -125,12 +125,6 @@ impl Parser<'_> {
             CatalogOperation::ListCatalogs { pattern: pattern(self)? }
         } else if self.eat("TABLES") {
             CatalogOperation::ListTables { database: place(self)?, pattern: pattern(self)? }
-        } else if self.eat("PARTITIONS") {
-            let name = self.name()?;
-            if self.sees("PARTITION") {
-                return Err(self.refuse_statement("leave out PARTITION, and filter the answer"));
-            }
-            CatalogOperation::ListPartitions(name)
         } else if self.eat("VIEWS") {
             CatalogOperation::ListViews { database: place(self)?, pattern: pattern(self)? }
         } else if self.eat_any(&["FUNCTIONS", "ALL FUNCTIONS"]).is_some() {

@@ -57,7 +57,6 @@ impl Runner {
             GetTable(name) => return self.get_table(&name).await,
             TableExists(name) => return answer(self.has_table(&name).await?),
             ListColumns(name) => return self.list_columns(&name, form).await,
-            ListPartitions(name) => return self.list_partitions(&name).await,
             DropTable { name, if_exists } => self.drop_table(&name, if_exists, false).await?,
             DropView { name, if_exists } => self.drop_table(&name, if_exists, true).await?,
             TruncateTable(name) => self.truncate_table(name, request).await?,

@@ -1,6 +1,5 @@
 //! Tables and views: those of Shoal's catalogue, and the temporary views that hide them.
 
-use std::collections::BTreeSet;
 use std::iter::repeat;
 
 use bytes::Bytes;
@@ -117,25 +116,6 @@ impl Runner {
             .flag("isBucket", repeat(false))
             .flag("isCluster", repeat(false))
             .table()
-    }
-
-    /// Lists the folders in which a table has files.
-    pub(super) async fn list_partitions(&self, name: &[String]) -> Result<Table> {
-        if self.session.is_view(name) {
-            return Err(spark_error("EXPECT_TABLE_NOT_VIEW.NO_ALTERNATIVE", "A temporary view has no partitions."));
-        }
-        let files = self.describe(&self.reading(name).await?, DescriptionDetail::Files).await?.files;
-        let folder = |file: &String| {
-            let mut parts: Vec<_> = file.rsplit('/').skip(1).take_while(|part| part.contains('=')).collect();
-            parts.reverse();
-            parts.join("/")
-        };
-        let folders: BTreeSet<String> = files.iter().map(folder).collect();
-        if folders.contains("") {
-            let message = format!("Table `{}` has no partition folders.", name.join("`.`"));
-            return Err(spark_error("INVALID_PARTITION_OPERATION.PARTITION_SCHEMA_IS_EMPTY", message));
-        }
-        Listing::of(folders.len()).text("partition", &folders).table()
     }
 
     pub(super) fn drop_temporary_view(&self, name: &str, is_global: bool) -> bool {
