@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import signal
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -17,15 +18,21 @@ from server import PATIENCE_SECONDS, Server, dev, eventually, session
 
 def test_a_key_needs_the_right_to_run_programs(mesh: Server, tmp_path: Path) -> None:
     mark = str(tmp_path / "ran")
+
+    def touching(batches: Any) -> Any:
+        Path(mark).touch()
+        return batches
+
     with session(f"{mesh.remote}/;x-shoal={mesh.new_key('plain')}") as spark:
         touch = F.udf(lambda _: Path(mark).touch(), "int")
         spark.udf.register("touch", touch)
-        for frame in [
+        frames: list[Callable[[], Any]] = [
             lambda: spark.range(1).select(touch("id")),
-            lambda: spark.range(1).mapInArrow(lambda batches: Path(mark).touch() or batches, "id long"),
+            lambda: spark.range(1).mapInArrow(touching, "id long"),
             lambda: spark.sql("SELECT (SELECT max(touch(id)) FROM range(1))"),
             lambda: spark.read.json(spark.range(1).select(touch("id").cast("string"))),
-        ]:
+        ]
+        for frame in frames:
             with pytest.raises(PySparkException, match="'plain' may not run programs"):
                 frame().collect()
     assert not Path(mark).exists()
