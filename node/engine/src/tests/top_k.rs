@@ -47,7 +47,7 @@ async fn a_threshold_changes_no_row_of_a_top_k() {
     let with = Mesh::with(1, |config| EngineConfig { column_cache_bytes: 0, ..config });
     let without = Mesh::with(1, |config| EngineConfig { column_cache_bytes: 0, scan_bytes_target: 1 << 30, ..config });
     for mesh in [&with, &without] {
-        mesh.put("t.parquet", wide_file());
+        mesh.put("data/t.parquet", wide_file());
     }
     let read = |answer: &Answer| {
         answer.reports.iter().map(|report| report.scanned_local_bytes + report.scanned_remote_bytes).sum::<u64>()
@@ -64,7 +64,7 @@ async fn a_threshold_changes_no_row_of_a_top_k() {
         ("WHERE n > 250 ORDER BY x, id LIMIT 20", false),
         ("WHERE id < 4 ORDER BY n, id LIMIT 10", false),
     ] {
-        let sql = format!("SELECT * FROM 't.parquet' {rest}");
+        let sql = format!("SELECT * FROM 'data/t.parquet' {rest}");
         let (found, expected) = (with.sql(&sql).await.unwrap(), without.sql(&sql).await.unwrap());
         assert_eq!(found.text(), expected.text(), "{sql}");
         assert!(!reads_little || read(&found) * 2 < read(&expected), "{sql}");
