@@ -45,11 +45,11 @@ impl LargeJoin {
             cores: 8,
             network: 1.25e9,
             disk: 1e9,
-            scan: 40e6,
-            join: 40e6,
+            scan: 43e6,
+            join: 54e6,
             shuffled: 2.0,
-            per_file: Duration::from_micros(200),
-            per_task: Duration::from_micros(300),
+            per_file: Duration::from_micros(700),
+            per_task: Duration::from_micros(1_800),
         }
     }
 }
