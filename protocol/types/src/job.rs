@@ -132,7 +132,7 @@ pub struct TaskSpec {
     pub fragment: FragmentId,
     pub buckets: u32,
     /// Per input of the stage, its producers' outputs by partition: the fixed
-    /// order in which they are read.
+    /// order in which they are read. A single empty list on the wire means that `fragment` holds them.
     #[serde(with = "pins")]
     pub inputs: Vec<Vec<InputPin>>,
     pub memory_bytes: u64,
@@ -165,10 +165,10 @@ impl fmt::Display for Fingerprint {
 /// The report of a finished task.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TaskReport {
-    /// Rows and bytes in memory, per bucket.
+    /// Rows and bytes in memory, per bucket. A worker sends their sums.
     pub rows: Vec<u64>,
     pub bytes: Vec<u64>,
-    /// Of all rows of all buckets.
+    /// Of all rows of an answer, or of the sizes of a shuffle's buckets.
     pub fingerprint: Fingerprint,
     /// Time spent on it, queueing excluded.
     pub elapsed_ms: u64,

@@ -287,7 +287,7 @@ pub enum FlowHeader {
     /// the range (start, end), or all.
     ChunkGet { chunk: ChunkId, range: Option<(u32, u32)> },
     /// The receiver's frames: a `Result<u32, Error>` with the length, then a stage's plan
-    /// fragment.
+    /// fragment. The length `u32::MAX` refers to another peer that has it.
     FragmentGet { job: JobId, fragment: FragmentId },
     /// Runs the task. The receiver answers with one `Result<TaskReport, Error>`, and then
     /// a `ProgramReport` if programs have reported anything. Closing the flow cancels the task.
