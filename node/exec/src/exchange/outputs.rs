@@ -95,7 +95,7 @@ pub struct Output {
     /// Empty if there is an `index`.
     pub(crate) buckets: Vec<Bucket>,
     pub(crate) index: Option<SpillIndex>,
-    /// A hash of the sizes that consumers are told.
+    /// A hash of the bucket sizes that consumers fetch.
     pub sizes_hash: u128,
     pub(crate) spilled: Option<Arc<SpillFile>>,
     /// Whether clients read this output, rather than tasks.

@@ -98,7 +98,7 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("_LEGACY_ERROR_TEMP_3243", IllegalArgument, "22023"),
 ];
 
-/// Marks an error that Spark raises as a bare `IllegalArgumentException`. Clients are told no class for it.
+/// Marks an error that Spark raises as a bare `IllegalArgumentException`. It reaches clients without an error class.
 pub(super) const ILLEGAL_ARGUMENT: &str = "ILLEGAL_ARGUMENT";
 
 impl Exception {
