@@ -209,8 +209,9 @@ const ONLY: [(&str, &[&str]); 4] = [
     ("redb", &["shoal-store"]),
 ];
 
-/// The crates that the rooms of a peer are modules of.
-const ROOM_CRATES: [&str; 3] = ["cluster", "objects", "runtime"];
+/// The crates that the rooms of a peer are modules of, each with its folder in `node/`.
+const ROOM_CRATES: [(&str, &str); 3] =
+    [("cluster", "runtime/cluster"), ("objects", "runtime/objects"), ("runtime", "runtime")];
 
 /// Each room of a peer, and which others it may use. A room uses only rooms
 /// above it, so that it can be read, tested and changed with those alone.
@@ -329,7 +330,7 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
 fn used_in(source: &str) -> BTreeSet<String> {
     let code = source.split("\n#[cfg(test)]\n").next().unwrap_or_default();
     let mut code: String = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    for name in ROOM_CRATES {
+    for (name, _) in ROOM_CRATES {
         code = code.replace(&format!("shoal_{name}::"), "crate::");
     }
     let mut used = BTreeSet::new();
@@ -363,8 +364,8 @@ fn used_in(source: &str) -> BTreeSet<String> {
 fn every_room_of_a_peer_uses_only_those_that_it_may() {
     let node = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let mut wrong = Vec::new();
-    for (root, file) in ROOM_CRATES.iter().flat_map(|name| {
-        let root = node.join(name).join("src");
+    for (root, file) in ROOM_CRATES.iter().flat_map(|(_, folder)| {
+        let root = node.join(folder).join("src");
         sources(&root).into_iter().map(move |file| (root.clone(), file))
     }) {
         let path = file.strip_prefix(&root).unwrap().to_string_lossy().into_owned();

@@ -1,6 +1,6 @@
 """A peer reaches out only where its owner allows it.
 
-That it refuses link-local addresses is tested in `node/remote`, without a connection.
+That it refuses link-local addresses is tested in `node/host/remote`, without a connection.
 """
 
 from __future__ import annotations
