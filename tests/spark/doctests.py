@@ -1,6 +1,7 @@
 """Runs the doctests in PySpark's wheel against `shoal spark`, or against any server.
 
-A docstring passes if all its examples do. `doctests.txt` lists those that pass, and only grows.
+A docstring passes if all its examples do. `doctests.txt` lists those that pass, and only grows. The page
+counts a docstring as not tested if only its set-up runs.
 
     python doctests.py                  all of them; it fails if a listed one does
     python doctests.py --update         also adds new ones to the list, and rewrites docs/spark-coverage.md
@@ -69,25 +70,37 @@ def difference(test: doctest.DocTest, remote: str) -> str:
     )[2]
 
 
+def is_only_setup(test: doctest.DocTest) -> bool:
+    """Whether PySpark skips some of the examples, and the others have no output to compare."""
+    running = [it for it in test.examples if not it.options.get(doctest.SKIP)]
+    return len(running) < len(test.examples) and not any(it.want for it in running)
+
+
 def page(tests: dict[str, tuple[str, doctest.DocTest]], passing: set[str]) -> str:
+    untested = {name for name in passing if is_only_setup(tests[name][1])}
+    verdicts = {"Pass": passing - untested, "Do not pass": tests.keys() - passing, "Not tested": untested}
+    parts = {part: {name for name, (its, _) in tests.items() if its == part} for part in PARTS}
     lines = [
         "# Spark: what is tested",
         "",
-        "`.ci/spark --doctests --update` writes this page from the examples in the docstrings of PySpark 4.2.",
+        "This page is generated from a run of the examples in the docstrings of PySpark 4.2.",
         "A name passes if all its examples print what Spark prints. One that does not pass may still work in part:",
         "see [Coming from Spark](spark.md).",
         "",
-        "| part | pass | of |",
-        "|---|---|---|",
+        "A name is *not tested* if PySpark skips the examples that would show its result, so that only their set-up",
+        "runs. It may work, or be refused.",
+        "",
+        "| part | pass | do not pass | not tested |",
+        "|---|---|---|---|",
     ]
-    parts = {part: sorted(name for name, (its, _) in tests.items() if its == part) for part in PARTS}
-    lines += [f"| {part} | {len(passing.intersection(names))} | {len(names)} |" for part, names in parts.items()]
-    lines.append(f"| **all** | **{len(passing)}** | **{len(tests)}** |")
+    for part, names in parts.items():
+        lines.append(f"| {part} | {' | '.join(str(len(names & judged)) for judged in verdicts.values())} |")
+    lines.append(f"| **all** | {' | '.join(f'**{len(judged)}**' for judged in verdicts.values())} |")
     for part, names in parts.items():
         lines += ["", f"## {part}"]
-        for title, passes in [("Pass", True), ("Do not pass", False)]:
-            if chosen := [f"`{name.removeprefix('functions.')}`" for name in names if (name in passing) == passes]:
-                lines += ["", f"**{title}:** {', '.join(chosen)}"]
+        for verdict, judged in verdicts.items():
+            if chosen := [f"`{name.removeprefix('functions.')}`" for name in sorted(names & judged)]:
+                lines += ["", f"**{verdict}:** {', '.join(chosen)}"]
     return "\n".join(lines) + "\n"
 
 
