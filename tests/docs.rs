@@ -1,4 +1,7 @@
-//! The manual: its links lead somewhere, and its commands are there.
+//! The manual: its links lead somewhere, its commands are there, and its index and reference are complete.
+
+#[cfg(all(feature = "bench", feature = "sim", feature = "spark"))]
+mod reference;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -76,6 +79,32 @@ fn every_link_between_pages_leads_to_a_file_and_a_heading() {
     assert!(broken.is_empty(), "links that lead nowhere:\n{}", broken.join("\n"));
 }
 
+#[test]
+fn the_index_links_to_every_page_of_the_manual() {
+    let index = fs::read_to_string(format!("{ROOT}/docs/README.md")).unwrap();
+    let names = fs::read_dir(format!("{ROOT}/docs")).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+    let pages = names.filter(|name| name.ends_with(".md") && name != "README.md");
+    let missing: Vec<String> = pages.filter(|name| !links(&index).contains(&name.as_str())).collect();
+    assert!(missing.is_empty(), "docs/README.md lacks {missing:?}");
+}
+
+/// The reference describes a binary with all commands.
+#[cfg(all(feature = "bench", feature = "sim", feature = "spark"))]
+#[test]
+fn the_reference_of_commands_says_what_their_help_says() {
+    let (path, wanted) = (format!("{ROOT}/docs/commands.md"), reference::page());
+    if std::env::var_os("SHOAL_RENEW_DOCS").is_some() {
+        fs::write(&path, &wanted).unwrap();
+    }
+    let found = fs::read_to_string(&path).unwrap();
+    assert!(
+        found == wanted,
+        "docs/commands.md is stale; the first line that differs: {:?}\n\
+         hint: renew it with SHOAL_RENEW_DOCS=1 cargo test --workspace --test mesh docs::",
+        found.lines().zip(wanted.lines()).find(|(found, wanted)| found != wanted),
+    );
+}
+
 /// The calls of `shoal` in a line of shell, each as its words. What is quoted
 /// is one word, and is not looked into.
 fn calls(line: &str) -> Vec<Vec<String>> {
@@ -121,7 +150,7 @@ struct Helps(BTreeMap<Vec<String>, Option<String>>);
 impl Helps {
     fn of(&mut self, command: &[String]) -> Option<String> {
         let ask = || {
-            let output = Command::new(SHOAL).args(command).arg("--help").output().unwrap();
+            let output = Command::new(SHOAL).args(command).arg("--help").env_clear().output().unwrap();
             output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
         };
         self.0.entry(command.to_vec()).or_insert_with(ask).clone()
