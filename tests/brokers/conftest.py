@@ -10,23 +10,9 @@ from collections.abc import Iterator
 
 import pytest
 from certificates import Certificates, issue
-from command import Peer, Shoal, peers
+from harness import Peer, Shoal, peers
 from kafka_mock import Kafka, kafka_cluster
 from streams import Streams
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--all", action="store_true", help="also the slow tests")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: runs only with --all")
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
-    if not config.getoption("--all"):
-        config.hook.pytest_deselected(items=[it for it in items if it.get_closest_marker("slow")])
-        items[:] = [it for it in items if not it.get_closest_marker("slow")]
 
 
 @pytest.fixture(scope="session")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from command import Peer, Rows
+from harness import Peer, Rows
 
 #: How long a stream may take to show what is expected.
 PATIENCE_SECONDS = 90.0

@@ -11,9 +11,8 @@ from pathlib import Path
 
 import deltalake
 import pytest
-from command import Shoal, is_settled, peer
+from harness import Shoal, free_port, is_settled, peer, wait
 from kafka_mock import Kafka
-from servers import free_port, wait
 from streams import Streams, eventually
 
 START = datetime(2026, 1, 1, tzinfo=UTC)

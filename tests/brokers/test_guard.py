@@ -5,10 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from command import Shoal, is_settled, peer, peers
+from harness import Shoal, free_port, is_settled, peer, peers, wait
 from hook import web_hook
 from kafka_mock import Kafka
-from servers import free_port, wait
 from streams import Streams, numbers
 
 

@@ -12,9 +12,8 @@ from typing import Any
 
 import pytest
 from certificates import Certificates
-from command import Shoal, peer, peers
+from harness import Shoal, free_port, peer, peers, running
 from paho.mqtt.publish import multiple
-from servers import free_port, running
 from streams import Streams, eventually, numbers
 
 

@@ -15,7 +15,7 @@ from typing import Any
 import nats
 import pytest
 from certificates import Certificates
-from servers import free_port, running
+from harness import free_port, running
 from streams import Streams, eventually, numbers
 
 

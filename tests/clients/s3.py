@@ -14,7 +14,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
-from mesh import PATIENCE_SECONDS, Key, Mesh
+from harness import PATIENCE_SECONDS
+from mesh import Key, Mesh
 
 REGION = "us-east-1"
 

@@ -89,7 +89,7 @@ def hadoop(mesh: Mesh, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Had
     }
     jars = [jar for place, patterns in wanted.items() for it in patterns for jar in installed(place).glob(it)]
     classes = os.pathsep.join(map(str, [folder, *jars]))
-    mesh.output("javac", "-proc:none", "-cp", classes, "-d", folder, HERE / "Shell.java", HERE / "WordCount.java")
+    mesh.run_program("javac", "-proc:none", "-cp", classes, "-d", folder, HERE / "Shell.java", HERE / "WordCount.java")
     command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes, "Shell"]
     variables = mesh.variables | {"LC_ALL": "C.UTF-8"}
     pipe = subprocess.PIPE
@@ -109,7 +109,7 @@ def test_hadoop_fs(mesh: Mesh, hadoop: Hadoop, bucket: str, tmp_path: Path) -> N
     fs("-put", small, large, f"{top}/a")
     assert "File exists" in hadoop.refusal("-put", small, f"{top}/a")
     fs("-put", "-f", small, f"{top}/a")
-    assert mesh.sql(f"SELECT sum(n) FROM '{bucket}/a/small.csv'") == "3"
+    assert mesh.answer(f"SELECT sum(n) FROM '{bucket}/a/small.csv'") == "3"
     assert "csv" == json.loads(mesh.run("stat", "--json", f"{bucket}/a/small.csv"))["format"]
     fs("-cp", f"{top}/a/small.csv", f"{top}/{odd}")
     fs("-appendToFile", small, f"{top}/{odd}")
@@ -182,9 +182,9 @@ def test_spark_writes_partitions_that_shoal_queries(mesh: Mesh, bucket: str) -> 
     job = [sys.executable, str(HERE / "spark_job.py"), f"{file_system(mesh)}/{bucket}"]
     spark = {"PYTHONPATH": str(installed("spark")), "SPARK_LOCAL_IP": "127.0.0.1", "PYSPARK_PYTHON": sys.executable}
     sums = [[0, sum(range(0, 3_000, 3))], [1, sum(range(1, 3_000, 3))], [2, sum(range(10))]]
-    assert json.loads(mesh.output(*job, stdin=b"", **spark)) == sums
+    assert json.loads(mesh.given(**spark).run_program(*job)) == sums
 
-    ours = mesh.sql(f"SELECT k, sum(id) FROM '{bucket}/trips/' GROUP BY k ORDER BY k")
+    ours = mesh.answer(f"SELECT k, sum(id) FROM '{bucket}/trips/' GROUP BY k ORDER BY k")
     assert ours.splitlines() == [f"{k},{total}" for k, total in sums]
     names = mesh.run("ls", f"{bucket}/trips/")
     assert "_SUCCESS" in names and "_temporary" not in names and ".spark-staging" not in names

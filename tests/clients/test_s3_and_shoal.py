@@ -21,7 +21,7 @@ def test_parquet_in_parts_is_read_across_their_borders(mesh: Mesh, s3: Any, made
     content = file.getvalue()
     # The name says no format.
     s3.complete_multipart_upload(**upload(s3, made, "numbers", [content[:PART_BYTES], content[PART_BYTES:]]))
-    assert mesh.sql(f"SELECT count(*), sum(n) FROM '{made}/numbers'") == f"{rows},{sum(range(rows))}"
+    assert mesh.answer(f"SELECT count(*), sum(n) FROM '{made}/numbers'") == f"{rows},{sum(range(rows))}"
     # A file that is cut short is stored all the same.
     s3.put_object(Bucket=made, Key="short.parquet", Body=content[:50_000])
     assert read(s3, made, "short.parquet") == content[:50_000]
@@ -36,14 +36,14 @@ def test_a_copy_that_becomes_a_csv_file_has_the_chunks_of_a_put(mesh: Mesh, s3: 
     mesh.run("put", "-", f"{made}/put.csv", stdin=content)
     copy, put = (json.loads(mesh.run("stat", "--json", f"{made}/{key}")) for key in ["t.csv", "put.csv"])
     assert copy["chunks"] == put["chunks"] == 2 and copy["etag"] == put["etag"]
-    assert mesh.sql(f"SELECT count(*), sum(length(note)) FROM '{made}/t.csv'") == f"{rows},{rows * 1000}"
+    assert mesh.answer(f"SELECT count(*), sum(length(note)) FROM '{made}/t.csv'") == f"{rows},{rows * 1000}"
 
 
 def test_folders_are_no_objects_and_go_with_what_is_in_them(mesh: Mesh, s3: Any, made: str, tmp_path: Path) -> None:
     for key, content in [("a/", b""), ("a/empty/", b""), ("a/t.csv", b"n\n1\n")]:
         s3.put_object(Bucket=made, Key=key, Body=content, ContentType="text/csv")
     assert mesh.run("ls", f"{made}/").splitlines() == [f"{made}/a/t.csv"]
-    assert mesh.sql(f"FROM '{made}/a/**'") == "1"
+    assert mesh.answer(f"FROM '{made}/a/**'") == "1"
     mesh.run("get", "-r", f"{made}/a", str(tmp_path))
     assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["t.csv"]
     mesh.run("mv", "-r", f"{made}/a", f"{made}/b")

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 from botocore import UNSIGNED
-from mesh import Key, Mesh, wait
+from harness import wait
+from mesh import Key, Mesh
 from s3 import client, keys, outcome, read, send, upload
 
 READ, WRITE, ADMIN = "read", "write", "admin"

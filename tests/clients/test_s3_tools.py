@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from mesh import PATIENCE_SECONDS, Mesh, dev, installed
+from harness import PATIENCE_SECONDS
+from mesh import Mesh, dev, installed
 from s3 import PART_BYTES, client, keys, noise, outcome, send
 
 AWS = installed("venv") / "bin/aws"
@@ -38,29 +39,30 @@ FILES = {"empty": b"", "a b+c/ü&.txt": b"odd name", "d/e/f": noise(20_000)}
 
 
 def test_the_aws_command_syncs_and_signs_links(mesh: Mesh, s3: Any, made: str, tmp_path: Path) -> None:
-    mesh.output(AWS, "s3", "sync", plant(tmp_path / "in", FILES), f"s3://{made}/in")
+    mesh.run_program(AWS, "s3", "sync", plant(tmp_path / "in", FILES), f"s3://{made}/in")
     assert keys(s3, made) == sorted(f"in/{name}" for name in FILES)
-    link = mesh.output(AWS, "s3", "presign", f"s3://{made}/in/a b+c/ü&.txt").decode().strip()
+    link = mesh.run_program(AWS, "s3", "presign", f"s3://{made}/in/a b+c/ü&.txt").decode().strip()
     assert send("GET", link) == (200, b"odd name")
 
 
 @pytest.mark.slow
 def test_the_aws_command_moves_large_files(mesh: Mesh, s3: Any, bucket: str, tmp_path: Path) -> None:
     files = FILES | {"large": noise((8 << 20) + 1000)}
-    mesh.output(AWS, "s3", "mb", f"s3://{bucket}")
-    mesh.output(AWS, "s3", "sync", plant(tmp_path / "in", files), f"s3://{bucket}/in")
-    mesh.output(AWS, "s3", "mv", "--recursive", f"s3://{bucket}/in", f"s3://{bucket}/moved")
-    assert mesh.output(AWS, "s3", "ls", f"s3://{bucket}/").split() == [b"PRE", b"moved/"]
-    mesh.output(AWS, "s3", "sync", f"s3://{bucket}/moved", tmp_path / "out")
+    mesh.run_program(AWS, "s3", "mb", f"s3://{bucket}")
+    mesh.run_program(AWS, "s3", "sync", plant(tmp_path / "in", files), f"s3://{bucket}/in")
+    mesh.run_program(AWS, "s3", "mv", "--recursive", f"s3://{bucket}/in", f"s3://{bucket}/moved")
+    assert mesh.run_program(AWS, "s3", "ls", f"s3://{bucket}/").split() == [b"PRE", b"moved/"]
+    mesh.run_program(AWS, "s3", "sync", f"s3://{bucket}/moved", tmp_path / "out")
     assert tree(tmp_path / "out") == files
-    mesh.output(AWS, "s3", "rb", "--force", f"s3://{bucket}")
+    mesh.run_program(AWS, "s3", "rb", "--force", f"s3://{bucket}")
     assert outcome(s3.head_bucket, Bucket=bucket) == "404"
 
 
 @pytest.mark.parametrize("large", [0, pytest.param(PART_BYTES + 1000, marks=pytest.mark.slow)])
 def test_rclone_syncs_moves_and_checks(mesh: Mesh, s3: Any, bucket: str, tmp_path: Path, large: int) -> None:
     def rclone(*args: str | Path) -> None:
-        mesh.output(RCLONE, "--retries=1", "--low-level-retries=1", "--s3-upload-cutoff=5M", *args, **remote(mesh.s3))
+        options = ["--retries=1", "--low-level-retries=1", "--s3-upload-cutoff=5M"]
+        mesh.given(**remote(mesh.s3)).run_program(RCLONE, *options, *args)
 
     source = plant(tmp_path / "in", FILES | {"large": noise(large)})
     os.utime(source / "empty", (1e9, 1e9))

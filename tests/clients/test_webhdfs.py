@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -17,7 +16,8 @@ import pyarrow
 import pyarrow.parquet
 import pytest
 import requests
-from mesh import PATIENCE_SECONDS, Mesh, wait
+from harness import PATIENCE_SECONDS, wait
+from mesh import Mesh
 from s3 import keys, outcome
 
 #: Each operation that needs a file or a folder, with its method, the path it is tried on, and its parameters.
@@ -84,14 +84,14 @@ def test_fsspec(mesh: Mesh, web: Web, bucket: str) -> None:
     # It creates an empty file, and appends block after block.
     with fs.open(f"{top}/t/ü a+b.parquet", "wb", block_size=30_000) as file:
         pyarrow.parquet.write_table(pyarrow.table({"n": range(20_000)}), file, row_group_size=4_000)
-    assert mesh.sql(f"SELECT sum(n) FROM '{bucket}/t/*.parquet'") == str(sum(range(20_000)))
+    assert mesh.answer(f"SELECT sum(n) FROM '{bucket}/t/*.parquet'") == str(sum(range(20_000)))
     assert pyarrow.parquet.read_table(f"{top}/t", filesystem=fs)["n"].to_pylist() == list(range(20_000))
 
     with fs.open(f"{top}/rows.csv", "wb", block_size=4) as file:
         # The first append ends within a record.
         file.write(b"n\n1\n2")
         file.write(b"0\n")
-    assert (fs.cat_file(f"{top}/rows.csv", 2, 6), mesh.sql(f"SELECT sum(n) FROM '{bucket}/rows.csv'")) == (
+    assert (fs.cat_file(f"{top}/rows.csv", 2, 6), mesh.answer(f"SELECT sum(n) FROM '{bucket}/rows.csv'")) == (
         b"1\n20",
         "21",
     )
@@ -182,13 +182,13 @@ def test_neither_face_drops_a_stream(mesh: Mesh, web: Web, s3: Any) -> None:
         assert "not an object" in web.refusal("PUT", "RENAME", "/flowing/file", onto)
     assert keys(s3, "flowing") == ["file"]
     assert web.json("DELETE", "DELETE", "/flowing", "recursive=true")
-    assert mesh.sql("FROM flowing.bids") == mesh.sql("FROM flowing.total") == "7"
+    assert mesh.answer("FROM flowing.bids") == mesh.answer("FROM flowing.total") == "7"
 
 
 def test_a_key_is_told_that_a_path_is_no_object(mesh: Mesh, bucket: str) -> None:
     token = mesh.run("key", "new", "paths", "--bucket", bucket).strip()
     for path in ["/tmp/x.csv", "/tmp/folder", "../*.csv"]:
-        refused = mesh.attempt(os.environ["SHOAL"], "sql", f"FROM '{path}'", SHOAL_KEY=token)
+        refused = mesh.given(SHOAL_KEY=token).attempt("sql", f"FROM '{path}'")
         assert b"may not read files of a peer" in refused.stderr, refused.stderr
 
 

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 import servers
-from command import Peer, Shoal, peers
 from faulty_proxy import FaultyProxy, refuse, serving
+from harness import Peer, Shoal, peers
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -22,19 +22,10 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 SLOW_SERVERS = {"azure", "google", "hadoop"}
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--all", action="store_true", help="also the slow tests, and those that need more than MinIO")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: runs only with --all")
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
-    if not config.getoption("--all"):
-        slow = [it for it in items if it.get_closest_marker("slow") or SLOW_SERVERS & set(it.fixturenames)]
-        config.hook.pytest_deselected(items=slow)
-        items[:] = [it for it in items if it not in slow]
+def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
+    for item in items:
+        if SLOW_SERVERS & set(item.fixturenames):
+            item.add_marker("slow")
 
 
 @pytest.fixture(scope="session")

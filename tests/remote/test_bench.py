@@ -6,7 +6,7 @@ import json
 import sys
 
 import pytest
-from command import Shoal
+from harness import Shoal
 from servers import installed
 
 

@@ -8,8 +8,8 @@ import json
 import random
 
 import pytest
-from command import Peer, Shoal, peers
 from faulty_proxy import FaultyProxy
+from harness import Peer, Shoal, peers
 from servers import Minio
 from trips import TOTALS, encode, totals, trips
 

@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from command import Shoal
-from servers import PATIENCE_SECONDS, Minio
+from harness import PATIENCE_SECONDS, Shoal
+from servers import Minio
 from trips import encode, trips
 
 PACKAGE = Path(__file__).parents[2] / "python/src"
@@ -46,7 +46,7 @@ session = shoal.connect()
 session.sql(f"FROM '{{url}}/a.parquet' WHERE id < 10").save(f"{{url}}/t")
 print(session.sql(f"SELECT sum(id) AS n FROM '{{url}}/t'").arrow()["n"][0])
 """
-    variables = user.given(PYTHONPATH=str(PACKAGE), SHOAL=os.environ["SHOAL"]).variables()
+    variables = user.given(PYTHONPATH=str(PACKAGE), SHOAL=os.environ["SHOAL"]).variables
     done = subprocess.run(
         [sys.executable, "-c", program],
         env=variables,

@@ -11,9 +11,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from command import Shoal, is_settled, peer, peers
 from faulty_proxy import FaultyProxy, Forward, Request, Response, refuse
-from servers import PATIENCE_SECONDS, Minio, Store, free_port, wait
+from harness import PATIENCE_SECONDS, Shoal, free_port, is_settled, peer, peers, wait
+from servers import Minio, Store
 
 FILES = {"a.csv": b"n\n1\n2\n", "empty": b"", "year=2026/b c%20+ü.csv": b"n\n3\n", "_log/.hidden": b"x" * 5000}
 

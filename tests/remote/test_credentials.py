@@ -9,8 +9,8 @@ import re
 import urllib.parse
 
 import pytest
-from command import Shoal, peers
 from faulty_proxy import FaultyProxy, Response
+from harness import Shoal, peers
 from servers import Azurite, Minio, fetch
 
 KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")

@@ -7,7 +7,6 @@ from functools import partial
 
 import deltalake
 import pytest
-from command import Shoal
 from faulty_proxy import (
     Fault,
     FaultyProxy,
@@ -20,7 +19,8 @@ from faulty_proxy import (
     shorten_body,
     small_pages,
 )
-from servers import Minio, free_port
+from harness import Shoal, free_port
+from servers import Minio
 from trips import TOTALS, encode, numbered, totals, trips, union
 
 FAULTS = {

@@ -9,9 +9,9 @@ import deltalake
 import duckdb
 import pyarrow
 import pytest
-from command import Peer, Rows, Shoal, peers
 from faulty_proxy import FaultyProxy, Forward, Request, Response
-from servers import PATIENCE_SECONDS, Minio, Store
+from harness import PATIENCE_SECONDS, Peer, Rows, Shoal, peers
+from servers import Minio, Store
 from trips import CITIES, encode, trips
 
 QUERY = """

@@ -6,8 +6,8 @@ That it refuses link-local addresses is tested in `node/host/remote`, without a 
 from __future__ import annotations
 
 import pytest
-from command import Shoal, peers
 from faulty_proxy import FaultyProxy, refuse
+from harness import Shoal, peers
 from servers import Minio
 
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pyarrow as pa
 import pytest
-from command import Shoal, peers
-from servers import PATIENCE_SECONDS, fetch, free_port, installed, running
+from harness import PATIENCE_SECONDS, Shoal, free_port, peers, running
+from servers import fetch, installed
 
 pytestmark = pytest.mark.slow
 

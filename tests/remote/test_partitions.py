@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pyarrow
 import pytest
-from command import Shoal
 from faulty_proxy import FaultyProxy
+from harness import Shoal
 from servers import Minio
 from trips import encode
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from command import Shoal
 from faulty_proxy import FaultyProxy
+from harness import Shoal
 from servers import Minio, Store
 from trips import TOTALS, encode, numbered, totals, trips, union
 

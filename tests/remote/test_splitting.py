@@ -6,7 +6,7 @@ import csv
 import io
 
 import pytest
-from command import Shoal
+from harness import Shoal
 from servers import Minio
 
 

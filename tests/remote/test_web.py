@@ -10,8 +10,8 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from command import Shoal
 from faulty_proxy import FaultyProxy, Response, break_body, ignore_ranges, refuse, serving
+from harness import Shoal
 from servers import Minio
 from trips import TOTALS, encode, numbered, totals, trips, union
 

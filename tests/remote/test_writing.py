@@ -10,7 +10,6 @@ import pyarrow
 import pyarrow.csv
 import pyarrow.parquet
 import pytest
-from command import Peer, Rows, Shoal, peers, rows_of
 from faulty_proxy import (
     Fault,
     FaultyProxy,
@@ -22,6 +21,7 @@ from faulty_proxy import (
     lose_request,
     refuse,
 )
+from harness import Peer, Rows, Shoal, peers, rows_of
 from servers import Minio, Store
 from trips import TOTALS, encode, totals, trips
 

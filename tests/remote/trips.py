@@ -11,7 +11,7 @@ import pyarrow
 import pyarrow.csv
 import pyarrow.ipc
 import pyarrow.parquet
-from command import Rows
+from harness import Rows
 
 CITIES = ["Oslo", "Rome", "São Paulo", "Kyiv", "Lagos"]
 

@@ -11,7 +11,8 @@ import time
 from pathlib import Path
 
 import pytest
-from server import PATIENCE_SECONDS, Server, dev
+from harness import PATIENCE_SECONDS
+from server import Server, dev
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "spark"
 

@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from harness import PATIENCE_SECONDS, wait
 from pyspark.errors import PySparkException
 from pyspark.sql import functions as F
-from server import PATIENCE_SECONDS, Server, dev, eventually, session
+from server import Server, dev, session
 
 
 def test_a_key_needs_the_right_to_run_programs(mesh: Server, tmp_path: Path) -> None:
@@ -70,7 +71,7 @@ def test_a_function_runs_again_when_its_peer_is_killed(tmp_path: Path) -> None:
     with dev(tmp_path, "--allow-exec") as mesh, session(mesh.remote) as spark, ThreadPoolExecutor() as threads:
         total = threads.submit(spark.range(0, 600, 1, 6).select(F.sum(F.udf(doubled, "long")("id"))).collect)
         try:
-            eventually(lambda: total.done() or (marks / "peer-3").exists())
+            wait("a task at the third peer", lambda: total.done() or (marks / "peer-3").exists())
             members = json.loads(mesh.run("status", "--json"))["members"]
             os.kill(next(int(member["pid"]) for member in members if member["name"] == "peer-3"), signal.SIGKILL)
         finally:

@@ -15,10 +15,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from harness import PATIENCE_SECONDS, wait
 from pyspark import errors
 from pyspark.sql import functions as F
 from pyspark.sql.connect import plan, proto
-from server import PATIENCE_SECONDS, Server, eventually, session
+from server import Server, session
 
 #: A query that runs for hours, in little memory.
 ENDLESS = "SELECT max(hash(id)) FROM range(100000000000000)"
@@ -86,7 +87,7 @@ def test_a_key_has_its_rights_and_its_own_sessions(mesh: Server, remote: Any) ->
     "face", [["127.0.0.1:0", "--tls"], pytest.param(["0.0.0.0:0"], marks=pytest.mark.slow)], ids=["asked", "beyond"]
 )
 def test_over_tls_only_a_key_is_served(tmp_path: Path, face: list[str]) -> None:
-    home = Server(tmp_path, {"PATH": os.environ["PATH"], "HOME": str(tmp_path)})
+    home = Server(tmp_path, {})
     free = "127.0.0.1:0"
     home.run("up", "-d", "--new", "--no-mdns", "--listen", free, "--gateway", free, "--spark", *face)
     try:
@@ -130,22 +131,22 @@ def test_an_interrupt_cancels_the_job_of_its_tag(mesh: Server, remote: Any) -> N
     application = remote.conf.get("spark.app.name")
     with ThreadPoolExecutor() as threads:
         running = threads.submit(run)
-        eventually(lambda: running.done() or states(mesh, application) == ["running"])
+        wait("the start of the job", lambda: running.done() or states(mesh, application) == ["running"])
         others, interrupted = remote.interruptTag("other"), remote.interruptTag("endless")
         remote.interruptAll()
         assert (others, len(interrupted)) == ([], 1)
         with pytest.raises(errors.PySparkException, match="OPERATION_CANCELED"):
             running.result()
-    eventually(lambda: states(mesh, application) == ["cancelled"])
+    wait("the end of the job", lambda: states(mesh, application) == ["cancelled"])
 
 
 @pytest.mark.slow
 def test_a_job_is_cancelled_when_its_client_stays_away(mesh: Server, remote: Any) -> None:
     application = remote.conf.get("spark.app.name")
     call = remote.client._stub.ExecutePlan(request(remote, remote.sql(ENDLESS)._plan.to_proto(remote.client)))
-    eventually(lambda: states(mesh, application) == ["running"])
+    wait("the start of the job", lambda: states(mesh, application) == ["running"])
     call.cancel()
-    eventually(lambda: states(mesh, application) == ["cancelled"])
+    wait("the end of the job", lambda: states(mesh, application) == ["cancelled"])
 
 
 def test_a_client_reattaches_where_its_answer_broke_off(spark: Any) -> None:
