@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -83,6 +84,15 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty folder, in which the test runs."""
     monkeypatch.chdir(tmp_path)
     return tmp_path
+
+
+def need(tool: str) -> str:
+    """The path of a program. Without it the test is skipped, or fails in CI."""
+    found = shutil.which(tool)
+    if found is None:
+        assert not os.environ.get("CI"), f"{tool} is not installed, and CI may not skip a test"
+        pytest.skip(f"{tool} is not installed")
+    return found
 
 
 def wait(what: str, look: Callable[[], Any | None]) -> Any:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -15,7 +14,7 @@ import pytest
 import shoal
 from shoal._process import command
 
-from .conftest import PATIENCE_SECONDS, LocalMesh, wait
+from .conftest import PATIENCE_SECONDS, LocalMesh, need, wait
 
 ROOT = Path(__file__).parents[2]
 
@@ -74,8 +73,8 @@ EXAMPLES = [
 def test_the_answer_is_right_though_a_peer_dies(
     example: Example, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if example.folder.endswith("java") and not shutil.which("javac"):
-        pytest.skip("there is no JDK")
+    if example.folder.endswith("java"):
+        need("javac")
     gate, folder = tmp_path / "gate", ROOT / example.folder
     gate.mkdir()
     for name in ["tr", "sh", "python3", "java"]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import ssl
 import subprocess
 from collections.abc import Iterator
@@ -15,7 +14,7 @@ import pytest
 import shoal
 from shoal._process import command
 
-from .conftest import PATIENCE_SECONDS, wait
+from .conftest import PATIENCE_SECONDS, need, wait
 from .secure_mesh import Peer, attempt, run, send, start_mesh, start_peer
 
 COUNT = "SELECT count(*) AS n FROM 'b/x.csv'"
@@ -128,8 +127,9 @@ def test_commands_and_python_go_on_when_their_peer_dies(
     assert [its.name for its in shoal.connect().ls("b/")] == ["b/large", "b/x.csv"]
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="it makes the certificates")
 def test_a_certificate_of_the_users_is_served_and_renewed(tmp_path: Path) -> None:
+    need("openssl")
+
     def make_certificate() -> str:
         line = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -keyout key.pem -out cert.pem -days 2"
         extensions = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
