@@ -15,7 +15,7 @@ from pathlib import Path
 from ._error import Error
 from ._http import Gateway
 
-#: Names the command to run, instead of the one that came with the package.
+#: Names the command to run, instead of the one that came with the package or is on ``PATH``.
 COMMAND_VAR = "SHOAL"
 #: How long the process may take to end by itself, in seconds.
 END_SECONDS_MAX = 2.0
@@ -36,7 +36,11 @@ def command() -> str:
         pass
     found = shutil.which("shoal", path=os.pathsep.join(scripts)) or shutil.which("shoal")
     if found is None:
-        raise Error("the command 'shoal' is not installed", f"install the wheel, or name it: {COMMAND_VAR}=PATH")
+        raise Error(
+            "the command 'shoal' is not installed; without it, this package can only connect to a mesh",
+            "put it on PATH with the install.sh of a release, build it in a clone with 'pip install ./python', "
+            f"or name it: {COMMAND_VAR}=PATH",
+        )
     return found
 
 
