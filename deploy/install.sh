@@ -1,0 +1,134 @@
+#!/bin/sh
+# Installs the command 'shoal' from the files of a release. Run it again to upgrade.
+set -eu
+
+usage() {
+  cat <<'END'
+Usage: sh install.sh FOLDER-OR-URL [--dir DIR]
+
+Takes the binary for this machine from a folder or URL with the files of a release,
+checks it against SHA256SUMS there, and installs it as DIR/shoal.
+
+  --dir DIR   where the command goes [default: ~/.local/bin]
+END
+}
+
+# fail MESSAGE HINT
+fail() {
+  printf 'error: %s\nhint: %s\n' "$1" "$2" >&2
+  exit 1
+}
+
+misuse() {
+  printf 'error: %s\n\n' "$1" >&2
+  usage >&2
+  exit 2
+}
+
+has() { command -v "$1" >/dev/null 2>&1; }
+
+read_arguments() {
+  release='' dir=${HOME:+$HOME/.local/bin}
+  while [ $# -gt 0 ]; do
+    case $1 in
+      -h | --help) usage && exit 0 ;;
+      --dir=*) dir=${1#--dir=} ;;
+      --dir)
+        [ $# -gt 1 ] || misuse "--dir needs a folder"
+        dir=$2 && shift
+        ;;
+      -*) misuse "there is no option $1" ;;
+      *)
+        [ -z "$release" ] || misuse "one folder or URL is enough"
+        release=$1
+        ;;
+    esac
+    shift
+  done
+  [ -n "$release" ] || misuse "name the folder or URL of a release"
+  [ -n "$dir" ] || misuse "name a folder with --dir"
+  case $dir in /*) ;; *) dir=$PWD/$dir ;; esac
+  release=${release%/} dir=${dir%/}
+}
+
+check_machine() {
+  [ "$(uname -s)" = Linux ] ||
+    fail "Shoal runs on Linux, and this is $(uname -s)" "run it in a Linux container or virtual machine"
+  case $(ldd --version 2>&1 || true) in
+    *musl*) fail "the binary needs glibc, and this system has musl" "$compile" ;;
+  esac
+  has sha256sum || fail "sha256sum is not installed" "install the package coreutils"
+}
+
+# fetch NAME: copies a file of the release to the scratch folder.
+fetch() {
+  case $release in
+    *://*)
+      if has curl; then
+        curl --fail --silent --show-error --location --output "$scratch/$1" "$release/$1"
+      elif has wget; then
+        wget -q -O "$scratch/$1" "$release/$1"
+      else
+        fail "neither curl nor wget is installed" "install one, or copy the files here and name their folder"
+      fi
+      ;;
+    *) cat -- "$release/$1" >"$scratch/$1" ;;
+  esac || fail "cannot read $release/$1" "name the folder or URL that holds SHA256SUMS and the files that it lists"
+}
+
+# Sets 'name' and 'sum' to those of the one binary for this machine.
+choose_binary() {
+  name='' sum=''
+  machine=$(uname -m)
+  while read -r its_sum its_name || [ -n "$its_sum" ]; do
+    case $its_name in
+      */*) ;;
+      shoal-*-"$machine"-linux)
+        [ -z "$name" ] || fail "$release/SHA256SUMS lists both $name and $its_name" "keep one release in a folder"
+        name=$its_name sum=$its_sum
+        ;;
+    esac
+  done <"$scratch/SHA256SUMS"
+  [ -n "$name" ] || fail "$release/SHA256SUMS lists no binary for $machine Linux" "$compile"
+}
+
+check_binary() {
+  found=$(sha256sum <"$scratch/$name")
+  found=${found%% *}
+  [ "$found" = "$sum" ] ||
+    fail "$name has the checksum $found, but SHA256SUMS says $sum" "nothing was installed; copy the release again"
+  chmod 755 "$scratch/$name"
+  version=$("$scratch/$name" --version) || fail "$name does not run from $dir on this machine" "$compile"
+}
+
+report() {
+  echo "installed $version as $dir/shoal"
+  first=$(command -v shoal || true)
+  case :$PATH: in
+    *:"$dir":* | *:"$dir"/:*)
+      cmp -s "$first" "$dir/shoal" || echo "note: $first comes before it on PATH"
+      ;;
+    *) echo "note: $dir is not on PATH; add it with: export PATH=\"$dir:\$PATH\"" ;;
+  esac
+}
+
+# A script that was downloaded in part does nothing.
+main() {
+  compile="build Shoal from its source: see docs/install.md"
+  read_arguments "$@"
+  check_machine
+  [ ! -d "$dir/shoal" ] || fail "$dir/shoal is a folder" "choose another place with --dir"
+  # Beside the command, so that a rename replaces it: at once, and also while it runs.
+  { mkdir -p "$dir/" && scratch=$(mktemp -d "$dir/.shoal-install.XXXXXX"); } ||
+    fail "cannot write to $dir" "choose another folder with --dir, or run this with sudo"
+  trap 'rm -rf "$scratch"' EXIT
+  trap 'exit 1' HUP INT TERM
+  fetch SHA256SUMS
+  choose_binary
+  fetch "$name"
+  check_binary
+  mv -f "$scratch/$name" "$dir/shoal"
+  report
+}
+
+main "$@"
