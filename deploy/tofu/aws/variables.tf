@@ -15,7 +15,7 @@ variable "secret_arn" {
 }
 
 variable "binary" {
-  description = "The shoal binary in S3, built for x86-64 and a glibc of 2.39 or older."
+  description = "The shoal binary in S3: the file shoal-VERSION-x86_64-linux of a release, with its sum from SHA256SUMS."
   type        = object({ bucket = string, key = string, sha256 = string })
 }
 

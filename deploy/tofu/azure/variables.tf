@@ -26,7 +26,7 @@ variable "secret" {
 }
 
 variable "binary" {
-  description = "The shoal binary as a blob, built for x86-64 and a glibc of 2.39 or older."
+  description = "The shoal binary as a blob: the file shoal-VERSION-x86_64-linux of a release, with its sum from SHA256SUMS."
   type        = object({ storage_account_id = string, container = string, name = string, sha256 = string })
 }
 
