@@ -88,9 +88,11 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def need(tool: str) -> str:
     """The path of a program. Without it the test is skipped, or fails in CI."""
+    __tracebackhide__ = True
     found = shutil.which(tool)
     if found is None:
-        assert not os.environ.get("CI"), f"{tool} is not installed, and CI may not skip a test"
+        if os.environ.get("CI"):
+            pytest.fail(f"{tool} is not installed, and CI may not skip a test")
         pytest.skip(f"{tool} is not installed")
     return found
 
