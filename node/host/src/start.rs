@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use shoal_connectors::Connectors;
 use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_net::{NetConfig, Secret};
@@ -84,8 +85,7 @@ impl Running {
 
     /// Starts a peer that reaches the URLs that `remote` allows. It spools downloads where its engine spills.
     pub async fn start_with_remote(parts: Parts, remote: RemoteConfig) -> Result<Self> {
-        let span = tracing::info_span!("peer", id = %parts.network.peer().short());
-        start(parts, remote, TokioSpawner::new(span.clone())).instrument(span).await
+        start_in_span(parts, remote).await
     }
 
     /// Says goodbye to the others, then ends everything.
@@ -143,6 +143,12 @@ pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes
 /// [`EngineConfig::programs`], where the owner of the machine allows it.
 pub fn programs(dir: &Path) -> Result<Arc<dyn Programs>> {
     Ok(Arc::new(LocalPrograms::new(dir)?))
+}
+
+/// Boxed, so that the network and the engine are set up by code of this crate, and not compiled again by each caller.
+fn start_in_span(parts: Parts, remote: RemoteConfig) -> BoxFuture<'static, Result<Running>> {
+    let span = tracing::info_span!("peer", id = %parts.network.peer().short());
+    Box::pin(start(parts, remote, TokioSpawner::new(span.clone())).instrument(span))
 }
 
 async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Result<Running> {

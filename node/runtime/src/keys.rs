@@ -12,6 +12,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_objects::metadata::Metadata;
@@ -82,17 +83,24 @@ impl Keys {
     }
 
     /// The key that a token proves. A wrong one is answered late.
-    pub(crate) async fn authenticate(&self, token: &str, source: Option<IpAddr>) -> Result<Arc<Key>> {
-        let proved = async {
-            let token: KeyToken = token.parse()?;
-            let stored = self.find(token.id()).await?.filter(|stored| stored.token == token).ok_or_else(unknown_key)?;
-            self.check_expiry(&stored.key).map(|()| stored.key)
-        };
-        let proved: Result<Arc<Key>> = proved.await;
-        if matches!(proved, Err(Error::Unauthenticated { .. })) {
-            self.slow_down(source).await;
-        }
-        proved
+    pub(crate) fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        source: Option<IpAddr>,
+    ) -> ServiceFuture<'a, Result<Arc<Key>>> {
+        Box::pin(async move {
+            let proved = async {
+                let token: KeyToken = token.parse()?;
+                let stored =
+                    self.find(token.id()).await?.filter(|stored| stored.token == token).ok_or_else(unknown_key)?;
+                self.check_expiry(&stored.key).map(|()| stored.key)
+            };
+            let proved: Result<Arc<Key>> = proved.await;
+            if matches!(proved, Err(Error::Unauthenticated { .. })) {
+                self.slow_down(source).await;
+            }
+            proved
+        })
     }
 
     /// The key with this id and its secret, if it is valid now.

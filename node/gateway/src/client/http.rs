@@ -1,5 +1,6 @@
 //! Requests and answers, one by one.
 
+use futures::future::BoxFuture;
 use reqwest::{Method, RequestBuilder, Response, Url};
 use serde::de::DeserializeOwned;
 use shoal_types::ObjectName;
@@ -42,21 +43,29 @@ impl Client {
     /// Sends, and gives the answer once its headers are there. An error
     /// answer is the typed error in it.
     pub(super) async fn send(&self, request: RequestBuilder) -> Result<Response> {
-        self.send_while(request, || 0).await
+        self.send_while(request, &|| 0).await
     }
 
-    /// The same of a request with a body, which `sent` counts.
-    pub(super) async fn send_while(&self, request: RequestBuilder, sent: impl Fn() -> u64) -> Result<Response> {
-        let response = self.send_to_any(request.build().map_err(|error| self.lost(&error))?, sent).await?;
-        if response.status().is_success() {
-            return Ok(response);
-        }
-        let status = response.status();
-        match self.parse::<ErrorBody>(response).await {
-            Ok(body) => Err(body.error.into_error().into()),
-            Err(ClientError::Strange { .. }) => Err(self.strange(format!("it answers with status {status}"))),
-            Err(error) => Err(error),
-        }
+    /// Like [`Client::send`], for a request with a body, which `sent` counts.
+    ///
+    /// Every request comes through here. The box keeps the code in this crate and out of each caller's.
+    pub(super) fn send_while<'a>(
+        &'a self,
+        request: RequestBuilder,
+        sent: &'a (dyn Fn() -> u64 + Sync),
+    ) -> BoxFuture<'a, Result<Response>> {
+        Box::pin(async move {
+            let response = self.send_to_any(request.build().map_err(|error| self.lost(&error))?, sent).await?;
+            if response.status().is_success() {
+                return Ok(response);
+            }
+            let status = response.status();
+            match self.parse::<ErrorBody>(response).await {
+                Ok(body) => Err(body.error.into_error().into()),
+                Err(ClientError::Strange { .. }) => Err(self.strange(format!("it answers with status {status}"))),
+                Err(error) => Err(error),
+            }
+        })
     }
 
     /// All of an answer, unless it is longer than it may be.

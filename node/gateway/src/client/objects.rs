@@ -100,7 +100,7 @@ impl Client {
             request = request.header(FORMAT_HEADER, format.as_str());
         }
         let taken = || taken.load(Ordering::Relaxed);
-        let sent = self.send_while(request.body(Body::wrap_stream(body)), taken).await;
+        let sent = self.send_while(request.body(Body::wrap_stream(body)), &taken).await;
         // The peer only sees that the body broke off; the cause is here.
         if let Some(error) = broken.lock().unwrap_or_else(PoisonError::into_inner).take() {
             return Err(error.into());

@@ -50,7 +50,7 @@ impl Client {
         });
         let url = with_options(self.url(&["run"]), job_options);
         let sent = self.request(Method::POST, url).body(Body::wrap_stream(body));
-        let response = self.send_while(sent, || taken.load(Ordering::Relaxed)).await?;
+        let response = self.send_while(sent, &|| taken.load(Ordering::Relaxed)).await?;
         Ok(Rows::new(self.clone(), response))
     }
 

@@ -21,6 +21,12 @@ pub mod subscriber;
 pub mod timestamp;
 pub mod watch;
 
+/// The future of a service's method that leads to much code, such as a write or a listing.
+///
+/// An `async fn` is compiled again in every crate that polls it, with all that it awaits. A function
+/// that returns this box is compiled once, in its own crate, as long as it has no type parameters.
+pub type ServiceFuture<'a, T> = futures::future::BoxFuture<'a, T>;
+
 /// The value behind a lock. What it guards is whole even if a holder panicked.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::member_table::MemberEntry;
 use shoal_types::{Health, MemberStatus, PeerId, PeerInfo, Result, Status};
@@ -16,70 +17,73 @@ use crate::services::Services;
 const LINKED_WITHIN: Duration = Duration::from_secs(10);
 
 impl Services {
-    pub(crate) async fn status(&self) -> Result<Status> {
-        let layout = self.layout();
-        let shares = match layout.clone() {
-            Some(layout) => self.blocking(move || Ok(layout.shares())).await?,
-            None => BTreeMap::new(),
-        };
-        let (clock, members_of_layout) = (&self.ports.clock, layout.iter().flat_map(|layout| &layout.members));
-        let now = clock.now();
-        let since_ms = |since| u64::try_from(now.saturating_sub(since).as_millis()).unwrap_or(u64::MAX);
-        let member = |info: PeerInfo, health, since_ms| MemberStatus {
-            id: info.id,
-            in_layout: layout.as_ref().is_some_and(|layout| layout.member(info.id).is_some()),
-            share_ppm: shares.get(&info.id).copied().unwrap_or(0),
-            is_self: info.id == self.me,
-            health: if info.leaves && health == Health::Alive { Health::Leaving } else { health },
-            info,
-            since_ms,
-        };
-        let mut gone = BTreeSet::new();
-        let ours = PeerInfo { addresses: self.ports.transport.addresses(), ..(*self.info()).clone() };
-        let mut members = vec![member(ours, Health::Alive, since_ms(self.started))];
-        let (others, unlinked, refusals) = self.members.look(|table| {
-            let unlinked = table.entries.iter().filter(|(_, entry)| {
-                !entry.linked && entry.health == Health::Alive && now.saturating_sub(entry.since) > LINKED_WITHIN
-            });
-            let unlinked: BTreeSet<PeerId> = unlinked.map(|(peer, _)| *peer).collect();
-            gone.extend(
-                table.entries.values().filter(|entry| entry.is_gone()).flat_map(|entry| entry.addresses.to_vec()),
-            );
-            let others =
-                table.entries.iter().filter(|(_, entry)| !has_left(layout.as_deref(), entry)).map(|(peer, entry)| {
-                    let info = match &entry.info {
-                        Some(info) => (**info).clone(),
-                        None => unknown(*peer, entry),
-                    };
-                    member(info, entry.health, since_ms(entry.since))
+    pub(crate) fn status(&self) -> ServiceFuture<'_, Result<Status>> {
+        Box::pin(async move {
+            let layout = self.layout();
+            let shares = match layout.clone() {
+                Some(layout) => self.blocking(move || Ok(layout.shares())).await?,
+                None => BTreeMap::new(),
+            };
+            let (clock, members_of_layout) = (&self.ports.clock, layout.iter().flat_map(|layout| &layout.members));
+            let now = clock.now();
+            let since_ms = |since| u64::try_from(now.saturating_sub(since).as_millis()).unwrap_or(u64::MAX);
+            let member = |info: PeerInfo, health, since_ms| MemberStatus {
+                id: info.id,
+                in_layout: layout.as_ref().is_some_and(|layout| layout.member(info.id).is_some()),
+                share_ppm: shares.get(&info.id).copied().unwrap_or(0),
+                is_self: info.id == self.me,
+                health: if info.leaves && health == Health::Alive { Health::Leaving } else { health },
+                info,
+                since_ms,
+            };
+            let mut gone = BTreeSet::new();
+            let ours = PeerInfo { addresses: self.ports.transport.addresses(), ..(*self.info()).clone() };
+            let mut members = vec![member(ours, Health::Alive, since_ms(self.started))];
+            let (others, unlinked, refusals) = self.members.look(|table| {
+                let unlinked = table.entries.iter().filter(|(_, entry)| {
+                    !entry.linked && entry.health == Health::Alive && now.saturating_sub(entry.since) > LINKED_WITHIN
                 });
-            // A dead member has no link, which is no news.
-            let refusals = table.refusals.iter().filter(|(address, _)| !gone.contains(address)).cloned();
-            (others.collect::<Vec<_>>(), unlinked, refusals.collect::<Vec<_>>())
-        });
-        members.extend(others);
-        // Members of the layout that were not seen since this peer started.
-        let seen: BTreeSet<PeerId> = members.iter().map(|member| member.id).collect();
-        for known in members_of_layout.filter(|known| !seen.contains(&known.id)) {
-            let (name, zone, weight) = (known.name.clone(), known.zone.clone(), known.weight);
-            let info = PeerInfo { name, zone, weight, ..nothing_of(known.id) };
-            members.push(member(info, Health::Dead, since_ms(self.started)));
-        }
-        members.sort_by(|a, b| a.info.name.cmp(&b.info.name).then(a.id.cmp(&b.id)));
-        let store = self.ports.store.clone();
-        let (usage, disk) = self.blocking(move || Ok((store.usage(), store.disk()))).await?;
-        let usage = usage.unwrap_or_default();
-        Ok(Status {
-            mesh: layout.as_ref().map(|layout| layout.mesh),
-            notices: self.notices(&members, &unlinked, refusals, &disk),
-            members,
-            layout: layout.map(|layout| layout.layout().as_ref().clone()),
-            chunks: usage.chunks,
-            chunk_bytes: usage.chunk_bytes,
-            disk_free_bytes: usage.free_bytes,
-            moving: self.repair.recovery(),
-            secret_generation: self.membership.secrets.look(|secrets| secrets.generation),
-            secret_changing: self.membership.secrets.look(|secrets| secrets.previous.is_some()),
+                let unlinked: BTreeSet<PeerId> = unlinked.map(|(peer, _)| *peer).collect();
+                gone.extend(
+                    table.entries.values().filter(|entry| entry.is_gone()).flat_map(|entry| entry.addresses.to_vec()),
+                );
+                let others = table.entries.iter().filter(|(_, entry)| !has_left(layout.as_deref(), entry)).map(
+                    |(peer, entry)| {
+                        let info = match &entry.info {
+                            Some(info) => (**info).clone(),
+                            None => unknown(*peer, entry),
+                        };
+                        member(info, entry.health, since_ms(entry.since))
+                    },
+                );
+                // A dead member has no link, which is no news.
+                let refusals = table.refusals.iter().filter(|(address, _)| !gone.contains(address)).cloned();
+                (others.collect::<Vec<_>>(), unlinked, refusals.collect::<Vec<_>>())
+            });
+            members.extend(others);
+            // Members of the layout that were not seen since this peer started.
+            let seen: BTreeSet<PeerId> = members.iter().map(|member| member.id).collect();
+            for known in members_of_layout.filter(|known| !seen.contains(&known.id)) {
+                let (name, zone, weight) = (known.name.clone(), known.zone.clone(), known.weight);
+                let info = PeerInfo { name, zone, weight, ..nothing_of(known.id) };
+                members.push(member(info, Health::Dead, since_ms(self.started)));
+            }
+            members.sort_by(|a, b| a.info.name.cmp(&b.info.name).then(a.id.cmp(&b.id)));
+            let store = self.ports.store.clone();
+            let (usage, disk) = self.blocking(move || Ok((store.usage(), store.disk()))).await?;
+            let usage = usage.unwrap_or_default();
+            Ok(Status {
+                mesh: layout.as_ref().map(|layout| layout.mesh),
+                notices: self.notices(&members, &unlinked, refusals, &disk),
+                members,
+                layout: layout.map(|layout| layout.layout().as_ref().clone()),
+                chunks: usage.chunks,
+                chunk_bytes: usage.chunk_bytes,
+                disk_free_bytes: usage.free_bytes,
+                moving: self.repair.recovery(),
+                secret_generation: self.membership.secrets.look(|secrets| secrets.generation),
+                secret_changing: self.membership.secrets.look(|secrets| secrets.previous.is_some()),
+            })
         })
     }
 }

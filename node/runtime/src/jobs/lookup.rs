@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{
     Error, ErrorClass, JobDetails, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, KeyLabel, PeerId,
     ProgramReport, Request, Response, Result,
@@ -33,14 +34,16 @@ pub(super) enum Located {
 
 impl Jobs {
     /// A job, wherever it is coordinated or recorded.
-    pub(crate) async fn find(&self, job: JobId) -> Result<JobDetails> {
-        if let Some(details) = self.find_in_memory(job).await {
-            return Ok(details);
-        }
-        let now_ms = self.ports.clock.wall_ms();
-        let record = self.read_record(job).await?.map(|(record, _)| record);
-        let record = record.filter(|record| record.job == job && !record.is_expired(now_ms));
-        record.map(|record| record.details(now_ms)).ok_or_else(|| no_such_job(job))
+    pub(crate) fn find(&self, job: JobId) -> ServiceFuture<'_, Result<JobDetails>> {
+        Box::pin(async move {
+            if let Some(details) = self.find_in_memory(job).await {
+                return Ok(details);
+            }
+            let now_ms = self.ports.clock.wall_ms();
+            let record = self.read_record(job).await?.map(|(record, _)| record);
+            let record = record.filter(|record| record.job == job && !record.is_expired(now_ms));
+            record.map(|record| record.details(now_ms)).ok_or_else(|| no_such_job(job))
+        })
     }
 
     /// Like [`Jobs::find`]. It also asks the workers which tasks wait for a slot.
@@ -80,31 +83,33 @@ impl Jobs {
     }
 
     /// Like [`Jobs::recent_with_keys`], with the newest records, as far as they can be read in time.
-    pub(crate) async fn recent_and_recorded(&self) -> Vec<(JobSummary, Option<KeyLabel>)> {
-        let mut all = self.recent_with_keys().await;
-        let known: BTreeSet<String> = all.iter().map(|(job, _)| format!("{RECORDS}{}", key_of(job.id))).collect();
-        let now_ms = self.ports.clock.wall_ms();
-        let recorded = async {
-            let mut entries = self.list_system(RECORDS).await?;
-            entries.retain(|it| {
-                !known.contains(it.name.key()) && listed_expiry(&it.manifest).is_none_or(|ms| ms > now_ms)
-            });
-            entries.sort_by_key(|entry| Reverse(entry.manifest.modified_ms));
-            entries.truncate(self.config.bounds.finished_jobs);
-            let reads: Vec<_> = entries.iter().map(|entry| self.decode_record(&entry.manifest)).collect();
-            Ok(stream::iter(reads).buffered(READ_AT_ONCE).collect::<Vec<_>>().await)
-        };
-        match self.timeout("listing the records of jobs", self.config.timing.name, recorded).await {
-            Ok(records) => all.extend(
-                records
-                    .iter()
-                    .flatten()
-                    .map(|it| (JobSummary { events: Vec::new(), ..it.details(now_ms).summary }, it.key())),
-            ),
-            Err(error) => tracing::warn!(%error, "only the jobs that peers remember are listed"),
-        }
-        all.sort_by_key(|(job, _)| Reverse(job.submitted_ms));
-        all
+    pub(crate) fn recent_and_recorded(&self) -> ServiceFuture<'_, Vec<(JobSummary, Option<KeyLabel>)>> {
+        Box::pin(async move {
+            let mut all = self.recent_with_keys().await;
+            let known: BTreeSet<String> = all.iter().map(|(job, _)| format!("{RECORDS}{}", key_of(job.id))).collect();
+            let now_ms = self.ports.clock.wall_ms();
+            let recorded = async {
+                let mut entries = self.list_system(RECORDS).await?;
+                entries.retain(|it| {
+                    !known.contains(it.name.key()) && listed_expiry(&it.manifest).is_none_or(|ms| ms > now_ms)
+                });
+                entries.sort_by_key(|entry| Reverse(entry.manifest.modified_ms));
+                entries.truncate(self.config.bounds.finished_jobs);
+                let reads: Vec<_> = entries.iter().map(|entry| self.decode_record(&entry.manifest)).collect();
+                Ok(stream::iter(reads).buffered(READ_AT_ONCE).collect::<Vec<_>>().await)
+            };
+            match self.timeout("listing the records of jobs", self.config.timing.name, recorded).await {
+                Ok(records) => all.extend(
+                    records
+                        .iter()
+                        .flatten()
+                        .map(|it| (JobSummary { events: Vec::new(), ..it.details(now_ms).summary }, it.key())),
+                ),
+                Err(error) => tracing::warn!(%error, "only the jobs that peers remember are listed"),
+            }
+            all.sort_by_key(|(job, _)| Reverse(job.submitted_ms));
+            all
+        })
     }
 
     /// Follows a job to its end, and gives its stored answer.
@@ -117,22 +122,24 @@ impl Jobs {
     }
 
     /// Cancels a job, and waits a moment for its end. Nothing happens if it is over.
-    pub(crate) async fn cancel_anywhere(self: &Arc<Self>, job: JobId) -> Result<()> {
-        let mut outcome = Ok(());
-        let deadline = self.ports.clock.now() + self.config.timing.call;
-        for _ in 0..CANCEL_TRIES {
-            outcome = match self.locate(job).await {
-                Ok(Located::Ended(_)) => return Ok(()),
-                Ok(Located::Running(peer)) => self.call(peer, Request::JobCancel { job }).await.map(drop),
-                Err(error) if error.class() == ErrorClass::Retry => Err(error),
-                Err(error) => return outcome.and(Err(error)),
-            };
-            if self.ports.clock.now() >= deadline {
-                break;
+    pub(crate) fn cancel_anywhere(self: &Arc<Self>, job: JobId) -> ServiceFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let mut outcome = Ok(());
+            let deadline = self.ports.clock.now() + self.config.timing.call;
+            for _ in 0..CANCEL_TRIES {
+                outcome = match self.locate(job).await {
+                    Ok(Located::Ended(_)) => return Ok(()),
+                    Ok(Located::Running(peer)) => self.call(peer, Request::JobCancel { job }).await.map(drop),
+                    Err(error) if error.class() == ErrorClass::Retry => Err(error),
+                    Err(error) => return outcome.and(Err(error)),
+                };
+                if self.ports.clock.now() >= deadline {
+                    break;
+                }
+                self.ports.clock.sleep(CANCEL_PAUSE).await;
             }
-            self.ports.clock.sleep(CANCEL_PAUSE).await;
-        }
-        outcome
+            outcome
+        })
     }
 
     /// What the programs of a finished job have reported.

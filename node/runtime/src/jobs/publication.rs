@@ -13,6 +13,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use futures::channel::oneshot;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
+use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::terms::PutCondition;
 use shoal_types::{
     BucketName, Error, ErrorClass, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, ProgramOutput,
@@ -116,33 +117,40 @@ impl Jobs {
     /// Objects by name, as those of [`Metadata::list`](shoal_objects::metadata::Metadata::list).
     /// Of an output that is being published all are there: this waits for them, or
     /// writes the names that a peer has left unwritten.
-    pub(crate) async fn list(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
-        let (mut alone_until, mut tries) = (None, 0);
-        loop {
-            let page = self.metadata.list(prefix, after, limit).await?;
-            let Some(list) = self.list_among(&page.0, prefix).await else { return Ok(page) };
-            let now = self.ports.clock.now();
-            if now < *alone_until.get_or_insert(now + ALONE) {
-                self.ports.clock.sleep(LOOK_EVERY).await;
-                continue;
-            }
-            let finished = async {
-                let Some((etag, publication)) = self.publication(&list).await? else { return Ok(()) };
-                tracing::info!(job = %publication.job, %list, "names the output of a job that did not get to it");
-                self.name_all(&list, &etag, &publication).await
-            };
-            tries += 1;
-            match finished.await {
-                Ok(()) => {}
-                Err(error) if error.class() == ErrorClass::Retry && tries < TRIES => {
-                    tracing::info!(%error, %list, "tries again to name the output of a job");
+    pub(crate) fn list<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: u32,
+    ) -> ServiceFuture<'a, Result<(Vec<ObjectEntry>, bool)>> {
+        Box::pin(async move {
+            let (mut alone_until, mut tries) = (None, 0);
+            loop {
+                let page = self.metadata.list(prefix, after, limit).await?;
+                let Some(list) = self.list_among(&page.0, prefix).await else { return Ok(page) };
+                let now = self.ports.clock.now();
+                if now < *alone_until.get_or_insert(now + ALONE) {
+                    self.ports.clock.sleep(LOOK_EVERY).await;
+                    continue;
                 }
-                Err(error) => {
-                    tracing::warn!(%error, %list, "the output of a job is not complete");
-                    return Ok(page);
+                let finished = async {
+                    let Some((etag, publication)) = self.publication(&list).await? else { return Ok(()) };
+                    tracing::info!(job = %publication.job, %list, "names the output of a job that did not get to it");
+                    self.name_all(&list, &etag, &publication).await
+                };
+                tries += 1;
+                match finished.await {
+                    Ok(()) => {}
+                    Err(error) if error.class() == ErrorClass::Retry && tries < TRIES => {
+                        tracing::info!(%error, %list, "tries again to name the output of a job");
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, %list, "the output of a job is not complete");
+                        return Ok(page);
+                    }
                 }
             }
-        }
+        })
     }
 
     /// A page of a bucket as S3 lists it. Like [`Jobs::list`], it waits for an output that is being published.

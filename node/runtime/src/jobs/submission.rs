@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unnamed::Unnamed;
 use shoal_ports::{DescriptionDetail, SourceDescription};
@@ -20,43 +21,45 @@ use crate::keys::audit;
 
 impl Jobs {
     /// Starts a job here, unless its request has one. `files` are kept for as long as it runs here.
-    pub(crate) async fn submit(
+    pub(crate) fn submit(
         self: &Arc<Self>,
         caller: Caller,
         work: JobWork,
         mut options: JobOptions,
         files: Vec<Unnamed>,
-    ) -> Result<Answer> {
-        if options.is_detached && !self.keeps_records() {
-            let what = "a detached job needs a mesh: here the job would end with this process";
-            return Err(Error::invalid(what, "start a peer with: shoal up"));
-        }
-        if self.has_injected(InjectedBug::IgnoresRequestId) {
-            options.request_id = None;
-        }
-        self.check_caller(&caller)?;
-        let record = self.new_record(caller, work, options)?;
-        audit::job(&record.caller, "submit a job", record.job);
-        if !record.is_durable
-            && options.is_resent
-            && let Ok(Some((earlier, _))) = self.read_record(record.job).await
-            && earlier.digest == record.digest
-            && self.can_answer(&earlier)
-        {
-            return Ok(Follower::submitter(self, earlier.job).into_answer());
-        }
-        self.check_room()?;
-        let writer = self.keeps_records().then(Arc::<RecordWriter>::default);
-        let _starting = self.mark_starting(record.job);
-        if let Some(writer) = writer.as_ref().filter(|_| record.is_durable) {
-            if writer.write(self, &record).await? != Written::Stored {
-                return self.join_earlier(&record).await;
+    ) -> ServiceFuture<'_, Result<Answer>> {
+        Box::pin(async move {
+            if options.is_detached && !self.keeps_records() {
+                let what = "a detached job needs a mesh: here the job would end with this process";
+                return Err(Error::invalid(what, "start a peer with: shoal up"));
             }
-            if options.is_detached {
-                self.appoint_standbys(record.job).await;
+            if self.has_injected(InjectedBug::IgnoresRequestId) {
+                options.request_id = None;
             }
-        }
-        self.start_followed(Start { jobs: self.clone(), record, writer, origin: Origin::Client, files })
+            self.check_caller(&caller)?;
+            let record = self.new_record(caller, work, options)?;
+            audit::job(&record.caller, "submit a job", record.job);
+            if !record.is_durable
+                && options.is_resent
+                && let Ok(Some((earlier, _))) = self.read_record(record.job).await
+                && earlier.digest == record.digest
+                && self.can_answer(&earlier)
+            {
+                return Ok(Follower::submitter(self, earlier.job).into_answer());
+            }
+            self.check_room()?;
+            let writer = self.keeps_records().then(Arc::<RecordWriter>::default);
+            let _starting = self.mark_starting(record.job);
+            if let Some(writer) = writer.as_ref().filter(|_| record.is_durable) {
+                if writer.write(self, &record).await? != Written::Stored {
+                    return self.join_earlier(&record).await;
+                }
+                if options.is_detached {
+                    self.appoint_standbys(record.job).await;
+                }
+            }
+            self.start_followed(Start { jobs: self.clone(), record, writer, origin: Origin::Client, files })
+        })
     }
 
     /// Describes a query as its planner would see it for this caller.

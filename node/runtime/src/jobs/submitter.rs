@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::lock;
 use shoal_types::{JobId, JobSummary, KeyLabel, Request, Response, Result};
 
@@ -10,15 +11,17 @@ use crate::jobs::lookup::no_such_job;
 
 impl Jobs {
     /// The key of a job; `None` if it was submitted without one.
-    pub(crate) async fn find_key(&self, job: JobId) -> Result<Option<KeyLabel>> {
-        if let Some((_, key)) = self.keys_here(Some(job)).pop() {
-            return Ok(key);
-        }
-        if let Some(key) = self.keys_elsewhere(Some(job)).await.remove(&job) {
-            return Ok(key);
-        }
-        let record = self.read_record(job).await?.filter(|(record, _)| record.job == job);
-        record.map(|(record, _)| record.key()).ok_or_else(|| no_such_job(job))
+    pub(crate) fn find_key(&self, job: JobId) -> ServiceFuture<'_, Result<Option<KeyLabel>>> {
+        Box::pin(async move {
+            if let Some((_, key)) = self.keys_here(Some(job)).pop() {
+                return Ok(key);
+            }
+            if let Some(key) = self.keys_elsewhere(Some(job)).await.remove(&job) {
+                return Ok(key);
+            }
+            let record = self.read_record(job).await?.filter(|(record, _)| record.job == job);
+            record.map(|(record, _)| record.key()).ok_or_else(|| no_such_job(job))
+        })
     }
 
     /// Like [`Jobs::recent`], each job with its key.

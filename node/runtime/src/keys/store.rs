@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
+use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::terms::PutCondition;
 use shoal_types::{Error, Etag, Format, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
 
@@ -42,37 +43,45 @@ impl Keys {
     }
 
     /// Makes a key with a random id and secret.
-    pub(crate) async fn create(
+    pub(crate) fn create(
         &self,
         name: KeyName,
         rights: Rights,
         lifetime_ms: Option<u64>,
-    ) -> Result<(Key, KeyToken)> {
-        rights.check()?;
-        if self.ports.files.is_some() {
-            return Err(Error::invalid("keys need a mesh: this peer serves local files", "start one with: shoal up"));
-        }
-        let (mut id, mut secret) = ([0; 10], [0; SecretText::RANDOM_BYTES]);
-        self.ports.rng.fill(&mut id);
-        self.ports.rng.fill(&mut secret);
-        let (token, created_ms) = (KeyToken::of_random(id, secret), self.ports.clock.wall_ms());
-        let expires_ms = lifetime_ms.map(|ms| created_ms.saturating_add(ms));
-        let key = Key { id: token.id(), name, rights, created_ms, expires_ms };
-        self.change(|keys| {
-            // An attempt of unknown outcome may have stored it.
-            keys.remove(&key.id);
-            if keys.values().any(|other| other.key.name == key.name) {
-                let hint = format!("choose another name, or remove it first: shoal key rm {}", key.name);
-                return Err(Error::invalid(format!("there is a key '{}' already", key.name), hint));
+    ) -> ServiceFuture<'_, Result<(Key, KeyToken)>> {
+        Box::pin(async move {
+            rights.check()?;
+            if self.ports.files.is_some() {
+                return Err(Error::invalid(
+                    "keys need a mesh: this peer serves local files",
+                    "start one with: shoal up",
+                ));
             }
-            if keys.len() >= KEYS_MAX {
-                return Err(Error::invalid(format!("a mesh has at most {KEYS_MAX} keys"), "remove some: shoal key rm"));
-            }
-            keys.insert(key.id, StoredKey { key: Arc::new(key.clone()), token: token.clone() });
-            Ok(())
+            let (mut id, mut secret) = ([0; 10], [0; SecretText::RANDOM_BYTES]);
+            self.ports.rng.fill(&mut id);
+            self.ports.rng.fill(&mut secret);
+            let (token, created_ms) = (KeyToken::of_random(id, secret), self.ports.clock.wall_ms());
+            let expires_ms = lifetime_ms.map(|ms| created_ms.saturating_add(ms));
+            let key = Key { id: token.id(), name, rights, created_ms, expires_ms };
+            self.change(|keys| {
+                // An attempt of unknown outcome may have stored it.
+                keys.remove(&key.id);
+                if keys.values().any(|other| other.key.name == key.name) {
+                    let hint = format!("choose another name, or remove it first: shoal key rm {}", key.name);
+                    return Err(Error::invalid(format!("there is a key '{}' already", key.name), hint));
+                }
+                if keys.len() >= KEYS_MAX {
+                    return Err(Error::invalid(
+                        format!("a mesh has at most {KEYS_MAX} keys"),
+                        "remove some: shoal key rm",
+                    ));
+                }
+                keys.insert(key.id, StoredKey { key: Arc::new(key.clone()), token: token.clone() });
+                Ok(())
+            })
+            .await?;
+            Ok((key, token))
         })
-        .await?;
-        Ok((key, token))
     }
 
     /// Removes a key, and waits until the copies of all peers that can read the keys are newer than that.

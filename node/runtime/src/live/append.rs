@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::TryStreamExt;
 use futures::stream::BoxStream;
+use shoal_cluster::common::ServiceFuture;
 use shoal_ports::{Intake, Records};
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveKind, ObjectName, RequestId, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -35,33 +36,36 @@ impl Default for Admission {
 
 impl Streams {
     /// Appends the records of `body` to a source: all or none, and once for each `id`.
-    pub(crate) async fn push(
-        self: &Arc<Self>,
-        name: &ObjectName,
-        source: &Live,
+    pub(crate) fn push<'a>(
+        self: &'a Arc<Self>,
+        name: &'a ObjectName,
+        source: &'a Live,
         format: Option<Format>,
         id: Option<RequestId>,
         mut body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<AppendReceipt> {
-        require_source(name, source)?;
-        let (mut permits, mut bytes) = (vec![self.admit(&self.admission.all).await?], BytesMut::new());
-        // A sender that stalls must not keep its place.
-        while let Some(piece) = self.timeout("reading an append", self.config.timing.chunk, body.try_next()).await? {
-            let length = bytes.len() + piece.len();
-            if length > APPEND_BYTES_MAX {
-                return Err(Error::invalid(
-                    format!("one append to the source '{name}' has at most {} MiB", APPEND_BYTES_MAX >> 20),
-                    "nothing was added; send it in several appends",
-                ));
+    ) -> ServiceFuture<'a, Result<AppendReceipt>> {
+        Box::pin(async move {
+            require_source(name, source)?;
+            let (mut permits, mut bytes) = (vec![self.admit(&self.admission.all).await?], BytesMut::new());
+            // A sender that stalls must not keep its place.
+            while let Some(piece) = self.timeout("reading an append", self.config.timing.chunk, body.try_next()).await?
+            {
+                let length = bytes.len() + piece.len();
+                if length > APPEND_BYTES_MAX {
+                    return Err(Error::invalid(
+                        format!("one append to the source '{name}' has at most {} MiB", APPEND_BYTES_MAX >> 20),
+                        "nothing was added; send it in several appends",
+                    ));
+                }
+                if length > SHORT_BYTES_MAX && bytes.len() <= SHORT_BYTES_MAX {
+                    permits.push(self.admit(&self.admission.long).await?);
+                }
+                bytes.extend_from_slice(&piece);
             }
-            if length > SHORT_BYTES_MAX && bytes.len() <= SHORT_BYTES_MAX {
-                permits.push(self.admit(&self.admission.long).await?);
-            }
-            bytes.extend_from_slice(&piece);
-        }
-        let records = Records::Pushed { format: format.unwrap_or(Format::Bytes), bytes: bytes.freeze() };
-        let intake = self.engine()?.intake(name, &source.definition, records).await?;
-        self.append(name, source, id, intake, permits).await
+            let records = Records::Pushed { format: format.unwrap_or(Format::Bytes), bytes: bytes.freeze() };
+            let intake = self.engine()?.intake(name, &source.definition, records).await?;
+            self.append(name, source, id, intake, permits).await
+        })
     }
 
     /// Appends rows that the engine has made. The `permits` last until they are committed, even if

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::live::Occupant;
 use shoal_types::{Caller, Error, Live, LiveDefinition, LiveKind, LiveRef, Mark, ObjectName, RequestId, Result, wire};
 
@@ -18,80 +19,85 @@ const READERS_MAX: usize = 256;
 impl Streams {
     /// Creates a live name. Returns `false` if another one of this kind has the name. Doing it
     /// again with the same `id` changes nothing.
-    pub(crate) async fn create(
-        self: &Arc<Self>,
-        caller: &Caller,
-        name: &ObjectName,
+    pub(crate) fn create<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
+        name: &'a ObjectName,
         id: u64,
         definition: LiveDefinition,
-    ) -> Result<bool> {
-        audit::check_write(caller, &format!("create a {}", definition.kind), name.as_str())?;
-        self.require_one_version()?;
-        if wire::encode(&definition)?.len() > DEFINITION_BYTES_MAX {
-            let what = format!("the definition of '{name}' has more than {} KiB", DEFINITION_BYTES_MAX >> 10);
-            return Err(Error::invalid(what, "write a shorter statement, with fewer columns"));
-        }
-        let mut live = Live { creator: caller.clone(), ..Live::new(id, definition) };
-        if let Some(is_ours) = is_taken(name, &self.metadata.read_occupant(name).await?, &live)? {
-            return Ok(is_ours);
-        }
-        self.check_connector(caller, name, &live.definition).await?;
-        live.origins = self.origins_of(caller, &live.definition).await?;
-        let reader = LiveRef { name: name.clone(), id };
-        live.read = self.enter_reader(&reader, &live.definition.inputs).await?;
-        self.mark(name).await?;
-        let mut claim = |found: &mut Occupant| -> Result<bool> {
-            let is_free = is_taken(name, found, &live)?.is_none();
-            *found = Occupant::Live(Box::new(live.clone()));
-            Ok(is_free)
-        };
-        let created = self.objects.change_live(name, &[], None, &mut claim).await?;
-        self.announce_to_all(name);
-        let is_ours = created.value.into_live().is_some_and(|there| there.id == id);
-        if !is_ours {
-            self.withdraw_reader(&reader, &live.definition.inputs).await;
-        }
-        Ok(is_ours)
+    ) -> ServiceFuture<'a, Result<bool>> {
+        Box::pin(async move {
+            audit::check_write(caller, &format!("create a {}", definition.kind), name.as_str())?;
+            self.require_one_version()?;
+            if wire::encode(&definition)?.len() > DEFINITION_BYTES_MAX {
+                let what = format!("the definition of '{name}' has more than {} KiB", DEFINITION_BYTES_MAX >> 10);
+                return Err(Error::invalid(what, "write a shorter statement, with fewer columns"));
+            }
+            let mut live = Live { creator: caller.clone(), ..Live::new(id, definition) };
+            if let Some(is_ours) = is_taken(name, &self.metadata.read_occupant(name).await?, &live)? {
+                return Ok(is_ours);
+            }
+            self.check_connector(caller, name, &live.definition).await?;
+            live.origins = self.origins_of(caller, &live.definition).await?;
+            let reader = LiveRef { name: name.clone(), id };
+            live.read = self.enter_reader(&reader, &live.definition.inputs).await?;
+            self.mark(name).await?;
+            let mut claim = |found: &mut Occupant| -> Result<bool> {
+                let is_free = is_taken(name, found, &live)?.is_none();
+                *found = Occupant::Live(Box::new(live.clone()));
+                Ok(is_free)
+            };
+            let created = self.objects.change_live(name, &[], None, &mut claim).await?;
+            self.announce_to_all(name);
+            let is_ours = created.value.into_live().is_some_and(|there| there.id == id);
+            if !is_ours {
+                self.withdraw_reader(&reader, &live.definition.inputs).await;
+            }
+            Ok(is_ours)
+        })
     }
 
     /// Drops a live name, and the source of its bad records. With `cascades` its readers go first.
     /// Returns whether it was still there.
-    pub(crate) async fn drop_live(
-        self: &Arc<Self>,
-        caller: &Caller,
-        name: &ObjectName,
+    pub(crate) fn drop_live<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
+        name: &'a ObjectName,
         live: Arc<Live>,
         cascades: bool,
         request: Option<RequestId>,
-    ) -> Result<bool> {
-        // Depth first, so that each name comes after all that read it.
-        let (mut open, mut doomed, mut seen) = (vec![(name.clone(), live.clone(), false)], Vec::new(), BTreeSet::new());
-        while let Some((name, live, is_expanded)) = open.pop() {
-            if is_expanded {
-                doomed.push((name, live));
-            } else if seen.insert(name.clone()) {
-                audit::check_write(caller, &format!("drop a {}", live.definition.kind), name.as_str())?;
-                let readers = self.readers_of(&live).await?;
-                if !cascades {
-                    require_unread(caller, &name, &readers, "drop that first, or all of them with DROP … CASCADE")?;
+    ) -> ServiceFuture<'a, Result<bool>> {
+        Box::pin(async move {
+            // Depth first, so that each name comes after all that read it.
+            let (mut open, mut doomed, mut seen) =
+                (vec![(name.clone(), live.clone(), false)], Vec::new(), BTreeSet::new());
+            while let Some((name, live, is_expanded)) = open.pop() {
+                if is_expanded {
+                    doomed.push((name, live));
+                } else if seen.insert(name.clone()) {
+                    audit::check_write(caller, &format!("drop a {}", live.definition.kind), name.as_str())?;
+                    let readers = self.readers_of(&live).await?;
+                    if !cascades {
+                        require_unread(caller, &name, &readers, "drop that first, or all of them with DROP … CASCADE")?;
+                    }
+                    open.push((name, live, true));
+                    open.extend(readers.into_iter().map(|(name, live)| (name, live, false)));
                 }
-                open.push((name, live, true));
-                open.extend(readers.into_iter().map(|(name, live)| (name, live, false)));
             }
-        }
-        let mut was_there = false;
-        for (name, live) in doomed {
-            was_there = self.erase(&name, &live, request).await?;
-        }
-        if live.definition.kind == LiveKind::Source
-            && live.definition.connector().is_some()
-            && let Ok(errors) = ObjectName::new(format!("{name}.errors"))
-            && let Some(found) = self.read(&errors).await?
-            && self.readers_of(&found).await?.is_empty()
-        {
-            self.erase(&errors, &found, None).await?;
-        }
-        Ok(was_there)
+            let mut was_there = false;
+            for (name, live) in doomed {
+                was_there = self.erase(&name, &live, request).await?;
+            }
+            if live.definition.kind == LiveKind::Source
+                && live.definition.connector().is_some()
+                && let Ok(errors) = ObjectName::new(format!("{name}.errors"))
+                && let Some(found) = self.read(&errors).await?
+                && self.readers_of(&found).await?.is_empty()
+            {
+                self.erase(&errors, &found, None).await?;
+            }
+            Ok(was_there)
+        })
     }
 
     /// Removes exactly this live name, whoever reads it.

@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::live::Occupant;
 use shoal_types::{Caller, Error, Live, LiveKind, LiveRef, ObjectName, Result};
 
@@ -19,42 +20,44 @@ use crate::live::registry::marker_of;
 
 impl Streams {
     /// Gives a live name another name. If it `replaces`, a live name of the same kind there is dropped.
-    pub(crate) async fn rename(
-        self: &Arc<Self>,
-        caller: &Caller,
-        from: &ObjectName,
-        to: &ObjectName,
+    pub(crate) fn rename<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
+        from: &'a ObjectName,
+        to: &'a ObjectName,
         replaces: bool,
-    ) -> Result<()> {
-        audit::check_write(caller, "move", from.as_str())?;
-        audit::check_write(caller, "move to", to.as_str())?;
-        marker_of(to)?;
-        let live = self.require(from).await?;
-        check_rows(caller, &live)?;
-        if from == to {
-            return Err(Error::invalid(format!("'{from}' would be moved onto itself"), "give it another name"));
-        }
-        if live.definition.kind == LiveKind::Source && live.definition.connector().is_some() {
-            let what = format!("'{from}' has a connector, and cannot be moved");
-            return Err(Error::invalid(what, "create a source of the new name, and drop this one"));
-        }
-        let hint = "drop that first, and create it again afterwards";
-        require_unread(caller, from, &self.readers_of(&live).await?, hint)?;
-        match self.metadata.read_occupant(to).await? {
-            Occupant::Nothing => {}
-            Occupant::Live(there) if replaces && there.definition.kind == live.definition.kind => {
-                require_unread(caller, to, &self.readers_of(&there).await?, hint)?;
-                self.drop_live(caller, to, there.into(), false, None).await?;
+    ) -> ServiceFuture<'a, Result<()>> {
+        Box::pin(async move {
+            audit::check_write(caller, "move", from.as_str())?;
+            audit::check_write(caller, "move to", to.as_str())?;
+            marker_of(to)?;
+            let live = self.require(from).await?;
+            check_rows(caller, &live)?;
+            if from == to {
+                return Err(Error::invalid(format!("'{from}' would be moved onto itself"), "give it another name"));
             }
-            Occupant::Live(_) | Occupant::Object => return Err(taken(to)),
-        }
-        let sealed = self.update(from, live.id, &[], |found| {
-            found.moving_to = Some(to.clone());
-            Ok(found.readers == live.readers)
-        });
-        let changed = || Error::Conflict { name: from.to_string(), found: "it has just been changed".into() };
-        let sealed = sealed.await?.ok_or_else(changed)?;
-        self.finish_move(from, &sealed).await
+            if live.definition.kind == LiveKind::Source && live.definition.connector().is_some() {
+                let what = format!("'{from}' has a connector, and cannot be moved");
+                return Err(Error::invalid(what, "create a source of the new name, and drop this one"));
+            }
+            let hint = "drop that first, and create it again afterwards";
+            require_unread(caller, from, &self.readers_of(&live).await?, hint)?;
+            match self.metadata.read_occupant(to).await? {
+                Occupant::Nothing => {}
+                Occupant::Live(there) if replaces && there.definition.kind == live.definition.kind => {
+                    require_unread(caller, to, &self.readers_of(&there).await?, hint)?;
+                    self.drop_live(caller, to, there.into(), false, None).await?;
+                }
+                Occupant::Live(_) | Occupant::Object => return Err(taken(to)),
+            }
+            let sealed = self.update(from, live.id, &[], |found| {
+                found.moving_to = Some(to.clone());
+                Ok(found.readers == live.readers)
+            });
+            let changed = || Error::Conflict { name: from.to_string(), found: "it has just been changed".into() };
+            let sealed = sealed.await?.ok_or_else(changed)?;
+            self.finish_move(from, &sealed).await
+        })
     }
 
     /// Writes the new name of a sealed one, and removes the old. If the new one is taken, the seal is lifted.

@@ -14,7 +14,7 @@ mod uploads;
 
 use std::sync::Arc;
 
-use ractor::{Actor, ActorRef, call};
+use ractor::{ActorRef, call};
 use shoal_cluster::common::config::PeerConfig;
 use shoal_cluster::common::shutdown::Stopped;
 use shoal_cluster::membership::members::MembersMsg;
@@ -46,9 +46,7 @@ impl Peer {
         MeshCredentials::connect(&services);
         let (stop, stopped) = watch::channel(None);
         let start = Start { services: services.clone(), inbound, stopped: stop };
-        let (supervisor, _) = Actor::spawn(None, Supervisor, start)
-            .await
-            .map_err(|error| services.not_ready(&format!("it does not start: {error}")))?;
+        let supervisor = Supervisor::start(start).await?;
         Ok(Peer { services, caller: Caller::Owner, supervisor, stopped })
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, ActorRuntime, SupervisionEvent, call};
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::shutdown::Stopped;
 use shoal_cluster::consensus::acceptor::{self, AcceptorActor};
 use shoal_cluster::layout::manager::{self, LayoutManager, LayoutMsg};
@@ -10,6 +11,7 @@ use shoal_cluster::layout::merge::ClusterInfo;
 use shoal_cluster::membership::MembershipEvent;
 use shoal_cluster::membership::members::{self, MembersActor, MembersMsg};
 use shoal_ports::{Inbound, TaskHandle};
+use shoal_types::Error;
 use tokio::sync::{mpsc, watch};
 
 use crate::jobs::worker::{self, Worker};
@@ -38,6 +40,19 @@ pub(crate) struct State {
     /// The maintenance tasks.
     background: Vec<TaskHandle>,
     reason: Stopped,
+}
+
+impl Supervisor {
+    /// Starts the supervisor, and with it the other actors.
+    pub(crate) fn start(start: Start) -> ServiceFuture<'static, Result<ActorRef<Stop>, Error>> {
+        Box::pin(async move {
+            let services = start.services.clone();
+            match Actor::spawn(None, Supervisor, start).await {
+                Ok((supervisor, _)) => Ok(supervisor),
+                Err(error) => Err(services.not_ready(&format!("it does not start: {error}"))),
+            }
+        })
+    }
 }
 
 impl Actor for Supervisor {

@@ -13,6 +13,7 @@ use shoal_membership::secrets::{is_known_by, learned, retired, rotated};
 use shoal_ports::Store;
 use shoal_types::{Error, PeerId, Request, Response, Result, SecretText, Secrets, wire};
 
+use crate::common::ServiceFuture;
 use crate::membership::Membership;
 
 /// The note with the secrets, once they were changed.
@@ -78,21 +79,23 @@ fn keep(store: &dyn Store, before: &Secrets, secrets: &Secrets) -> Result<()> {
 
 impl Membership {
     /// Replaces the secret by a new random one.
-    pub async fn rotate_secret(self: &Arc<Self>) -> Result<()> {
-        self.require_layout()?;
-        let mut random = [0; SecretText::RANDOM_BYTES];
-        self.ports.rng.fill(&mut random);
-        let new = SecretText::of_random(random);
-        let is_changing = || {
-            Error::invalid(
-                "the secret is being changed already",
-                "shoal status says who does not know the new one yet; it can be changed again once all do",
-            )
-        };
-        self.update_secrets(|ours| rotated(ours, new)).await?.then_some(()).ok_or_else(is_changing)?;
-        tracing::info!("the mesh's secret was changed");
-        self.exchange_secrets(self.everyone()).await;
-        Ok(())
+    pub fn rotate_secret(self: &Arc<Self>) -> ServiceFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.require_layout()?;
+            let mut random = [0; SecretText::RANDOM_BYTES];
+            self.ports.rng.fill(&mut random);
+            let new = SecretText::of_random(random);
+            let is_changing = || {
+                Error::invalid(
+                    "the secret is being changed already",
+                    "shoal status says who does not know the new one yet; it can be changed again once all do",
+                )
+            };
+            self.update_secrets(|ours| rotated(ours, new)).await?.then_some(()).ok_or_else(is_changing)?;
+            tracing::info!("the mesh's secret was changed");
+            self.exchange_secrets(self.everyone()).await;
+            Ok(())
+        })
     }
 
     /// Merges the secrets of another peer.

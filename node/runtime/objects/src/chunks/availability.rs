@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt, stream};
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::rpc;
 use shoal_types::{ChunkId, PeerId, Request, Response, Result};
 
@@ -22,20 +23,22 @@ impl Chunks {
     }
 
     /// Those of the chunks that no live member has; see [`Chunks::all_available`].
-    pub async fn unavailable(&self, chunks: BTreeSet<ChunkId>) -> Result<BTreeSet<ChunkId>> {
-        let layout = self.require_layout()?;
-        let live: BTreeSet<PeerId> =
-            self.members.look(|table| table.live().map(|(peer, _)| peer).chain([self.me]).collect());
-        let owners = |chunk| layout.owners(chunk).all().into_iter().filter(|owner| live.contains(owner));
-        let mut missing = chunks;
-        let first = missing.iter().filter_map(|chunk| Some((owners(*chunk).next()?, *chunk))).collect();
-        self.ask_holders(first, &mut missing).await;
-        let others = missing.iter().flat_map(|chunk| owners(*chunk).skip(1).map(|owner| (owner, *chunk))).collect();
-        self.ask_holders(others, &mut missing).await;
-        // A temporary replica, or one from an older layout.
-        let any = missing.iter().flat_map(|chunk| live.iter().map(|peer| (*peer, *chunk))).collect();
-        self.ask_holders(any, &mut missing).await;
-        Ok(missing)
+    pub fn unavailable(&self, chunks: BTreeSet<ChunkId>) -> ServiceFuture<'_, Result<BTreeSet<ChunkId>>> {
+        Box::pin(async move {
+            let layout = self.require_layout()?;
+            let live: BTreeSet<PeerId> =
+                self.members.look(|table| table.live().map(|(peer, _)| peer).chain([self.me]).collect());
+            let owners = |chunk| layout.owners(chunk).all().into_iter().filter(|owner| live.contains(owner));
+            let mut missing = chunks;
+            let first = missing.iter().filter_map(|chunk| Some((owners(*chunk).next()?, *chunk))).collect();
+            self.ask_holders(first, &mut missing).await;
+            let others = missing.iter().flat_map(|chunk| owners(*chunk).skip(1).map(|owner| (owner, *chunk))).collect();
+            self.ask_holders(others, &mut missing).await;
+            // A temporary replica, or one from an older layout.
+            let any = missing.iter().flat_map(|chunk| live.iter().map(|peer| (*peer, *chunk))).collect();
+            self.ask_holders(any, &mut missing).await;
+            Ok(missing)
+        })
     }
 
     /// Asks each peer for its chunks, and removes what it has from `missing`.

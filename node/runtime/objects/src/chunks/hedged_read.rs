@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, pending, select, select_all};
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::rpc::{first_frame, read_exactly};
 use shoal_ports::Flow;
 use shoal_types::{
@@ -45,30 +46,32 @@ impl Chunks {
     /// # Errors
     /// [`Error::ChunkLost`] if no reachable member has it; otherwise the error of a
     /// member that may have it.
-    pub(super) async fn fetch_part(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<Fetched> {
-        let layout = self.require_layout()?;
-        let owners = layout.owners(chunk).all();
-        let mut cause = match self.read_with_retry(chunk, range, &owners).await {
-            Ok(fetched) => return Ok(fetched),
-            Err(error) => error,
-        };
-        // It may be a temporary replica, or one from an older layout.
-        let others: Vec<PeerId> = self
-            .members
-            .look(|table| table.live().map(|(peer, _)| peer).filter(|peer| !owners.contains(peer)).collect());
-        let mut busy = Vec::new();
-        for peer in others.into_iter().filter(|peer| self.can_ask(*peer)) {
-            match self.fetch_if_held(peer, chunk, range).await {
+    pub(super) fn fetch_part(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> ServiceFuture<'_, Result<Fetched>> {
+        Box::pin(async move {
+            let layout = self.require_layout()?;
+            let owners = layout.owners(chunk).all();
+            let mut cause = match self.read_with_retry(chunk, range, &owners).await {
                 Ok(fetched) => return Ok(fetched),
-                Err(Error::Busy { .. }) => busy.push(peer),
-                Err(error) if is_of_a_holder(&error) => cause = error,
-                Err(_) => {}
+                Err(error) => error,
+            };
+            // It may be a temporary replica, or one from an older layout.
+            let others: Vec<PeerId> = self
+                .members
+                .look(|table| table.live().map(|(peer, _)| peer).filter(|peer| !owners.contains(peer)).collect());
+            let mut busy = Vec::new();
+            for peer in others.into_iter().filter(|peer| self.can_ask(*peer)) {
+                match self.fetch_if_held(peer, chunk, range).await {
+                    Ok(fetched) => return Ok(fetched),
+                    Err(Error::Busy { .. }) => busy.push(peer),
+                    Err(error) if is_of_a_holder(&error) => cause = error,
+                    Err(_) => {}
+                }
             }
-        }
-        match self.read_with_retry(chunk, range, &busy).await {
-            Err(error) if !is_of_a_holder(&error) => Err(cause),
-            result => result,
-        }
+            match self.read_with_retry(chunk, range, &busy).await {
+                Err(error) if !is_of_a_holder(&error) => Err(cause),
+                result => result,
+            }
+        })
     }
 
     /// Whether a peer can be asked for a chunk.

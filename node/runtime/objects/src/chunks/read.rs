@@ -1,6 +1,7 @@
 //! Reads chunks from the disk here or from other holders, and replaces broken copies.
 
 use bytes::Bytes;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_types::{ChunkId, HashedChunk, ReplicationFactor, Result};
 
@@ -14,8 +15,8 @@ impl Chunks {
     /// The bytes of a chunk, or of a range (start, end) of it, verified; and whether
     /// they were read here. A copy that is missing or broken here, though this peer
     /// owns it, is replaced on the way.
-    pub async fn read(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<(Bytes, bool)> {
-        self.timed(self.read_with(chunk, range, range)).await
+    pub fn read(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> ServiceFuture<'_, Result<(Bytes, bool)>> {
+        Box::pin(async move { self.timed(self.read_with(chunk, range, range)).await })
     }
 
     /// The same for a task of a query. The next task is likely to read the same chunk,

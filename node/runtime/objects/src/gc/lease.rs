@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::durability::Durability;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::timestamp::Timestamp;
@@ -85,26 +86,32 @@ impl Gc {
     ///
     /// # Errors
     /// [`shoal_types::Error::ChunkLost`] if no member has one of them any more.
-    pub(crate) async fn claim(&self, chunks: &[ChunkId], durability: Durability) -> Result<Lease> {
-        let lease = Lease::new(self);
-        let layout = self.require_layout()?;
-        let replicas = layout.number(durability.copies);
-        let owners = |chunk| layout.owners_where(chunk, replicas, |peer| self.is_live(peer));
-        let by_owner = |chunk: &ChunkId| (*chunk, owners(*chunk));
-        let mut missing = self.unclaimed(chunks.iter().map(by_owner), durability.copies).await?;
-        let unresponsive = self.chunks.circuit_breaker.unresponsive(self.ports.clock.now());
-        if !missing.is_empty() && !unresponsive.is_empty() {
-            let answers = |peer| self.is_live(peer) && !unresponsive.contains(&peer);
-            let others = missing.iter().map(|chunk| (*chunk, layout.owners_where(*chunk, replicas, answers)));
-            let (stood_in, alone): (Vec<_>, Vec<_>) = others.partition(|(_, others)| others.len() == replicas);
-            missing = self.unclaimed(stood_in, durability.copies).await?;
-            missing.extend(alone.into_iter().map(|(chunk, _)| chunk));
-        }
-        for chunk in missing {
-            let (bytes, _) = self.chunks.read(chunk, None).await?;
-            self.chunks.put(bytes, durability).await?;
-        }
-        Ok(lease)
+    pub(crate) fn claim<'a>(
+        &'a self,
+        chunks: &'a [ChunkId],
+        durability: Durability,
+    ) -> ServiceFuture<'a, Result<Lease>> {
+        Box::pin(async move {
+            let lease = Lease::new(self);
+            let layout = self.require_layout()?;
+            let replicas = layout.number(durability.copies);
+            let owners = |chunk| layout.owners_where(chunk, replicas, |peer| self.is_live(peer));
+            let by_owner = |chunk: &ChunkId| (*chunk, owners(*chunk));
+            let mut missing = self.unclaimed(chunks.iter().map(by_owner), durability.copies).await?;
+            let unresponsive = self.chunks.circuit_breaker.unresponsive(self.ports.clock.now());
+            if !missing.is_empty() && !unresponsive.is_empty() {
+                let answers = |peer| self.is_live(peer) && !unresponsive.contains(&peer);
+                let others = missing.iter().map(|chunk| (*chunk, layout.owners_where(*chunk, replicas, answers)));
+                let (stood_in, alone): (Vec<_>, Vec<_>) = others.partition(|(_, others)| others.len() == replicas);
+                missing = self.unclaimed(stood_in, durability.copies).await?;
+                missing.extend(alone.into_iter().map(|(chunk, _)| chunk));
+            }
+            for chunk in missing {
+                let (bytes, _) = self.chunks.read(chunk, None).await?;
+                self.chunks.put(bytes, durability).await?;
+            }
+            Ok(lease)
+        })
     }
 
     /// The chunks that not all of their keepers have confirmed.

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::durability::Durability;
 use shoal_cluster::common::lock;
 use shoal_cluster::common::timestamp::Timestamp;
@@ -108,28 +109,34 @@ impl Metadata {
     ///
     /// # Errors
     /// [`Error::Invalid`] for impossible settings; nothing is changed then.
-    pub async fn change_bucket(&self, bucket: &BucketName, change: BucketChange) -> Result<BucketSettings> {
-        let mut refused = None;
-        let key = RegisterKey::Bucket(bucket.clone());
-        let outcome = self.propose(&key, Begin::Preparing, |found| {
-            let changed = decoded(found).and_then(|settings| change.applied_to(settings).checked());
-            match changed.and_then(|settings| wire::encode(&settings)) {
-                Ok(value) if found == Some(&value) => Decision::Leave,
-                Ok(value) => Decision::Write(Some(value)),
-                Err(error) => {
-                    refused = Some(error);
-                    Decision::Refuse
+    pub fn change_bucket<'a>(
+        &'a self,
+        bucket: &'a BucketName,
+        change: BucketChange,
+    ) -> ServiceFuture<'a, Result<BucketSettings>> {
+        Box::pin(async move {
+            let mut refused = None;
+            let key = RegisterKey::Bucket(bucket.clone());
+            let outcome = self.propose(&key, Begin::Preparing, |found| {
+                let changed = decoded(found).and_then(|settings| change.applied_to(settings).checked());
+                match changed.and_then(|settings| wire::encode(&settings)) {
+                    Ok(value) if found == Some(&value) => Decision::Leave,
+                    Ok(value) => Decision::Write(Some(value)),
+                    Err(error) => {
+                        refused = Some(error);
+                        Decision::Refuse
+                    }
                 }
+            });
+            let outcome = outcome.await?;
+            if outcome.ending == Ending::Refused {
+                return Err(refused.unwrap_or_else(|| Error::bug("settings refused for nothing")));
             }
-        });
-        let outcome = outcome.await?;
-        if outcome.ending == Ending::Refused {
-            return Err(refused.unwrap_or_else(|| Error::bug("settings refused for nothing")));
-        }
-        let asks_history = change.history_s.is_some_and(|wanted| wanted > 0);
-        let under_way = if asks_history { self.config.timing.name } else { Duration::ZERO };
-        self.ports.clock.sleep(FOLLOWED + under_way).await;
-        decoded(outcome.value.as_ref())
+            let asks_history = change.history_s.is_some_and(|wanted| wanted > 0);
+            let under_way = if asks_history { self.config.timing.name } else { Duration::ZERO };
+            self.ports.clock.sleep(FOLLOWED + under_way).await;
+            decoded(outcome.value.as_ref())
+        })
     }
 
     /// Buckets with settings of their own.

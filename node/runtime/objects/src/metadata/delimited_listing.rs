@@ -3,6 +3,7 @@
 //! A scan that ends inside a common prefix is followed by one that begins behind it. So a page
 //! costs at most a scan for each of its prefixes, however many names they stand for.
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{
     ListEntry, ListPage, ListQuery, ObjectSummary, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan, Result,
     StoredObject,
@@ -18,37 +19,39 @@ const SCAN_MIN: usize = 16;
 impl Metadata {
     /// A page of the names that begin with `root`, such as `bucket/`. Keys are what follows it.
     /// Live names are left out. See [`Metadata::scan`] for the guarantees.
-    pub async fn list_keys(&self, root: &str, query: &ListQuery) -> Result<ListPage> {
-        let span = RegisterSpan::under(RegisterKind::Object, &format!("{root}{}", query.prefix));
-        let limit = query.limit.clamp(1, ListQuery::LIMIT_MAX) as usize;
-        let mut after = query.after.as_deref().map(|key| resume_behind(root, query, &format!("{root}{key}")));
-        let (mut entries, mut scanned) = (Vec::<ListEntry>::new(), limit + 1);
-        loop {
-            let page = self.scan_in(Detail::Abridged, &span, after.as_ref(), scanned as u32).await?;
-            let before = entries.len();
-            for (key, value) in page.entries {
-                let RegisterKey::Object(name) = key else { continue };
-                let Some(object) =
-                    NameRecord::of(value)?.into_object(name).filter(|it| it.manifest.live_kind().is_none())
-                else {
-                    continue;
-                };
-                let latest = entries.last().map(ListEntry::key).or(query.after.as_deref());
-                let Some(entry) = entry_after(latest, root, query, &object) else { continue };
-                if entries.len() == limit {
-                    return Ok(ListPage { entries, is_truncated: true });
+    pub fn list_keys<'a>(&'a self, root: &'a str, query: &'a ListQuery) -> ServiceFuture<'a, Result<ListPage>> {
+        Box::pin(async move {
+            let span = RegisterSpan::under(RegisterKind::Object, &format!("{root}{}", query.prefix));
+            let limit = query.limit.clamp(1, ListQuery::LIMIT_MAX) as usize;
+            let mut after = query.after.as_deref().map(|key| resume_behind(root, query, &format!("{root}{key}")));
+            let (mut entries, mut scanned) = (Vec::<ListEntry>::new(), limit + 1);
+            loop {
+                let page = self.scan_in(Detail::Abridged, &span, after.as_ref(), scanned as u32).await?;
+                let before = entries.len();
+                for (key, value) in page.entries {
+                    let RegisterKey::Object(name) = key else { continue };
+                    let Some(object) =
+                        NameRecord::of(value)?.into_object(name).filter(|it| it.manifest.live_kind().is_none())
+                    else {
+                        continue;
+                    };
+                    let latest = entries.last().map(ListEntry::key).or(query.after.as_deref());
+                    let Some(entry) = entry_after(latest, root, query, &object) else { continue };
+                    if entries.len() == limit {
+                        return Ok(ListPage { entries, is_truncated: true });
+                    }
+                    entries.push(entry);
                 }
-                entries.push(entry);
+                let Some(next) = page.next else { return Ok(ListPage { entries, is_truncated: false }) };
+                let key = next.name.get(root.len()..).unwrap_or_default();
+                // A prefix of removed names only is not listed yet, and must be read on.
+                let is_listed = entries.last().is_some_and(|last| query.common_prefix(key) == Some(last.key()));
+                after = Some(if is_listed { resume_behind(root, query, &next.name) } else { next });
+                // Large folders make long scans useless, and removed names make short ones slow.
+                scanned = if is_listed { 2 * (entries.len() - before) } else { 4 * scanned };
+                scanned = scanned.clamp(SCAN_MIN, ListQuery::LIMIT_MAX as usize + 1);
             }
-            let Some(next) = page.next else { return Ok(ListPage { entries, is_truncated: false }) };
-            let key = next.name.get(root.len()..).unwrap_or_default();
-            // A prefix of removed names only is not listed yet, and must be read on.
-            let is_listed = entries.last().is_some_and(|last| query.common_prefix(key) == Some(last.key()));
-            after = Some(if is_listed { resume_behind(root, query, &next.name) } else { next });
-            // Large folders make long scans useless, and removed names make short ones slow.
-            scanned = if is_listed { 2 * (entries.len() - before) } else { 4 * scanned };
-            scanned = scanned.clamp(SCAN_MIN, ListQuery::LIMIT_MAX as usize + 1);
-        }
+        })
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_placement::Owners;
 use shoal_types::{
@@ -48,23 +49,25 @@ impl Metadata {
     }
 
     /// Like [`Metadata::scan`], with so much of each value.
-    pub(super) async fn scan_in(
-        &self,
+    pub(super) fn scan_in<'a>(
+        &'a self,
         detail: Detail,
-        span: &RegisterSpan,
-        after: Option<&RegisterPlace>,
+        span: &'a RegisterSpan,
+        after: Option<&'a RegisterPlace>,
         limit: u32,
-    ) -> Result<Page> {
-        let until = self.ports.clock.now() + self.config.timing.name;
-        loop {
-            let layout = self.require_layout()?;
-            match self.scan_under(&layout, detail, span, after, limit).await {
-                Err(Error::StaleLayout { .. }) if self.ports.clock.now() < until => {
-                    self.ports.clock.sleep(self.config.timing.tick).await;
+    ) -> ServiceFuture<'a, Result<Page>> {
+        Box::pin(async move {
+            let until = self.ports.clock.now() + self.config.timing.name;
+            loop {
+                let layout = self.require_layout()?;
+                match self.scan_under(&layout, detail, span, after, limit).await {
+                    Err(Error::StaleLayout { .. }) if self.ports.clock.now() < until => {
+                        self.ports.clock.sleep(self.config.timing.tick).await;
+                    }
+                    page => return page,
                 }
-                page => return page,
             }
-        }
+        })
     }
 
     /// The same under one layout. Ends with `StaleLayout` if a member knows a later

@@ -1,6 +1,7 @@
 //! Changes names, one operation after another through each peer.
 
 use bytes::Bytes;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::consensus::proposer::Begin;
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_types::{ObjectName, RegisterKey, Result};
@@ -15,36 +16,38 @@ pub(super) type Change<'a> = &'a mut (dyn FnMut(Option<&Bytes>) -> Decision + Se
 impl Metadata {
     /// Changes a name by the settings of its bucket. In a bucket with a history the old
     /// value is archived if `is_kept`.
-    pub(super) async fn change_name(
-        &self,
-        name: &ObjectName,
+    pub(super) fn change_name<'a>(
+        &'a self,
+        name: &'a ObjectName,
         is_kept: bool,
         begin: Begin,
-        change: Change<'_>,
-    ) -> Result<Outcome> {
-        let changed = async {
-            let mut lock = self.write_locks.of(name, self.me).await?;
-            loop {
-                let believed = self.cached_settings(&name.bucket_name()).await?;
-                if believed.settings.history_s > 0 {
-                    return self.write_versioned(name, is_kept, change).await;
-                }
-                // Of many who race for one version most lose, and one round tells them all.
-                if let Some(value) = lock.shared().filter(|_| begin == Begin::Racing)
-                    && matches!(change(value.as_ref()), Decision::Refuse)
-                {
-                    return Ok(Outcome { value: value.clone(), ending: Ending::Refused });
-                }
-                if let Some(outcome) = self.write_unversioned(name, &believed, begin, change).await? {
-                    if outcome.ending == Ending::Refused {
-                        lock.share(outcome.value.clone());
+        change: Change<'a>,
+    ) -> ServiceFuture<'a, Result<Outcome>> {
+        Box::pin(async move {
+            let changed = async {
+                let mut lock = self.write_locks.of(name, self.me).await?;
+                loop {
+                    let believed = self.cached_settings(&name.bucket_name()).await?;
+                    if believed.settings.history_s > 0 {
+                        return self.write_versioned(name, is_kept, change).await;
                     }
-                    return Ok(outcome);
+                    // Of many who race for one version most lose, and one round tells them all.
+                    if let Some(value) = lock.shared().filter(|_| begin == Begin::Racing)
+                        && matches!(change(value.as_ref()), Decision::Refuse)
+                    {
+                        return Ok(Outcome { value: value.clone(), ending: Ending::Refused });
+                    }
+                    if let Some(outcome) = self.write_unversioned(name, &believed, begin, change).await? {
+                        if outcome.ending == Ending::Refused {
+                            lock.share(outcome.value.clone());
+                        }
+                        return Ok(outcome);
+                    }
                 }
-            }
-        };
-        // The running operation and this one.
-        self.timeout(&format!("'{name}'"), self.config.timing.name * 2, changed).await
+            };
+            // The running operation and this one.
+            self.timeout(&format!("'{name}'"), self.config.timing.name * 2, changed).await
+        })
     }
 
     /// Changes a name in a bucket without a history. `None` if nothing was changed because

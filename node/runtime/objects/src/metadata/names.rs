@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::consensus::proposer::{Acceptors, Begin, Proposing};
 use shoal_register::{Decision, Ending, Outcome};
@@ -17,9 +18,11 @@ use crate::metadata::{Metadata, versions};
 impl Metadata {
     /// The committed value of a register. If the acceptors disagree, they are brought
     /// to agree first, so that every later read sees the same or a newer value.
-    pub(crate) async fn quorum_read(&self, key: &RegisterKey) -> Result<Option<Bytes>> {
-        let outcome = self.propose(key, Begin::Reading, |_| Decision::Leave).await?;
-        Ok(outcome.value)
+    pub(crate) fn quorum_read<'a>(&'a self, key: &'a RegisterKey) -> ServiceFuture<'a, Result<Option<Bytes>>> {
+        Box::pin(async move {
+            let outcome = self.propose(key, Begin::Reading, |_| Decision::Leave).await?;
+            Ok(outcome.value)
+        })
     }
 
     /// Runs one operation on a register under the layout in force.
@@ -105,13 +108,15 @@ impl Metadata {
     }
 
     /// The manifest of a name, if it exists.
-    pub async fn read(&self, name: &ObjectName) -> Result<Option<Manifest>> {
-        if self.has_injected(InjectedBug::StaleRead)
-            && let Some(value) = self.read_local(name).await?
-        {
-            return manifest(Some(&value));
-        }
-        manifest(self.read_value(name).await?.as_ref())
+    pub fn read<'a>(&'a self, name: &'a ObjectName) -> ServiceFuture<'a, Result<Option<Manifest>>> {
+        Box::pin(async move {
+            if self.has_injected(InjectedBug::StaleRead)
+                && let Some(value) = self.read_local(name).await?
+            {
+                return manifest(Some(&value));
+            }
+            manifest(self.read_value(name).await?.as_ref())
+        })
     }
 
     /// An injected bug: the value that was accepted here last, without asking others.
@@ -187,45 +192,55 @@ impl Metadata {
     ///
     /// # Errors
     /// [`Error::Conflict`] if the name has another version; [`Error::Invalid`] for a live name.
-    pub async fn remove(&self, name: &ObjectName, terms: &Terms, for_good: bool) -> Result<bool> {
-        if terms.condition == PutCondition::IfAbsent {
-            return Err(Error::invalid("what is absent cannot be removed", "name the version that is to go, or none"));
-        }
-        let (nonce, Terms { condition, request }) = (self.random(), terms.clone());
-        let drawn = self.draw_id(&condition);
-        // Every value that this was applied to: it is not known which attempt counted.
-        let mut replaced = BTreeSet::new();
-        let mut change = |found: Option<&Bytes>| {
-            let appends = match NameRecord::of(found.cloned()) {
-                Ok(there) if there.manifest.is_none() || there.is_by(request) || there.is_by(drawn) => {
-                    return Decision::Leave;
+    pub fn remove<'a>(
+        &'a self,
+        name: &'a ObjectName,
+        terms: &'a Terms,
+        for_good: bool,
+    ) -> ServiceFuture<'a, Result<bool>> {
+        Box::pin(async move {
+            if terms.condition == PutCondition::IfAbsent {
+                return Err(Error::invalid(
+                    "what is absent cannot be removed",
+                    "name the version that is to go, or none",
+                ));
+            }
+            let (nonce, Terms { condition, request }) = (self.random(), terms.clone());
+            let drawn = self.draw_id(&condition);
+            // Every value that this was applied to: it is not known which attempt counted.
+            let mut replaced = BTreeSet::new();
+            let mut change = |found: Option<&Bytes>| {
+                let appends = match NameRecord::of(found.cloned()) {
+                    Ok(there) if there.manifest.is_none() || there.is_by(request) || there.is_by(drawn) => {
+                        return Decision::Leave;
+                    }
+                    Ok(there) if there.is_live() => return Decision::Refuse,
+                    Ok(there) => there.appends,
+                    // An unreadable value remembers no requests.
+                    Err(_) => AppliedRequests::default(),
+                };
+                replaced.extend(found.map(versions::number));
+                match holds(&condition, found) {
+                    true => gone(nonce, appends.put_by_drawn(drawn, request))
+                        .map_or(Decision::Refuse, |value| Decision::Write(Some(value))),
+                    false => Decision::Refuse,
                 }
-                Ok(there) if there.is_live() => return Decision::Refuse,
-                Ok(there) => there.appends,
-                // An unreadable value remembers no requests.
-                Err(_) => AppliedRequests::default(),
             };
-            replaced.extend(found.map(versions::number));
-            match holds(&condition, found) {
-                true => gone(nonce, appends.put_by_drawn(drawn, request))
-                    .map_or(Decision::Refuse, |value| Decision::Write(Some(value))),
-                false => Decision::Refuse,
+            let outcome = self.change_name(name, !for_good, begin_under(&condition), &mut change).await?;
+            if for_good && outcome.ending == Ending::Written {
+                for number in replaced {
+                    self.write_version_tombstone(name, number).await?;
+                }
             }
-        };
-        let outcome = self.change_name(name, !for_good, begin_under(&condition), &mut change).await?;
-        if for_good && outcome.ending == Ending::Written {
-            for number in replaced {
-                self.write_version_tombstone(name, number).await?;
+            match outcome.ending {
+                Ending::Written => Ok(true),
+                Ending::Left => {
+                    let there = NameRecord::of(outcome.value)?;
+                    Ok(there.is_by(request) || there.is_by(drawn))
+                }
+                Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
             }
-        }
-        match outcome.ending {
-            Ending::Written => Ok(true),
-            Ending::Left => {
-                let there = NameRecord::of(outcome.value)?;
-                Ok(there.is_by(request) || there.is_by(drawn))
-            }
-            Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
-        }
+        })
     }
 }
 

@@ -11,6 +11,7 @@
 //! a writer that read the name earlier cannot archive it afterwards.
 
 use bytes::Bytes;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::consensus::proposer::Begin;
 use shoal_register::{Decision, Ending};
@@ -179,22 +180,29 @@ impl Metadata {
     }
 
     /// Like [`Metadata::find_version`], with the attributes of that version.
-    pub async fn find_object_version(&self, name: &ObjectName, wanted: &str) -> Result<StoredObject> {
-        let now = self.find_object(name).await?;
-        let old = self.versions_of(name).await?;
-        let old = old.iter().map(|version| (&version.manifest, Some(version.key())));
-        let all = now.iter().map(|object| (&object.manifest, None)).chain(old);
-        let found = one_content(name, wanted, all, |(manifest, _)| *manifest)?.into_iter().next().map(|(_, key)| key);
-        let object = match found {
-            Some(Some(key)) => {
-                let value = self.quorum_read(&key).await?.map(|value| wire::decode(&value)).transpose()?;
-                let kept = value.and_then(NameValue::into_object);
-                kept.map(|(manifest, attributes)| StoredObject { name: name.clone(), manifest, attributes })
-            }
-            Some(None) => now,
-            None => None,
-        };
-        object.ok_or_else(|| none_of(name, wanted))
+    pub fn find_object_version<'a>(
+        &'a self,
+        name: &'a ObjectName,
+        wanted: &'a str,
+    ) -> ServiceFuture<'a, Result<StoredObject>> {
+        Box::pin(async move {
+            let now = self.find_object(name).await?;
+            let old = self.versions_of(name).await?;
+            let old = old.iter().map(|version| (&version.manifest, Some(version.key())));
+            let all = now.iter().map(|object| (&object.manifest, None)).chain(old);
+            let found =
+                one_content(name, wanted, all, |(manifest, _)| *manifest)?.into_iter().next().map(|(_, key)| key);
+            let object = match found {
+                Some(Some(key)) => {
+                    let value = self.quorum_read(&key).await?.map(|value| wire::decode(&value)).transpose()?;
+                    let kept = value.and_then(NameValue::into_object);
+                    kept.map(|(manifest, attributes)| StoredObject { name: name.clone(), manifest, attributes })
+                }
+                Some(None) => now,
+                None => None,
+            };
+            object.ok_or_else(|| none_of(name, wanted))
+        })
     }
 
     /// Deletes old versions of a name: all, or those whose ETag begins with `wanted`.
@@ -202,17 +210,23 @@ impl Metadata {
     ///
     /// # Errors
     /// [`Error::Invalid`] if several ETags begin so; nothing is deleted then.
-    pub async fn purge_versions(&self, name: &ObjectName, wanted: Option<&str>) -> Result<u64> {
-        let all = self.versions_of(name).await?;
-        let to_go = match wanted {
-            None => all,
-            Some(wanted) => one_content(name, wanted, all.into_iter(), |version| &version.manifest)?,
-        };
-        let mut count = 0;
-        for version in to_go {
-            count += u64::from(self.remove_version(&version, |_| true).await?);
-        }
-        Ok(count)
+    pub fn purge_versions<'a>(
+        &'a self,
+        name: &'a ObjectName,
+        wanted: Option<&'a str>,
+    ) -> ServiceFuture<'a, Result<u64>> {
+        Box::pin(async move {
+            let all = self.versions_of(name).await?;
+            let to_go = match wanted {
+                None => all,
+                Some(wanted) => one_content(name, wanted, all.into_iter(), |version| &version.manifest)?,
+            };
+            let mut count = 0;
+            for version in to_go {
+                count += u64::from(self.remove_version(&version, |_| true).await?);
+            }
+            Ok(count)
+        })
     }
 
     /// Deletes a version if `is_to_go` holds for the time at which it was replaced.

@@ -15,6 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use futures::stream::BoxStream;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::consensus::proposer::Begin;
 use shoal_types::{AppliedRequests, Error, Etag, Format, Manifest, ObjectName, RegisterKey, RequestId, Result};
@@ -74,91 +75,98 @@ impl Objects {
     /// [`Error::Conflict`] if it is another version, if others were faster [`TRIES`]
     /// times, or if it can no longer be determined whether it was made;
     /// [`Error::Invalid`] if more bytes would break the object's format.
-    pub async fn append(
+    pub fn append(
         self: &Arc<Self>,
         target: AppendTarget,
         format: Option<Format>,
         id: RequestId,
         version: Option<Etag>,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Manifest> {
-        let AppendTarget { name, mut found, read } = target;
-        let key = RegisterKey::Object(name.clone());
-        if let Some(made) = made(&name, &found, id)? {
-            // The sender's body is read to its end.
-            let mut body = body;
-            while body.try_next().await?.is_some() {}
-            return Ok(made);
-        }
-        expect(&name, &found, version.as_ref())?;
-        let (of_new, body) = detect_format(&name, format, body).await?;
-        // A new object that is appended to is plain bytes if more bytes would break its
-        // format, unless its name says the format.
-        let of_new = if of_new.grows() || of_new == Format::of_name(name.as_str()) { of_new } else { Format::Bytes };
-        let payload = AppendPayload::take_in(self, &name, format_after(&name, &found, format, of_new)?, body).await?;
-        let _lock = self.append_locks.of(&name, self.me).await?;
-        let (mut lease, mut tried): (Lease, Option<AppliedRequests>) = (payload.lease, None);
-        let mut in_doubt = None;
-        let appended = async {
-            for round in 0..TRIES {
-                // Other writers wait until this one is done.
-                let slot = self.consensus.slot_if_contended(&key).await;
-                if round > 0 && slot.is_none() {
-                    let pause = (PAUSE_MS * round).min(PAUSE_MS_MAX);
-                    let pause = pause / 2 + self.random() % pause.div_ceil(2);
-                    self.ports.clock.sleep(Duration::from_millis(pause)).await;
-                }
-                // The body may have taken hours, and others may have had their turn.
-                if round > 0 || slot.is_some() || self.ports.clock.now() > read + FRESH {
-                    found = self.metadata.read_record(&name).await?;
-                }
-                if let Some(made) = made(&name, &found, id)? {
-                    return Ok(made);
-                }
-                if tried.as_ref().is_some_and(|before| !found.appends.would_tell_since(before)) {
-                    let found = format!("{}: many others have changed it since", Error::LOST_SIGHT_OF);
-                    return Err(Error::Conflict { name: name.to_string(), found });
-                }
-                expect(&name, &found, version.as_ref())?;
-                let format = format_after(&name, &found, format, of_new)?;
-                if let (0, Some(there)) = (payload.bytes, &found.manifest) {
-                    return Ok(there.clone());
-                }
-                let is_forgotten = self.has_injected(InjectedBug::AppendsTwice);
-                let appends = if is_forgotten { found.appends.clone() } else { found.appends.and(id) };
-                if lease.is_due(self) {
-                    let rest: Vec<_> = payload.rest.iter().map(|chunk| chunk.id).collect();
-                    lease = self.gc.claim(&rest, self.metadata.durability(&name).await?).await?;
-                }
-                let joined = self.merge_tail(&name, found.manifest.as_ref(), &payload, format, appends.count()).await;
-                let manifest = match joined {
-                    Ok(manifest) => manifest,
-                    // If the object was replaced, its old chunks may be gone.
-                    Err(Error::ChunkLost { .. }) if !self.metadata.read_record(&name).await?.is_as(&found) => continue,
-                    Err(error) => return Err(error),
-                };
-                let begin = if slot.is_some() { Begin::WithSlot } else { Begin::Racing };
-                let appending = Appending { id, appends, begin };
-                match self.metadata.replace(&name, &found, &manifest, appending, lease.expiry(&self.node)).await {
-                    Ok(Swapped::Written) => return Ok(manifest),
-                    Ok(Swapped::WasMade(there)) => return Ok(there),
-                    Ok(Swapped::Refused) => self.consensus.note_contended(&key),
-                    // The append may take effect, and will then be found.
-                    Err(error @ Error::Conflict { .. }) if error.is_in_doubt() => {
-                        tried.get_or_insert_with(|| found.appends.clone());
-                        in_doubt.get_or_insert(error);
-                    }
-                    // Another writer was faster.
-                    Err(Error::Conflict { .. }) => self.consensus.note_contended(&key),
-                    Err(error) => return Err(error),
-                }
+    ) -> ServiceFuture<'_, Result<Manifest>> {
+        Box::pin(async move {
+            let AppendTarget { name, mut found, read } = target;
+            let key = RegisterKey::Object(name.clone());
+            if let Some(made) = made(&name, &found, id)? {
+                // The sender's body is read to its end.
+                let mut body = body;
+                while body.try_next().await?.is_some() {}
+                return Ok(made);
             }
-            Err(Error::Conflict {
-                name: name.to_string(),
-                found: format!("others changed it at the same time, {TRIES} times"),
-            })
-        };
-        appended.await.map_err(|error| outcome(error, in_doubt))
+            expect(&name, &found, version.as_ref())?;
+            let (of_new, body) = detect_format(&name, format, body).await?;
+            // A new object that is appended to is plain bytes if more bytes would break its
+            // format, unless its name says the format.
+            let of_new =
+                if of_new.grows() || of_new == Format::of_name(name.as_str()) { of_new } else { Format::Bytes };
+            let payload =
+                AppendPayload::take_in(self, &name, format_after(&name, &found, format, of_new)?, body).await?;
+            let _lock = self.append_locks.of(&name, self.me).await?;
+            let (mut lease, mut tried): (Lease, Option<AppliedRequests>) = (payload.lease, None);
+            let mut in_doubt = None;
+            let appended = async {
+                for round in 0..TRIES {
+                    // Other writers wait until this one is done.
+                    let slot = self.consensus.slot_if_contended(&key).await;
+                    if round > 0 && slot.is_none() {
+                        let pause = (PAUSE_MS * round).min(PAUSE_MS_MAX);
+                        let pause = pause / 2 + self.random() % pause.div_ceil(2);
+                        self.ports.clock.sleep(Duration::from_millis(pause)).await;
+                    }
+                    // The body may have taken hours, and others may have had their turn.
+                    if round > 0 || slot.is_some() || self.ports.clock.now() > read + FRESH {
+                        found = self.metadata.read_record(&name).await?;
+                    }
+                    if let Some(made) = made(&name, &found, id)? {
+                        return Ok(made);
+                    }
+                    if tried.as_ref().is_some_and(|before| !found.appends.would_tell_since(before)) {
+                        let found = format!("{}: many others have changed it since", Error::LOST_SIGHT_OF);
+                        return Err(Error::Conflict { name: name.to_string(), found });
+                    }
+                    expect(&name, &found, version.as_ref())?;
+                    let format = format_after(&name, &found, format, of_new)?;
+                    if let (0, Some(there)) = (payload.bytes, &found.manifest) {
+                        return Ok(there.clone());
+                    }
+                    let is_forgotten = self.has_injected(InjectedBug::AppendsTwice);
+                    let appends = if is_forgotten { found.appends.clone() } else { found.appends.and(id) };
+                    if lease.is_due(self) {
+                        let rest: Vec<_> = payload.rest.iter().map(|chunk| chunk.id).collect();
+                        lease = self.gc.claim(&rest, self.metadata.durability(&name).await?).await?;
+                    }
+                    let joined =
+                        self.merge_tail(&name, found.manifest.as_ref(), &payload, format, appends.count()).await;
+                    let manifest = match joined {
+                        Ok(manifest) => manifest,
+                        // If the object was replaced, its old chunks may be gone.
+                        Err(Error::ChunkLost { .. }) if !self.metadata.read_record(&name).await?.is_as(&found) => {
+                            continue;
+                        }
+                        Err(error) => return Err(error),
+                    };
+                    let begin = if slot.is_some() { Begin::WithSlot } else { Begin::Racing };
+                    let appending = Appending { id, appends, begin };
+                    match self.metadata.replace(&name, &found, &manifest, appending, lease.expiry(&self.node)).await {
+                        Ok(Swapped::Written) => return Ok(manifest),
+                        Ok(Swapped::WasMade(there)) => return Ok(there),
+                        Ok(Swapped::Refused) => self.consensus.note_contended(&key),
+                        // The append may take effect, and will then be found.
+                        Err(error @ Error::Conflict { .. }) if error.is_in_doubt() => {
+                            tried.get_or_insert_with(|| found.appends.clone());
+                            in_doubt.get_or_insert(error);
+                        }
+                        // Another writer was faster.
+                        Err(Error::Conflict { .. }) => self.consensus.note_contended(&key),
+                        Err(error) => return Err(error),
+                    }
+                }
+                Err(Error::Conflict {
+                    name: name.to_string(),
+                    found: format!("others changed it at the same time, {TRIES} times"),
+                })
+            };
+            appended.await.map_err(|error| outcome(error, in_doubt))
+        })
     }
 
     /// Appends any bytes, as a file system does. Text stays cut at its records. Everything else

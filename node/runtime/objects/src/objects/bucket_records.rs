@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::lock;
 use shoal_types::{BucketName, Error, Format, ListEntry, ListQuery, Manifest, ObjectName, Result};
 
@@ -73,15 +74,17 @@ impl Objects {
 
     /// Removes an empty bucket and aborts its uploads. Its settings and its history stay. An
     /// object that is put meanwhile keeps the bucket in existence.
-    pub async fn remove_bucket(self: &Arc<Self>, bucket: &BucketName) -> Result<BucketRemoval> {
-        let record = record_of(bucket)?;
-        if self.time_of_first_object(bucket).await?.is_some() {
-            return Ok(BucketRemoval::NotEmpty);
-        }
-        self.abort_uploads_of(bucket).await?;
-        let was_there = self.metadata.remove(&record, &PutCondition::Always.into(), false).await?;
-        lock(&self.known_buckets.0).remove(bucket);
-        Ok(if was_there { BucketRemoval::Removed } else { BucketRemoval::Absent })
+    pub fn remove_bucket<'a>(self: &'a Arc<Self>, bucket: &'a BucketName) -> ServiceFuture<'a, Result<BucketRemoval>> {
+        Box::pin(async move {
+            let record = record_of(bucket)?;
+            if self.time_of_first_object(bucket).await?.is_some() {
+                return Ok(BucketRemoval::NotEmpty);
+            }
+            self.abort_uploads_of(bucket).await?;
+            let was_there = self.metadata.remove(&record, &PutCondition::Always.into(), false).await?;
+            lock(&self.known_buckets.0).remove(bucket);
+            Ok(if was_there { BucketRemoval::Removed } else { BucketRemoval::Absent })
+        })
     }
 
     /// All buckets by name, with the times of their creation.

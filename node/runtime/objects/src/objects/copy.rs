@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{Attributes, Error, Format, Manifest, ObjectName, Result, StoredObject};
 
 use crate::gc::lease::Lease;
@@ -24,38 +25,43 @@ impl Objects {
     /// removed since; [`Error::Conflict`] if it is another version, or the condition on
     /// `to` does not hold; [`Error::Invalid`] if both are one name and no old version
     /// is to be restored.
-    pub async fn copy(
-        &self,
-        from: &ObjectName,
-        to: &ObjectName,
-        version: &CopyVersion,
-        terms: &Terms,
-    ) -> Result<Manifest> {
-        if from == to && !matches!(version, CopyVersion::Of(_)) {
-            return Err(Error::invalid(format!("'{from}' would be copied onto itself"), "give the copy another name"));
-        }
-        let StoredObject { manifest: found, mut attributes, .. } = match self.copy_source(from, version).await {
-            Ok(found) => found,
-            Err(error) if terms.request.is_none() => return Err(error),
-            // The source may have existed when this very request was first made.
-            Err(error) => {
-                let there = self.metadata.read_record(to).await?;
-                return match there.is_by(terms.request) {
-                    true => there.manifest.ok_or_else(|| names::removed_since(to, "put")),
-                    false => Err(error),
-                };
+    pub fn copy<'a>(
+        &'a self,
+        from: &'a ObjectName,
+        to: &'a ObjectName,
+        version: &'a CopyVersion,
+        terms: &'a Terms,
+    ) -> ServiceFuture<'a, Result<Manifest>> {
+        Box::pin(async move {
+            if from == to && !matches!(version, CopyVersion::Of(_)) {
+                return Err(Error::invalid(
+                    format!("'{from}' would be copied onto itself"),
+                    "give the copy another name",
+                ));
             }
-        };
-        // The target bucket may want more copies; and the source may be removed in a
-        // moment.
-        let lease = self.claim(to, &found).await?;
-        let format = format_under(to, from, &found);
-        attributes.is_folder &= to.is_folder_marker();
-        let copy = Manifest { format, modified_ms: self.ports.clock.wall_ms(), ..found };
-        // A repeated copy returns the first result, even if the source has changed
-        // since.
-        let copied_before = self.write_described(to, &copy, &attributes, terms, lease, to).await?;
-        Ok(copied_before.map_or(copy, |earlier| earlier.manifest))
+            let StoredObject { manifest: found, mut attributes, .. } = match self.copy_source(from, version).await {
+                Ok(found) => found,
+                Err(error) if terms.request.is_none() => return Err(error),
+                // The source may have existed when this very request was first made.
+                Err(error) => {
+                    let there = self.metadata.read_record(to).await?;
+                    return match there.is_by(terms.request) {
+                        true => there.manifest.ok_or_else(|| names::removed_since(to, "put")),
+                        false => Err(error),
+                    };
+                }
+            };
+            // The target bucket may want more copies; and the source may be removed in a
+            // moment.
+            let lease = self.claim(to, &found).await?;
+            let format = format_under(to, from, &found);
+            attributes.is_folder &= to.is_folder_marker();
+            let copy = Manifest { format, modified_ms: self.ports.clock.wall_ms(), ..found };
+            // A repeated copy returns the first result, even if the source has changed
+            // since.
+            let copied_before = self.write_described(to, &copy, &attributes, terms, lease, to).await?;
+            Ok(copied_before.map_or(copy, |earlier| earlier.manifest))
+        })
     }
 
     /// Copies an object that was found before, also onto itself, with the attributes that a
@@ -85,24 +91,26 @@ impl Objects {
     ///
     /// This is a copy and a removal. For a moment both names exist, and after an error both
     /// may stay. An object that was put under the old name meanwhile stays.
-    pub async fn rename(
-        self: &Arc<Self>,
-        from: &ObjectName,
+    pub fn rename<'a>(
+        self: &'a Arc<Self>,
+        from: &'a ObjectName,
         to: ObjectName,
         condition: PutCondition,
-    ) -> Result<StoredObject> {
-        if *from == to {
-            return Err(Error::invalid(format!("'{from}' would be renamed to itself"), "give it another name"));
-        }
-        let source = self.copy_source(from, &CopyVersion::Now).await?;
-        let (manifest, lease) = self.content_for(&to, &source).await?;
-        let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
-        let renamed = self.write_object(renamed, &condition.into(), lease).await?;
-        match self.metadata.remove(from, &PutCondition::IfMatch(source.manifest.etag).into(), false).await {
-            Ok(_) => Ok(renamed),
-            Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(renamed),
-            Err(error) => Err(error),
-        }
+    ) -> ServiceFuture<'a, Result<StoredObject>> {
+        Box::pin(async move {
+            if *from == to {
+                return Err(Error::invalid(format!("'{from}' would be renamed to itself"), "give it another name"));
+            }
+            let source = self.copy_source(from, &CopyVersion::Now).await?;
+            let (manifest, lease) = self.content_for(&to, &source).await?;
+            let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
+            let renamed = self.write_object(renamed, &condition.into(), lease).await?;
+            match self.metadata.remove(from, &PutCondition::IfMatch(source.manifest.etag).into(), false).await {
+                Ok(_) => Ok(renamed),
+                Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(renamed),
+                Err(error) => Err(error),
+            }
+        })
     }
 
     /// The content of `from` as it is to be under the name `to`, and the lease on its chunks.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{ChunkId, Etag, Format, Manifest, ObjectName, RequestId, Result};
 
 use crate::gc::holds::Hold;
@@ -56,29 +57,31 @@ impl Objects {
 
     /// Creates, changes or removes a live name in one operation, which may list what is `unlisted`.
     /// After an error [in doubt](shoal_types::Error::is_in_doubt) the change may take effect.
-    pub async fn change_live(
-        &self,
-        name: &ObjectName,
-        unlisted: &[Unlisted],
+    pub fn change_live<'a>(
+        &'a self,
+        name: &'a ObjectName,
+        unlisted: &'a [Unlisted],
         request: Option<RequestId>,
-        change: LiveChange<'_>,
-    ) -> Result<Changed> {
-        let mut leases: Vec<Lease> =
-            unlisted.iter().filter(|it| !it.content.chunks.is_empty()).map(|it| it.lease).collect();
-        for _ in 0..LISTING_TRIES {
-            let (expiries, mut is_late) = (Vec::from_iter(leases.iter().map(|it| it.expiry(&self.node))), false);
-            let mut in_time = |found: &mut Occupant| -> Result<bool> {
-                is_late = expiries.iter().any(|is_expired| is_expired());
-                Ok(!is_late && change(found)?)
-            };
-            let changed = self.metadata.change_live(name, request, &mut in_time).await?;
-            if changed.is_written || !is_late {
-                return Ok(changed);
+        change: LiveChange<'a>,
+    ) -> ServiceFuture<'a, Result<Changed>> {
+        Box::pin(async move {
+            let mut leases: Vec<Lease> =
+                unlisted.iter().filter(|it| !it.content.chunks.is_empty()).map(|it| it.lease).collect();
+            for _ in 0..LISTING_TRIES {
+                let (expiries, mut is_late) = (Vec::from_iter(leases.iter().map(|it| it.expiry(&self.node))), false);
+                let mut in_time = |found: &mut Occupant| -> Result<bool> {
+                    is_late = expiries.iter().any(|is_expired| is_expired());
+                    Ok(!is_late && change(found)?)
+                };
+                let changed = self.metadata.change_live(name, request, &mut in_time).await?;
+                if changed.is_written || !is_late {
+                    return Ok(changed);
+                }
+                let chunks: Vec<ChunkId> = unlisted.iter().flat_map(|it| ids_of(&it.content)).collect();
+                leases = vec![self.gc.claim(&chunks, self.metadata.durability(name).await?).await?];
             }
-            let chunks: Vec<ChunkId> = unlisted.iter().flat_map(|it| ids_of(&it.content)).collect();
-            leases = vec![self.gc.claim(&chunks, self.metadata.durability(name).await?).await?];
-        }
-        Err(self.not_ready("members come and go, and what was stored could not be listed in between"))
+            Err(self.not_ready("members come and go, and what was stored could not be listed in between"))
+        })
     }
 }
 

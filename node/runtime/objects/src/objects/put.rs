@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{Attributes, Error, Etag, Manifest, ObjectName, Result};
 
 use crate::gc::lease::Lease;
@@ -80,70 +81,72 @@ impl Objects {
         self.take_in_as(name, Intake::of(said, reading), body).await
     }
 
-    pub(super) async fn take_in_as(
-        self: &Arc<Self>,
-        name: &ObjectName,
+    pub(super) fn take_in_as<'a>(
+        self: &'a Arc<Self>,
+        name: &'a ObjectName,
         intake: Intake,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<(Stored, Lease)> {
-        let Intake { said, reading, is_lenient, inline_bytes_max } = intake;
-        let (recognised, body) = detect_format(name, said.format, body).await?;
-        if let Some(reading) = &reading {
-            self.ports.compute.check_reading(name.as_str(), recognised, reading)?;
-        }
-        let chunker = Chunker::new(self, name, said.format, recognised);
-        let mut ingest = Ingest::new(self, if is_lenient { chunker.lenient() } else { chunker }, body);
-        if said.md5 != ContentMd5::Left {
-            ingest = ingest.with_md5();
-        }
-        let durability = self.metadata.durability(name).await?;
-        let mut upload = ChunkUpload::new(self, durability);
-        // Short content is cut too, which checks it, and is stored whole in the
-        // manifest.
-        let mut small = Vec::new();
-        loop {
-            let cuts = ingest.next().await?;
-            let is_last = cuts.is_empty();
-            small.extend(cuts);
-            if ingest.bytes() > inline_bytes_max as u64 {
-                for cut in small.drain(..) {
-                    upload.push(cut).await?;
+    ) -> ServiceFuture<'a, Result<(Stored, Lease)>> {
+        Box::pin(async move {
+            let Intake { said, reading, is_lenient, inline_bytes_max } = intake;
+            let (recognised, body) = detect_format(name, said.format, body).await?;
+            if let Some(reading) = &reading {
+                self.ports.compute.check_reading(name.as_str(), recognised, reading)?;
+            }
+            let chunker = Chunker::new(self, name, said.format, recognised);
+            let mut ingest = Ingest::new(self, if is_lenient { chunker.lenient() } else { chunker }, body);
+            if said.md5 != ContentMd5::Left {
+                ingest = ingest.with_md5();
+            }
+            let durability = self.metadata.durability(name).await?;
+            let mut upload = ChunkUpload::new(self, durability);
+            // Short content is cut too, which checks it, and is stored whole in the
+            // manifest.
+            let mut small = Vec::new();
+            loop {
+                let cuts = ingest.next().await?;
+                let is_last = cuts.is_empty();
+                small.extend(cuts);
+                if ingest.bytes() > inline_bytes_max as u64 {
+                    for cut in small.drain(..) {
+                        upload.push(cut).await?;
+                    }
+                }
+                if is_last {
+                    break;
                 }
             }
-            if is_last {
-                break;
+            let (chunks, there_bytes, lease) = upload.finish().await?;
+            let taken_in = ingest.finish().await?;
+            let md5 = taken_in.md5.map(|md5| data_encoding::HEXLOWER.encode(&md5));
+            if let (ContentMd5::Expected(expected), Some(md5)) = (said.md5, &md5) {
+                let expected = data_encoding::HEXLOWER.encode(&expected);
+                if expected != *md5 {
+                    return Err(Error::invalid(
+                        format!("the content of '{name}' was to have the MD5 {expected}, and has {md5}"),
+                        "nothing was stored; it was changed on its way, or the MD5 is that of something else",
+                    ));
+                }
             }
-        }
-        let (chunks, there_bytes, lease) = upload.finish().await?;
-        let taken_in = ingest.finish().await?;
-        let md5 = taken_in.md5.map(|md5| data_encoding::HEXLOWER.encode(&md5));
-        if let (ContentMd5::Expected(expected), Some(md5)) = (said.md5, &md5) {
-            let expected = data_encoding::HEXLOWER.encode(&expected);
-            if expected != *md5 {
-                return Err(Error::invalid(
-                    format!("the content of '{name}' was to have the MD5 {expected}, and has {md5}"),
-                    "nothing was stored; it was changed on its way, or the MD5 is that of something else",
-                ));
-            }
-        }
-        let inline = (taken_in.bytes <= inline_bytes_max as u64).then(|| Bytes::from(small.concat()));
-        let etag = match (taken_in.blake3, &inline, chunks.as_slice()) {
-            (_, Some(content), _) => Etag(blake3::hash(content).to_hex().to_string()),
-            (Some(hash), ..) => Etag(hash.to_hex().to_string()),
-            (None, None, [only]) => Etag(only.id.to_string()),
-            (None, None, _) => return Err(Error::bug("several chunks, and no hash of the whole")),
-        };
-        let manifest = Manifest {
-            bytes: taken_in.bytes,
-            etag,
-            md5,
-            format: taken_in.format,
-            modified_ms: self.ports.clock.wall_ms(),
-            chunks,
-            inline,
-            reading,
-        };
-        Ok((Stored { manifest, there_bytes }, lease))
+            let inline = (taken_in.bytes <= inline_bytes_max as u64).then(|| Bytes::from(small.concat()));
+            let etag = match (taken_in.blake3, &inline, chunks.as_slice()) {
+                (_, Some(content), _) => Etag(blake3::hash(content).to_hex().to_string()),
+                (Some(hash), ..) => Etag(hash.to_hex().to_string()),
+                (None, None, [only]) => Etag(only.id.to_string()),
+                (None, None, _) => return Err(Error::bug("several chunks, and no hash of the whole")),
+            };
+            let manifest = Manifest {
+                bytes: taken_in.bytes,
+                etag,
+                md5,
+                format: taken_in.format,
+                modified_ms: self.ports.clock.wall_ms(),
+                chunks,
+                inline,
+                reading,
+            };
+            Ok((Stored { manifest, there_bytes }, lease))
+        })
     }
 
     /// Writes the manifest of a name, and renews the lease of its chunks if it has
@@ -160,25 +163,27 @@ impl Objects {
 
     /// Like [`Objects::write_manifest`], with attributes. The chunks have as many copies as
     /// those of `kept_like`.
-    pub(super) async fn write_described(
-        &self,
-        name: &ObjectName,
-        manifest: &Manifest,
-        attributes: &Attributes,
-        terms: &Terms,
+    pub(super) fn write_described<'a>(
+        &'a self,
+        name: &'a ObjectName,
+        manifest: &'a Manifest,
+        attributes: &'a Attributes,
+        terms: &'a Terms,
         mut lease: Lease,
-        kept_like: &ObjectName,
-    ) -> Result<Option<Earlier>> {
-        for _ in 0..LISTING_TRIES {
-            match self.metadata.write(name, manifest, attributes, terms, lease.expiry(&self.node)).await? {
-                Listed::Written => return Ok(None),
-                Listed::WasWritten(earlier) => return Ok(Some(earlier)),
-                Listed::TooLate => {
-                    lease = self.claim(kept_like, manifest).await?;
+        kept_like: &'a ObjectName,
+    ) -> ServiceFuture<'a, Result<Option<Earlier>>> {
+        Box::pin(async move {
+            for _ in 0..LISTING_TRIES {
+                match self.metadata.write(name, manifest, attributes, terms, lease.expiry(&self.node)).await? {
+                    Listed::Written => return Ok(None),
+                    Listed::WasWritten(earlier) => return Ok(Some(earlier)),
+                    Listed::TooLate => {
+                        lease = self.claim(kept_like, manifest).await?;
+                    }
                 }
             }
-        }
-        Err(self.not_ready("members come and go, and what was put could not be listed in between"))
+            Err(self.not_ready("members come and go, and what was put could not be listed in between"))
+        })
     }
 
     /// Has the owners keep the chunks of a manifest, with the copies that the bucket of `name` wants.

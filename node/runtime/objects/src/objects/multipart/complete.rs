@@ -6,6 +6,7 @@ use bytes::BytesMut;
 use data_encoding::HEXLOWER;
 use futures::TryStreamExt;
 use md5::{Digest, Md5};
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{
     Attributes, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId, Result, StoredObject, UploadId,
 };
@@ -21,37 +22,39 @@ impl Objects {
     ///
     /// Mostly the chunk lists are joined and no data moves. But scans take each chunk of CSV,
     /// JSON and text for whole records, and parts end anywhere: these formats are read and cut anew.
-    pub async fn complete_upload(
-        self: &Arc<Self>,
-        upload: &Upload,
+    pub fn complete_upload<'a>(
+        self: &'a Arc<Self>,
+        upload: &'a Upload,
         parts: Vec<Part>,
         given: Attributes,
         condition: PutCondition,
-    ) -> Result<StoredObject> {
-        if parts.is_empty() {
-            return Err(Error::invalid("an upload is completed with at least one part", "put a part, or abort it"));
-        }
-        let (name, part_bytes) = (upload.name.clone(), parts.iter().map(Part::bytes).collect());
-        let attributes =
-            Attributes { s3_etag: Some(s3_etag(&parts)?), part_bytes, ..Attributes::default() }.with(given);
-        let joined = self.join(&name, &parts).await?;
-        let (manifest, lease) = if joined.format.is_text() || joined.bytes <= Manifest::INLINE_BYTES_MAX as u64 {
-            self.cut_anew(&name, joined).await?
-        } else {
-            let lease = self.claim(&name, &joined).await?;
-            (joined, lease)
-        };
-        let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
-        let terms = condition.asked_as(request_of(upload.id));
-        let object = self.write_object(StoredObject { name, manifest, attributes }, &terms, lease).await?;
-        self.remove_record(upload).await?;
-        let (objects, id) = (self.clone(), upload.id);
-        self.spawn("remove parts", async move {
-            if let Err(error) = objects.remove_parts(id).await {
-                tracing::info!(%error, upload = %id, "the parts of a completed upload are removed later");
+    ) -> ServiceFuture<'a, Result<StoredObject>> {
+        Box::pin(async move {
+            if parts.is_empty() {
+                return Err(Error::invalid("an upload is completed with at least one part", "put a part, or abort it"));
             }
-        });
-        Ok(object)
+            let (name, part_bytes) = (upload.name.clone(), parts.iter().map(Part::bytes).collect());
+            let attributes =
+                Attributes { s3_etag: Some(s3_etag(&parts)?), part_bytes, ..Attributes::default() }.with(given);
+            let joined = self.join(&name, &parts).await?;
+            let (manifest, lease) = if joined.format.is_text() || joined.bytes <= Manifest::INLINE_BYTES_MAX as u64 {
+                self.cut_anew(&name, joined).await?
+            } else {
+                let lease = self.claim(&name, &joined).await?;
+                (joined, lease)
+            };
+            let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
+            let terms = condition.asked_as(request_of(upload.id));
+            let object = self.write_object(StoredObject { name, manifest, attributes }, &terms, lease).await?;
+            self.remove_record(upload).await?;
+            let (objects, id) = (self.clone(), upload.id);
+            self.spawn("remove parts", async move {
+                if let Err(error) = objects.remove_parts(id).await {
+                    tracing::info!(%error, upload = %id, "the parts of a completed upload are removed later");
+                }
+            });
+            Ok(object)
+        })
     }
 
     /// The object that this upload has become, if the name still has it.
