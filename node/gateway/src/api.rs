@@ -10,7 +10,7 @@ use shoal_listener::{Limits, Tls};
 use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 
-use crate::requests::Requests;
+use crate::requests::RequestMeters;
 use crate::routes;
 
 /// Who may use the gateway on loopback without a key.
@@ -41,7 +41,7 @@ impl FromStr for LocalAccess {
 pub struct Api {
     pub(crate) local_access: LocalAccess,
     pub(crate) tls: Arc<OnceLock<Tls>>,
-    pub(crate) requests: Arc<Requests>,
+    pub(crate) requests: Arc<RequestMeters>,
 }
 
 impl Api {

@@ -13,7 +13,7 @@ use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 
 use crate::LocalAccess;
-use crate::reply::Failure;
+use crate::reply::ErrorReply;
 
 /// How a peer calls itself when it reads a URL for a query.
 const PEER_AGENT: &str = "shoal/";
@@ -26,9 +26,9 @@ const SEND_A_KEY: &str = "use one by: shoal login URL, by SHOAL_KEY, or by the h
 pub(crate) struct AsCaller(pub(crate) Peer);
 
 impl<S: Sync> FromRequestParts<S> for AsCaller {
-    type Rejection = Failure;
+    type Rejection = ErrorReply;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Failure> {
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ErrorReply> {
         parts.extensions.get().cloned().ok_or_else(|| Error::bug("a route that needs no key asks for the peer").into())
     }
 }
@@ -38,7 +38,7 @@ pub(crate) async fn identify(
     State((peer, local_access)): State<(Peer, LocalAccess)>,
     request: Request,
     next: Next,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     let (mut parts, body) = request.into_parts();
     if !is_public(&parts.method, parts.uri.path()) {
         let connection = parts.extensions.get::<Connection>();

@@ -9,11 +9,11 @@ mod keys;
 mod login;
 mod objects;
 mod peers;
+mod progress_stream;
 mod rows;
 mod run;
 mod streams;
 mod transfers;
-mod watched;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +22,14 @@ use reqwest::Method;
 use shoal_types::{Error, JobOptions, Query, RoleChange};
 
 use address::Address;
-use attending::Patience;
+use attending::SilenceLimits;
 pub use error::ClientError;
 pub use login::{Login, Trust};
 pub use objects::{Download, ListPage};
 use peers::{Observer, Peers};
+pub use progress_stream::{ProgressStream, ProgressUpdate};
 pub use rows::{Rows, SqlUpdate};
 pub use streams::Tail;
-pub use watched::{Step, Watched};
 
 use crate::job_options::with_options;
 use crate::routes::SqlRequest;
@@ -48,7 +48,7 @@ pub struct Client {
     peers: Arc<Peers>,
     has_key: bool,
     observer: Option<Observer>,
-    patience: Patience,
+    patience: SilenceLimits,
 }
 
 impl Client {
@@ -67,7 +67,7 @@ impl Client {
     }
 
     fn of(http: reqwest::Client, peers: Vec<Address>, has_key: bool) -> Self {
-        Self { http, peers: Arc::new(Peers::new(peers)), has_key, observer: None, patience: Patience::default() }
+        Self { http, peers: Arc::new(Peers::new(peers)), has_key, observer: None, patience: SilenceLimits::default() }
     }
 
     /// Checks that a key may be sent to an address, and spells it as [`Client::address`] does.

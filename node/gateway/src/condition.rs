@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 use axum::http::HeaderMap;
 use axum::http::header::{IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
 use data_encoding::BASE64;
-use shoal_runtime::{ContentMd5, PutCondition, Terms};
+use shoal_runtime::{ConditionalWrite, ContentMd5, PutCondition};
 use shoal_types::{Error, Etag, ParseIdError, RequestId, Result};
 
 use crate::{CONTENT_MD5_HEADER, KEEP_MD5, MD5_HEADER, REQUEST_ID_HEADER};
@@ -30,9 +30,9 @@ pub(crate) fn of_change(headers: &HeaderMap) -> Result<PutCondition> {
     }
 }
 
-/// On which terms a name is written.
-pub(crate) fn terms(headers: &HeaderMap) -> Result<Terms> {
-    Ok(Terms { condition: of_change(headers)?, request: id(headers, REQUEST_ID_HEADER)? })
+/// The condition and the request id of a write.
+pub(crate) fn of_write(headers: &HeaderMap) -> Result<ConditionalWrite> {
+    Ok(ConditionalWrite { condition: of_change(headers)?, request: id(headers, REQUEST_ID_HEADER)? })
 }
 
 /// What becomes of the MD5 of a body.
@@ -61,14 +61,14 @@ pub(crate) fn id(headers: &HeaderMap, header: &str) -> Result<Option<RequestId>>
     })
 }
 
-/// On which terms a DELETE removes the name.
-pub(crate) fn of_delete(headers: &HeaderMap) -> Result<Terms> {
-    let terms = terms(headers)?;
-    if terms.condition == PutCondition::IfAbsent {
+/// The condition and the request id of a DELETE.
+pub(crate) fn of_delete(headers: &HeaderMap) -> Result<ConditionalWrite> {
+    let conditional = of_write(headers)?;
+    if conditional.condition == PutCondition::IfAbsent {
         let hint = "If-Match: \"ETAG\" removes only that version";
         return Err(Error::invalid("what is absent cannot be removed", hint));
     }
-    Ok(terms)
+    Ok(conditional)
 }
 
 /// The version that alone may be appended to.

@@ -12,7 +12,7 @@ use shoal_types::Error;
 
 use crate::MARK_HEADER;
 use crate::caller::bearer;
-use crate::reply::Failure;
+use crate::reply::ErrorReply;
 
 /// Lets a request through that may come from a program on this machine.
 pub(crate) async fn guard(request: Request, next: Next) -> Response {
@@ -22,7 +22,7 @@ pub(crate) async fn guard(request: Request, next: Next) -> Response {
     }
     match check(request.method(), request.uri(), request.headers()) {
         Ok(()) => next.run(request).await,
-        Err(error) => Failure::with_status(StatusCode::FORBIDDEN, error).into_response(),
+        Err(error) => ErrorReply::with_status(StatusCode::FORBIDDEN, error).into_response(),
     }
 }
 

@@ -8,7 +8,7 @@ use reqwest::Url;
 use serde::Deserialize;
 use shoal_types::{Error, JobOptions, RequestId, Result};
 
-use crate::query::Parameters;
+use crate::query::RouteParameters;
 use crate::{REQUEST_ID_HEADER, condition};
 
 /// The longest timeout, and the longest time for which a job is kept: ten years.
@@ -26,7 +26,7 @@ pub(crate) struct JobParameters {
     speculate: bool,
 }
 
-impl Parameters for JobParameters {
+impl RouteParameters for JobParameters {
     const USAGE: &'static [&'static str] = &[
         "request_id=TEXT",
         "resent=true",

@@ -81,7 +81,9 @@ mod server;
 pub mod view;
 
 pub use api::{Api, LocalAccess};
-pub use client::{Client, ClientError, Download, ListPage, Login, Rows, SqlUpdate, Step, Tail, Trust, Watched};
+pub use client::{
+    Client, ClientError, Download, ListPage, Login, ProgressStream, ProgressUpdate, Rows, SqlUpdate, Tail, Trust,
+};
 pub use job_options::{parse_priority, parse_request_id};
 pub use private::PrivateGateway;
 pub use record::{RECORD_BYTES_MAX, Record, RecordDecoder};
@@ -107,3 +109,9 @@ pub const KEEP_MD5: &str = "keep";
 pub const MODIFIED_HEADER: &str = "x-shoal-modified-ms";
 /// The job that a stream of records belongs to.
 pub const JOB_HEADER: &str = "x-shoal-job";
+
+#[deprecated(note = "use `ProgressUpdate`")]
+pub type Step<P, R> = ProgressUpdate<P, R>;
+
+#[deprecated(note = "use `ProgressStream`")]
+pub type Watched<P, R> = ProgressStream<P, R>;

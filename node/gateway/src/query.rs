@@ -7,30 +7,30 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use shoal_types::{Error, Result};
 
-use crate::reply::Failure;
+use crate::reply::ErrorReply;
 
 /// What a request asks for by its query, all of which is known.
 #[derive(Debug)]
-pub(crate) struct Asked<Q>(pub(crate) Q);
+pub(crate) struct QueryString<Q>(pub(crate) Q);
 
 /// The parameters of a route.
-pub(crate) trait Parameters: DeserializeOwned {
+pub(crate) trait RouteParameters: DeserializeOwned {
     /// Each with what it takes, as `limit=N`.
     const USAGE: &'static [&'static str];
 }
 
 /// Of a route that has none.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Nothing {}
+pub(crate) struct NoParameters {}
 
-impl Parameters for Nothing {
+impl RouteParameters for NoParameters {
     const USAGE: &'static [&'static str] = &[];
 }
 
-impl<Q: Parameters, S: Sync> FromRequestParts<S> for Asked<Q> {
-    type Rejection = Failure;
+impl<Q: RouteParameters, S: Sync> FromRequestParts<S> for QueryString<Q> {
+    type Rejection = ErrorReply;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Failure> {
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ErrorReply> {
         let pairs: Query<Vec<(String, String)>> = query(parts, Q::USAGE)?;
         let is_known = |name: &str| Q::USAGE.iter().any(|usage| usage.split('=').next() == Some(name));
         if let Some((unknown, _)) = pairs.0.iter().find(|(name, _)| !is_known(name)) {
@@ -74,13 +74,13 @@ mod tests {
         limit: Option<u32>,
     }
 
-    impl Parameters for Two {
+    impl RouteParameters for Two {
         const USAGE: &'static [&'static str] = &["all=true", "limit=N"];
     }
 
-    async fn asked<Q: Parameters>(query: &str) -> Result<Q, String> {
+    async fn asked<Q: RouteParameters>(query: &str) -> Result<Q, String> {
         let (mut parts, ()) = Request::delete(format!("/v1/x{query}")).body(()).unwrap().into_parts();
-        let asked = Asked::<Q>::from_request_parts(&mut parts, &()).await;
+        let asked = QueryString::<Q>::from_request_parts(&mut parts, &()).await;
         asked.map(|asked| asked.0).map_err(|failure| format!("{:?}", failure))
     }
 
@@ -102,7 +102,7 @@ mod tests {
         for strange in ["?limit=x", "?limit=1&limit=2", "?all", "?ALL=true", "?=1"] {
             assert!(asked::<Two>(strange).await.is_err(), "{strange}");
         }
-        assert!(asked::<Nothing>("").await.is_ok() && asked::<Nothing>("?").await.is_ok());
-        assert!(asked::<Nothing>("?all=true").await.unwrap_err().contains("it takes none"));
+        assert!(asked::<NoParameters>("").await.is_ok() && asked::<NoParameters>("?").await.is_ok());
+        assert!(asked::<NoParameters>("?all=true").await.unwrap_err().contains("it takes none"));
     }
 }

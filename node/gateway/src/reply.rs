@@ -17,25 +17,25 @@ pub(crate) struct ErrorBody {
 
 /// An error on its way out.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct ErrorReply {
     status: StatusCode,
     error: Error,
 }
 
-impl Failure {
+impl ErrorReply {
     /// With another status than the error's own.
     pub(crate) fn with_status(status: StatusCode, error: Error) -> Self {
         Self { status, error }
     }
 }
 
-impl From<Error> for Failure {
+impl From<Error> for ErrorReply {
     fn from(error: Error) -> Self {
         Self { status: status_of(&error), error }
     }
 }
 
-impl IntoResponse for Failure {
+impl IntoResponse for ErrorReply {
     fn into_response(self) -> Response {
         if self.status == StatusCode::INTERNAL_SERVER_ERROR {
             tracing::error!(error = %self.error, "a request failed");
@@ -83,7 +83,7 @@ pub(crate) fn status_of(error: &Error) -> StatusCode {
 }
 
 /// The answer where there is no route.
-pub(crate) async fn no_route(uri: Uri) -> Failure {
+pub(crate) async fn no_route(uri: Uri) -> ErrorReply {
     Error::not_found(
         format!("there is nothing at {}", uri.path()),
         "the routes are under /v1: status, health, scrub, objects, manifests, jobs, sql, run",
@@ -92,9 +92,9 @@ pub(crate) async fn no_route(uri: Uri) -> Failure {
 }
 
 /// The answer where there is a route, but not for this method.
-pub(crate) async fn no_method(method: Method, uri: Uri) -> Failure {
+pub(crate) async fn no_method(method: Method, uri: Uri) -> ErrorReply {
     let error = Error::invalid(format!("{} does not take {method}", uri.path()), "");
-    Failure::with_status(StatusCode::METHOD_NOT_ALLOWED, error)
+    ErrorReply::with_status(StatusCode::METHOD_NOT_ALLOWED, error)
 }
 
 #[cfg(test)]

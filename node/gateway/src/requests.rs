@@ -45,7 +45,7 @@ impl Operation {
 
 /// The requests of one kind.
 #[derive(Debug, Default)]
-pub(crate) struct Of {
+pub(crate) struct OperationMeters {
     /// Until the answer began: its body may take as long as its reader does.
     pub(crate) durations: Durations,
     /// Refused, as the request was wrong (4xx), and failed (5xx).
@@ -55,10 +55,10 @@ pub(crate) struct Of {
 
 /// All requests since the gateway began.
 #[derive(Debug, Default)]
-pub(crate) struct Requests([Of; Operation::ALL.len()]);
+pub(crate) struct RequestMeters([OperationMeters; Operation::ALL.len()]);
 
-impl Requests {
-    pub(crate) fn of(&self, operation: Operation) -> &Of {
+impl RequestMeters {
+    pub(crate) fn of(&self, operation: Operation) -> &OperationMeters {
         &self.0[operation as usize]
     }
 
@@ -73,7 +73,7 @@ impl Requests {
     }
 }
 
-pub(crate) async fn measure(State(requests): State<Arc<Requests>>, request: Request, next: Next) -> Response {
+pub(crate) async fn measure(State(requests): State<Arc<RequestMeters>>, request: Request, next: Next) -> Response {
     let (operation, begun) = (Operation::of(request.method(), request.uri().path()), Instant::now());
     let response = next.run(request).await;
     requests.note(operation, response.status(), begun);

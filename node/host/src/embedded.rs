@@ -1,7 +1,7 @@
 //! A mesh of one peer inside the process, for `shoal sql` where no peer runs.
 //!
 //! It is the same runtime and engine as everywhere, on ports that touch
-//! nothing: [`Nobody`] to talk to, a [`MemoryStore`] that is gone with the
+//! nothing: [`NullTransport`] to talk to, a [`MemoryStore`] that is gone with the
 //! process. Tables are local files. It is there within some tens of ms.
 
 mod memory_store;
@@ -17,15 +17,15 @@ use shoal_remote::{Allowed, RemoteConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange};
 use tempfile::TempDir;
 
-use crate::start::{Network, Parts, Running, engine_config, programs};
+use crate::start::{Network, Parts, RunningPeer, engine_config, programs};
 use crate::system::{OsRng, SystemFiles, cores, memory_bytes, this_machine};
 
 use memory_store::MemoryStore;
-pub(crate) use nobody::Nobody;
+pub(crate) use nobody::NullTransport;
 
 /// A one-peer mesh that runs in this process.
 pub struct Embedded {
-    pub running: Running,
+    pub running: RunningPeer,
     _programs: EndPrograms,
     /// Where operators spill and programs run; removed when dropped.
     _spill: TempDir,
@@ -86,7 +86,7 @@ impl Embedded {
             join: Vec::new(),
             form: true,
         };
-        let running = Running::start_with_remote(parts, RemoteConfig::new(Allowed::Everything)).await?;
+        let running = RunningPeer::start_with_remote(parts, RemoteConfig::new(Allowed::Everything)).await?;
         Ok(Self { running, _programs: EndPrograms(dir), _spill: spill })
     }
 }

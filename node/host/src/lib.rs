@@ -5,7 +5,7 @@
 //! - [`MeshPeer`] is a peer of a mesh inside a program, as `shoal up` is one in
 //!   a process of its own.
 //!
-//! Both give a [`Running`], whose [`Peer`](shoal_runtime::Peer) takes queries,
+//! Both give a [`RunningPeer`], whose [`Peer`](shoal_runtime::Peer) takes queries,
 //! puts and gets. [`Parts`] are for those who choose each port themselves.
 
 mod embedded;
@@ -19,7 +19,13 @@ pub use memory::slots;
 pub use mesh_peer::MeshPeer;
 pub use shoal_programs::end_programs;
 pub use shoal_remote::{Allowed, RemoteConfig};
-pub use start::{Network, Parts, Running, Writing, engine_config, open_disk, open_store, programs};
+pub use start::{DiskOptions, Network, Parts, RunningPeer, engine_config, open_disk, open_store, programs};
 pub use system::{
     OsRng, SystemFiles, cores, end_with_parent, host_name, leave_session, machine, memory_bytes, this_machine,
 };
+
+#[deprecated(note = "use `RunningPeer`")]
+pub type Running = RunningPeer;
+
+#[deprecated(note = "use `DiskOptions`")]
+pub type Writing = DiskOptions;

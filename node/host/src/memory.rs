@@ -19,7 +19,7 @@ pub fn slots(cores: usize, memory_bytes: u64) -> u32 {
 /// The shares of a peer's memory, in bytes. A quarter is left for chunks, and
 /// for what operators take before they count it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Shares {
+pub(crate) struct MemoryShares {
     /// Verified chunks of its own disk.
     pub own_chunks: u64,
     /// Verified chunks of other peers.
@@ -34,7 +34,7 @@ pub(crate) struct Shares {
     pub columns: u64,
 }
 
-impl Shares {
+impl MemoryShares {
     pub(crate) fn of(bytes: u64) -> Self {
         let exchange = (bytes / 8).clamp(32 * MIB, EngineConfig::EXCHANGE_MEMORY_BYTES);
         Self {
@@ -63,7 +63,8 @@ mod tests {
     #[test]
     fn the_shares_fit_into_any_memory_from_512_mib_on() {
         for bytes in (4..8192).map(|steps| steps * 128 * MIB) {
-            let Shares { own_chunks, remote_chunks, remote_files, exchange, working, columns } = Shares::of(bytes);
+            let MemoryShares { own_chunks, remote_chunks, remote_files, exchange, working, columns } =
+                MemoryShares::of(bytes);
             assert!(own_chunks + remote_chunks + remote_files + exchange + working + BASE_BYTES <= bytes, "{bytes}");
             assert!(columns <= working, "{bytes}");
         }

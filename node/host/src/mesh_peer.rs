@@ -5,7 +5,7 @@ use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{ready_layout, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, Result, RoleChange, SecretText};
 
-use crate::start::{Network, Parts, Running, Writing, engine_config, open_disk, open_store};
+use crate::start::{DiskOptions, Network, Parts, RunningPeer, engine_config, open_disk, open_store};
 use crate::system::{cores, memory_bytes, this_machine};
 
 /// A peer of a mesh, to be started inside a program.
@@ -29,15 +29,15 @@ pub struct MeshPeer {
 
 impl MeshPeer {
     /// Starts it. Errors are those of its directory, its secret and its address.
-    pub async fn start(self) -> Result<Running> {
+    pub async fn start(self) -> Result<RunningPeer> {
         self.start_with_remote(RemoteConfig::new(Allowed::Nothing)).await
     }
 
     /// Starts it, and lets it reach the URLs that `remote` allows.
-    pub async fn start_with_remote(self, remote: RemoteConfig) -> Result<Running> {
+    pub async fn start_with_remote(self, remote: RemoteConfig) -> Result<RunningPeer> {
         let peer = shoal_net::peer_id(&self.identity);
         let memory_bytes = memory_bytes();
-        let store = open_store(open_disk(&self.dir, Writing::default())?, peer, memory_bytes)?;
+        let store = open_store(open_disk(&self.dir, DiskOptions::default())?, peer, memory_bytes)?;
         ready_layout(&*store, peer, Layout::REPLICAS, None)?;
         let secrets = remembered_secrets(&*store, SecretText::new(self.secret))?;
         let network = Network::Mesh {
@@ -52,6 +52,6 @@ impl MeshPeer {
         let form = self.join.is_empty();
         let role = RoleChange::default();
         let parts = Parts { network, store, engine, memory_bytes, files: None, info, role, join: self.join, form };
-        Running::start_with_remote(parts, remote).await
+        RunningPeer::start_with_remote(parts, remote).await
     }
 }

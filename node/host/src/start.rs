@@ -18,8 +18,8 @@ use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText, Secrets};
 use tokio::sync::mpsc;
 use tracing::Instrument;
 
-use crate::embedded::Nobody;
-use crate::memory::Shares;
+use crate::embedded::NullTransport;
+use crate::memory::MemoryShares;
 use crate::system::{OsRng, SystemClock, TokioSpawner};
 
 /// How long the tasks of a peer that has stopped may take to end. What is
@@ -69,7 +69,7 @@ pub struct Parts {
 }
 
 /// A peer that runs.
-pub struct Running {
+pub struct RunningPeer {
     pub peer: Peer,
     /// Where other peers reach it.
     pub addresses: Vec<String>,
@@ -77,7 +77,7 @@ pub struct Running {
     spawner: Arc<TokioSpawner>,
 }
 
-impl Running {
+impl RunningPeer {
     /// Starts the peer, which reaches no URLs. What it logs is within a span with its short id.
     pub async fn start(parts: Parts) -> Result<Self> {
         Self::start_with_remote(parts, RemoteConfig::new(Allowed::Nothing)).await
@@ -100,21 +100,21 @@ impl Running {
 
 /// How a peer writes to its disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Writing {
+pub struct DiskOptions {
     /// Whether it syncs what it acknowledges. Users' peers do.
     pub synced: bool,
     /// Whether large chunks go past the page cache.
     pub direct: bool,
 }
 
-impl Default for Writing {
+impl Default for DiskOptions {
     fn default() -> Self {
         Self { synced: true, direct: false }
     }
 }
 
 /// Opens a directory, which is then this process's alone.
-pub fn open_disk(dir: &Path, writing: Writing) -> Result<Arc<dyn Disk>> {
+pub fn open_disk(dir: &Path, writing: DiskOptions) -> Result<Arc<dyn Disk>> {
     let disk = LocalDisk::open(dir)?;
     let disk = if writing.synced { disk } else { disk.unsynced() };
     Ok(Arc::new(if writing.direct { disk.direct() } else { disk }))
@@ -123,14 +123,14 @@ pub fn open_disk(dir: &Path, writing: Writing) -> Result<Arc<dyn Disk>> {
 /// Opens a peer's store on its disk. Chunks that queries read are kept in a
 /// share of the peer's memory.
 pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<Arc<dyn Store>> {
-    let cache_bytes = Shares::of(memory_bytes).own_chunks;
+    let cache_bytes = MemoryShares::of(memory_bytes).own_chunks;
     let config = StoreConfig { cache_bytes, ..StoreConfig::new(peer, OsRng::key()?) };
     Ok(Arc::new(LocalStore::open(disk, config)?))
 }
 
 /// The engine of a peer with so much memory.
 pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes: u64) -> EngineConfig {
-    let shares = Shares::of(memory_bytes);
+    let shares = MemoryShares::of(memory_bytes);
     EngineConfig {
         column_cache_bytes: shares.columns,
         exchange_memory_bytes: shares.exchange,
@@ -146,12 +146,12 @@ pub fn programs(dir: &Path) -> Result<Arc<dyn Programs>> {
 }
 
 /// Boxed, so that the network and the engine are set up by code of this crate, and not compiled again by each caller.
-fn start_in_span(parts: Parts, remote: RemoteConfig) -> BoxFuture<'static, Result<Running>> {
+fn start_in_span(parts: Parts, remote: RemoteConfig) -> BoxFuture<'static, Result<RunningPeer>> {
     let span = tracing::info_span!("peer", id = %parts.network.peer().short());
     Box::pin(start(parts, remote, TokioSpawner::new(span.clone())).instrument(span))
 }
 
-async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Result<Running> {
+async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Result<RunningPeer> {
     let id = parts.network.peer();
     let clock = SystemClock::new();
     let incarnation = next_incarnation(&*parts.store, &clock)?;
@@ -176,14 +176,14 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
         files: parts.files,
     };
     let mut config = PeerConfig::new(info);
-    config.bounds.chunk_cache_bytes = Shares::of(parts.memory_bytes).remote_chunks;
+    config.bounds.chunk_cache_bytes = MemoryShares::of(parts.memory_bytes).remote_chunks;
     config.secrets = secrets;
     (config.join, config.form) = (parts.join, parts.form);
     match Peer::start(config, ports, inbound).await {
         Ok(peer) => {
             peer.use_connector(connectors);
-            peer.limit_remote_cache(Shares::of(parts.memory_bytes).remote_files);
-            Ok(Running { peer, addresses, transport, spawner })
+            peer.limit_remote_cache(MemoryShares::of(parts.memory_bytes).remote_files);
+            Ok(RunningPeer { peer, addresses, transport, spawner })
         }
         Err(error) => {
             transport.close().await;
@@ -209,6 +209,6 @@ async fn connect(network: Network, info: &PeerInfo) -> Result<(Arc<dyn Transport
             transport.admit_by(&secrets)?;
             Ok((transport, inbound))
         }
-        Network::Alone(peer) => Ok(Nobody::transport(peer)),
+        Network::Alone(peer) => Ok(NullTransport::transport(peer)),
     }
 }

@@ -46,11 +46,11 @@ pub struct Endpoint {
 /// For each partition, the offset of the next record to read.
 pub type Offsets = BTreeMap<String, u64>;
 
-/// Reads no further ahead than one [`Fetched`], so a slow caller slows the reading down.
+/// Reads no further ahead than one [`FetchedRecords`], so a slow caller slows the reading down.
 pub trait RecordReader: Send {
     /// The next records, some MiB at most. It returns within about a second, with none if need be.
     /// Dropping the future spoils the reader.
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>>;
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>>;
 
     /// Says that all records fetched so far are stored. A broker that keeps the position itself
     /// may now forget them.
@@ -60,7 +60,7 @@ pub trait RecordReader: Send {
 }
 
 /// Every partition that the reader knows, also those without new records.
-pub type Fetched = Vec<PartitionRecords>;
+pub type FetchedRecords = Vec<PartitionRecords>;
 
 /// What one fetch has brought of one partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

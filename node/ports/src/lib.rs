@@ -25,11 +25,14 @@ pub use compute::{
     TableSource, TaskIo,
 };
 pub use connector::{
-    Connector, Direction, Endpoint, Fetched, Offsets, PartitionRecords, Record, RecordReader, RowWriter, TableDelivery,
+    Connector, Direction, Endpoint, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader, RowWriter,
+    TableDelivery,
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
-pub use live::{Intake, LiveCompute, LiveStore, Merge, Records, Rejected, Rows, Step, StepInput, StepIo, Stepped};
+pub use live::{
+    Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
+};
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
@@ -50,3 +53,12 @@ pub struct Ports {
     /// Local files as tables: only where one peer is the whole mesh.
     pub files: Option<Arc<dyn LocalFiles>>,
 }
+
+#[deprecated(note = "use `FetchedRecords`")]
+pub type Fetched = FetchedRecords;
+
+/// The former name of [`RejectedRecord`].
+pub type Rejected = RejectedRecord;
+
+/// The former name of [`StepOutput`].
+pub type Stepped = StepOutput;

@@ -30,7 +30,7 @@ pub trait LiveCompute: Send + Sync {
     fn concat(&self, streams: Vec<Rows>) -> BoxFuture<'static, Result<Rows>>;
 
     /// Takes new rows into a view. `None` if its tables are unchanged and no input has moved.
-    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<Stepped>>>;
+    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<StepOutput>>>;
 
     /// Merges neighbouring runs into one, without windows that have closed or expired.
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>>;
@@ -63,12 +63,12 @@ pub struct Intake {
     pub rows: Rows,
     /// The greatest value of the watermark's column, in µs since the epoch.
     pub latest_us: Option<i64>,
-    pub rejected: Vec<Rejected>,
+    pub rejected: Vec<RejectedRecord>,
 }
 
 /// A record that was set aside.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rejected {
+pub struct RejectedRecord {
     /// The index of its message from 0, or its line or row from 1.
     pub place: u64,
     pub record: String,
@@ -95,7 +95,7 @@ pub struct StepInput {
 
 /// The result of a step. The peer commits it together with the inputs' new marks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Stepped {
+pub struct StepOutput {
     /// What is kept of the new rows. A run without blocks is left out.
     pub run: Run,
     /// Whether it takes the place of all earlier runs.

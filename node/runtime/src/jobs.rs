@@ -52,31 +52,31 @@ use shoal_types::{
     Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, KeyLabel, OutputId, PeerId, ProgramReport, Result,
 };
 
-use crate::jobs::coordinator::{Coordinator, CoordinatorMsg, Start};
-use crate::jobs::follower::Seat;
+use crate::jobs::coordinator::{Coordinator, CoordinatorArgs, CoordinatorMsg};
+use crate::jobs::follower::FollowerHandle;
 use crate::jobs::output::StoredOutputs;
 use crate::jobs::plan_cache::PlanCache;
 use crate::jobs::program_peers::ProgramPeers;
 use crate::jobs::queue::{JobQueue, QUEUED_JOBS_MAX};
-use crate::jobs::record::{Ending, is_expired};
+use crate::jobs::record::{JobEnding, is_expired};
 use crate::jobs::standby::Standbys;
 use crate::jobs::worker::WorkerMsg;
 use crate::jobs::worker::slots::express_slots;
 
 /// A job that has a coordinator here.
-struct Running {
+struct RunningJob {
     actor: ActorRef<CoordinatorMsg>,
     fragments: BTreeMap<FragmentId, (Bytes, Relay)>,
     key: Option<KeyLabel>,
 }
 
 #[derive(Default)]
-struct Inner {
+struct JobTable {
     /// Jobs whose record is being written before their coordinator starts.
     starting: BTreeSet<JobId>,
-    running: BTreeMap<JobId, Running>,
+    running: BTreeMap<JobId, RunningJob>,
     queue: JobQueue,
-    finished: VecDeque<Arc<Ending>>,
+    finished: VecDeque<Arc<JobEnding>>,
 }
 
 /// A copy for a listing, which is asked for often: events are most of a summary.
@@ -109,7 +109,7 @@ pub(crate) struct Jobs {
     /// Supervises the coordinators.
     supervisor: OnceLock<ActorCell>,
     live_stores: OnceLock<steps::LiveStores>,
-    inner: Mutex<Inner>,
+    inner: Mutex<JobTable>,
     standbys: Standbys,
     fetched_fragments: PlanCache,
     is_stopping: AtomicBool,
@@ -125,9 +125,9 @@ pub(crate) struct Jobs {
 }
 
 /// While it lives, this peer says that it runs the job.
-struct Starting<'a>(&'a Jobs, JobId);
+struct JobStartGuard<'a>(&'a Jobs, JobId);
 
-impl Drop for Starting<'_> {
+impl Drop for JobStartGuard<'_> {
     fn drop(&mut self) {
         lock(&self.0.inner).starting.remove(&self.1);
     }
@@ -183,7 +183,7 @@ impl Jobs {
             }
         }
         let now_ms = self.ports.clock.wall_ms();
-        for Ending { details, .. } in lock(&self.inner).finished.iter().map(Arc::as_ref) {
+        for JobEnding { details, .. } in lock(&self.inner).finished.iter().map(Arc::as_ref) {
             if !is_expired(details, now_ms) {
                 summaries.insert(details.summary.id, without_events(&details.summary));
             }
@@ -268,7 +268,7 @@ impl Jobs {
         lock(&self.inner).running.get(&job).map(|job| job.actor.clone())
     }
 
-    fn ending_of(&self, job: JobId) -> Option<Arc<Ending>> {
+    fn ending_of(&self, job: JobId) -> Option<Arc<JobEnding>> {
         lock(&self.inner).finished.iter().rfind(|ending| ending.details.summary.id == job).cloned()
     }
 
@@ -302,13 +302,13 @@ impl Jobs {
     }
 
     /// `None` if the job starts or runs here already.
-    fn mark_starting(&self, job: JobId) -> Option<Starting<'_>> {
+    fn mark_starting(&self, job: JobId) -> Option<JobStartGuard<'_>> {
         let mut inner = lock(&self.inner);
-        (!inner.running.contains_key(&job) && inner.starting.insert(job)).then(|| Starting(self, job))
+        (!inner.running.contains_key(&job) && inner.starting.insert(job)).then(|| JobStartGuard(self, job))
     }
 
     /// Starts the coordinator of a job, with its submitter if that is here.
-    fn start(&self, start: Start, submitter: Option<Seat>) -> Result<ActorRef<CoordinatorMsg>> {
+    fn start(&self, start: CoordinatorArgs, submitter: Option<FollowerHandle>) -> Result<ActorRef<CoordinatorMsg>> {
         let supervisor = self.supervisor.get().cloned().ok_or_else(|| self.not_ready("it is starting"))?;
         let (job, priority, may_wait) = (start.record.job, start.record.options.priority, start.may_wait());
         let key = start.record.key();
@@ -316,7 +316,7 @@ impl Jobs {
         let mut inner = lock(&self.inner);
         let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, (start, submitter), supervisor)
             .map_err(|error| Error::bug(format!("a coordinator does not start: {error}")))?;
-        inner.running.insert(job, Running { actor: actor.clone(), fragments: BTreeMap::new(), key });
+        inner.running.insert(job, RunningJob { actor: actor.clone(), fragments: BTreeMap::new(), key });
         let has_room = inner.queue.waiting() < QUEUED_JOBS_MAX;
         if !inner.queue.try_admit(job, self.config.bounds.running_jobs) && may_wait && has_room {
             inner.queue.enqueue(job, priority);
@@ -352,7 +352,7 @@ impl Jobs {
         }
     }
 
-    fn remember(&self, ending: Arc<Ending>) {
+    fn remember(&self, ending: Arc<JobEnding>) {
         let inner = &mut *lock(&self.inner);
         if inner.finished.len() >= self.config.bounds.finished_jobs {
             inner.finished.pop_front();

@@ -37,7 +37,7 @@ pub(crate) struct Keys {
     node: Arc<Node>,
     metadata: Arc<Metadata>,
     objects: Arc<Objects>,
-    known: Mutex<Known>,
+    known: Mutex<KeyCache>,
     /// Held while the keys are read: those who wait share the next read.
     reading: AsyncMutex<()>,
     /// Held while they are changed, so that only peers contend, and not their clients.
@@ -48,7 +48,7 @@ pub(crate) struct Keys {
 
 /// This peer's copy of the keys.
 #[derive(Default)]
-struct Known {
+struct KeyCache {
     table: Arc<KeyTable>,
     /// The number of reads that have begun, and that of the last one that has ended.
     reads_begun: u64,
@@ -58,7 +58,7 @@ struct Known {
     failure: Option<Error>,
 }
 
-impl Known {
+impl KeyCache {
     /// A peer that cannot read the keys goes on with its copy: `status` and `recover` must work without a quorum.
     fn is_usable(&self, now: Duration) -> bool {
         match &self.failure {

@@ -1,7 +1,7 @@
 //! The services of a peer, and the actors that run them.
 //!
-//! Each room below is a module on the services of `shoal-cluster` and `shoal-objects`.
-//! A room uses only rooms above it in this list, which a test holds
+//! The modules build on the services of `shoal-cluster` and `shoal-objects`. Each uses
+//! only the modules above it in this list. A test enforces that
 //! (`tests/layering.rs`):
 //!
 //! ```text
@@ -36,7 +36,7 @@ mod transfers;
 #[cfg(test)]
 mod tests;
 
-pub use admin::disaster::{Recover, RecoveryReport, RecoveryUpdate};
+pub use admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
@@ -49,21 +49,21 @@ pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
 pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};
 pub use shoal_cluster::common::gauge::Gauge;
 pub use shoal_cluster::common::meters::{Counter, Durations, Meters};
-pub use shoal_cluster::common::shutdown::Stopped;
+pub use shoal_cluster::common::shutdown::StopReason;
 pub use shoal_cluster::layout::persistence::ready_layout;
 pub use shoal_cluster::membership::incarnation::next_incarnation;
 pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::remembered_secrets;
-pub use shoal_objects::metadata::terms::{PutCondition, Terms};
+pub use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 pub use shoal_objects::metadata::versions::NoncurrentVersion;
 pub use shoal_objects::objects::bucket_records::BucketRemoval;
 pub use shoal_objects::objects::multipart::Upload;
 pub use shoal_objects::objects::multipart::part::{Part, StagedPart};
-pub use shoal_objects::objects::put::Stored;
+pub use shoal_objects::objects::put::PutOutcome;
 pub use shoal_objects::objects::read::Block;
-pub use shoal_objects::objects::request::{ContentMd5, CopyVersion, Said};
-pub use shoal_objects::objects::staged::Staged;
-pub use shoal_objects::objects::unnamed::Unnamed;
+pub use shoal_objects::objects::request::{ContentMd5, ContentOptions, CopyVersion};
+pub use shoal_objects::objects::staged::StagedObject;
+pub use shoal_objects::objects::unpublished::UnpublishedObject;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 pub use shoal_ports::{DescriptionDetail, SourceDescription};
 
@@ -74,3 +74,31 @@ pub type FormerVersion = NoncurrentVersion;
 /// The former name of [`InjectedBug`].
 #[deprecated(note = "use `InjectedBug`")]
 pub type Planted = InjectedBug;
+
+/// The former name of [`RecoveryCommand`].
+#[deprecated(note = "use `RecoveryCommand`")]
+pub type Recover = RecoveryCommand;
+
+/// The former name of [`ContentOptions`].
+#[deprecated(note = "use `ContentOptions`")]
+pub type Said = ContentOptions;
+
+/// The former name of [`StagedObject`].
+#[deprecated(note = "use `StagedObject`")]
+pub type Staged = StagedObject;
+
+/// The former name of [`StopReason`].
+#[deprecated(note = "use `StopReason`")]
+pub type Stopped = StopReason;
+
+/// The former name of [`PutOutcome`].
+#[deprecated(note = "use `PutOutcome`")]
+pub type Stored = PutOutcome;
+
+/// The former name of [`ConditionalWrite`].
+#[deprecated(note = "use `ConditionalWrite`")]
+pub type Terms = ConditionalWrite;
+
+/// The former name of [`UnpublishedObject`].
+#[deprecated(note = "use `UnpublishedObject`")]
+pub type Unnamed = UnpublishedObject;

@@ -32,16 +32,16 @@ use futures::TryStreamExt;
 use shoal_cluster::common::node::Node;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
-use shoal_objects::metadata::live::{Changed, Occupant};
+use shoal_objects::metadata::live::{LiveChangeOutcome, Occupant};
 use shoal_objects::objects::Objects;
-use shoal_objects::objects::live::Unlisted;
+use shoal_objects::objects::live::UnlistedBlock;
 use shoal_ports::{Connector, LiveCompute, Rows};
 use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result};
 
 use crate::jobs::Jobs;
-use crate::live::append::Admission;
-use crate::live::gather::Queues;
-use crate::live::registry::Registry;
+use crate::live::append::AppendAdmission;
+use crate::live::gather::AppendQueues;
+use crate::live::registry::KeeperRegistry;
 
 /// The longest error that a register keeps, in characters.
 const ERROR_CHARS_MAX: usize = 1_000;
@@ -53,9 +53,9 @@ pub(crate) struct Streams {
     gc: Arc<Gc>,
     objects: Arc<Objects>,
     jobs: Arc<Jobs>,
-    admission: Admission,
-    queues: Queues,
-    registry: Registry,
+    admission: AppendAdmission,
+    queues: AppendQueues,
+    registry: KeeperRegistry,
     connector: OnceLock<Arc<dyn Connector>>,
 }
 
@@ -67,9 +67,9 @@ impl Streams {
             gc: gc.clone(),
             objects: objects.clone(),
             jobs: jobs.clone(),
-            admission: Admission::default(),
-            queues: Queues::default(),
-            registry: Registry::default(),
+            admission: AppendAdmission::default(),
+            queues: AppendQueues::default(),
+            registry: KeeperRegistry::default(),
             connector: OnceLock::new(),
         });
         streams.serve_statements();
@@ -102,14 +102,15 @@ impl Streams {
         &self,
         name: &ObjectName,
         id: u64,
-        unlisted: &[Unlisted],
+        unlisted: &[UnlistedBlock],
         mut change: impl FnMut(&mut Live) -> Result<bool> + Send,
     ) -> Result<Option<Arc<Live>>> {
         let mut if_same = |found: &mut Occupant| match found {
             Occupant::Live(live) if live.id == id && live.moving_to.is_none() => change(live),
             _ => Ok(false),
         };
-        let Changed { is_written, value } = self.objects.change_live(name, unlisted, None, &mut if_same).await?;
+        let LiveChangeOutcome { is_written, value } =
+            self.objects.change_live(name, unlisted, None, &mut if_same).await?;
         Ok(value.into_live().filter(|_| is_written).map(Arc::new))
     }
 
@@ -135,7 +136,7 @@ impl Streams {
     }
 
     /// Stores rows for `name`. They are safe until the second result is dropped.
-    async fn store_rows(&self, name: &ObjectName, rows: Rows) -> Result<(Block, Unlisted)> {
+    async fn store_rows(&self, name: &ObjectName, rows: Rows) -> Result<(Block, UnlistedBlock)> {
         let stored = self.objects.store_unlisted(name, Format::Arrow, rows.bytes).await?;
         Ok((Block { rows: rows.count, content: stored.content.clone() }, stored))
     }

@@ -1,4 +1,4 @@
-//! All services of a peer: one for each room from `consensus` to `jobs`.
+//! All services of a peer: one for each module from `consensus` to `jobs`.
 
 mod faces;
 

@@ -11,9 +11,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt, stream};
 use shoal_cluster::common::config::PeerConfig;
-use shoal_cluster::common::shutdown::Stopped;
+use shoal_cluster::common::shutdown::StopReason;
 use shoal_mocks::{Compute, Network, Tasks, WAIT, info, ports};
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::Ports;
 use shoal_types::{Format, ObjectName, Query};
 use tokio::sync::mpsc;
@@ -59,7 +59,7 @@ async fn is_gone(what: &Weak<Compute>) -> bool {
 async fn a_peer_that_stopped_leaves_nothing_behind() {
     let (peer, _tasks, left) = peer().await;
     peer.stop().await;
-    assert_eq!(peer.stopped().await, Stopped::Asked);
+    assert_eq!(peer.stopped().await, StopReason::Asked);
     drop(peer);
     assert!(is_gone(&left).await);
 }
@@ -71,7 +71,7 @@ async fn a_peer_that_was_killed_says_nothing_and_leaves_nothing_behind() {
     let waiting = peer.query(Query::new(WAIT)).await.unwrap();
     peer.kill();
     tasks.abort_all();
-    assert!(matches!(peer.stopped().await, Stopped::Failed(_)));
+    assert!(matches!(peer.stopped().await, StopReason::Failed(_)));
     drop((peer, waiting));
     assert!(is_gone(&left).await);
 }

@@ -27,7 +27,8 @@ use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_ports::{Flow, FlowWriter, RemoteStores};
 use shoal_types::{
-    Error, ErrorClass, FlowHeader, Location, PeerId, RemoteFile, Result, Transfer, TransferUpdate, Transferred, wire,
+    Error, ErrorClass, FlowHeader, Location, PeerId, RemoteFile, Result, Transfer, TransferOutcome, TransferUpdate,
+    wire,
 };
 use tokio::sync::Semaphore;
 
@@ -93,7 +94,7 @@ impl Transfers {
         writer.finish().await
     }
 
-    async fn assign(&self, transfer: &Transfer, read: &Arc<AtomicU64>) -> Result<Transferred> {
+    async fn assign(&self, transfer: &Transfer, read: &Arc<AtomicU64>) -> Result<TransferOutcome> {
         let (mut failed, mut attempts) = (BTreeSet::new(), 0);
         loop {
             let assignment = self.assignments.choose(&self.node, &failed);
@@ -121,7 +122,7 @@ impl Transfers {
         }
     }
 
-    async fn copy_at(&self, peer: PeerId, transfer: &Transfer, read: &AtomicU64) -> Result<Transferred> {
+    async fn copy_at(&self, peer: PeerId, transfer: &Transfer, read: &AtomicU64) -> Result<TransferOutcome> {
         let open = self.ports.transport.open(peer, wire::encode(&FlowHeader::Transfer(transfer.clone()))?);
         let Flow { writer, mut reader } = self.timeout("handing out a transfer", self.config.timing.call, open).await?;
         writer.finish().await?;
@@ -135,7 +136,7 @@ impl Transfers {
     }
 
     /// Runs `work`, and reports `read` while it lasts.
-    fn with_progress(&self, read: Arc<AtomicU64>, work: BoxFuture<'static, Result<Transferred>>) -> Updates {
+    fn with_progress(&self, read: Arc<AtomicU64>, work: BoxFuture<'static, Result<TransferOutcome>>) -> Updates {
         let clock = self.ports.clock.clone();
         let updates = stream::unfold(Some(work), move |work| {
             let (clock, read) = (clock.clone(), read.clone());

@@ -15,9 +15,9 @@ use shoal_types::{
     Error, InputPin, JobEvent, JobId, JobPlan, OutputId, PeerId, StageId, StageProgress, TaskId, TaskReport,
 };
 
-pub use self::failures::Patience;
+pub use self::failures::FailureTolerance;
 pub use self::task_placement::in_runs;
-use self::task_placement::{Reach, spread};
+use self::task_placement::{EligiblePeers, spread};
 use crate::graph::{self, GraphError};
 use crate::stage::Stage;
 use crate::task::{Attempt, TaskState};
@@ -74,7 +74,7 @@ pub enum Event {
 }
 
 /// The attempts that a task reads: per input, its producers by partition.
-pub type Pinned = Vec<Vec<InputPin>>;
+pub type PinnedInputs = Vec<Vec<InputPin>>;
 
 /// An action that the owner of a [`Job`] must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub enum Action {
     Run {
         output: OutputId,
         peer: PeerId,
-        inputs: Pinned,
+        inputs: PinnedInputs,
     },
     /// The attempt is no longer needed.
     Abort {
@@ -137,7 +137,7 @@ pub struct Job {
     time: Option<Duration>,
     races: bool,
     shares_pins: bool,
-    patience: Patience,
+    patience: FailureTolerance,
     /// For each of the latest deaths, the tasks that the peer was running.
     deaths: Vec<Vec<Place>>,
 }
@@ -165,7 +165,7 @@ impl Job {
             time: None,
             races: false,
             shares_pins: false,
-            patience: Patience::None,
+            patience: FailureTolerance::None,
             deaths: Vec::new(),
         })
     }
@@ -359,7 +359,7 @@ impl Job {
         let ready = self.ready_stages();
         // First every task where its data lies, then what is left wherever
         // there is room: an idle peer that reads from afar beats a queue.
-        for reach in [Reach::First, Reach::Preferred, Reach::Anyone] {
+        for reach in [EligiblePeers::First, EligiblePeers::Preferred, EligiblePeers::Anyone] {
             for &at in &ready {
                 while let Some((partition, peer)) = self.next_task(at, reach) {
                     let attempt = self.start((at, partition), peer, actions);

@@ -15,5 +15,11 @@ mod stage;
 mod task;
 
 pub use graph::GraphError;
-pub use job::{Action, Event, Job, JobConfig, Patience, Pinned, in_runs};
+pub use job::{Action, Event, FailureTolerance, Job, JobConfig, PinnedInputs, in_runs};
 pub use relay::Relay;
+
+#[deprecated(note = "use `FailureTolerance`")]
+pub type Patience = FailureTolerance;
+
+#[deprecated(note = "use `PinnedInputs`")]
+pub type Pinned = PinnedInputs;

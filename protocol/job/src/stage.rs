@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use shoal_types::{PeerId, StageInput, StagePlan, StageProgress};
 
-use crate::job::Pinned;
+use crate::job::PinnedInputs;
 use crate::task::{Task, TaskState};
 
 /// Partitions, in their order.
@@ -31,7 +31,7 @@ pub(crate) struct Stage {
     /// Counts the outputs that were ever accepted, lost ones too.
     pub(crate) accepted: u64,
     /// The pins that its tasks share, with the count of outputs that its inputs had accepted then.
-    pub(crate) shared_pins: Option<(u64, Arc<Pinned>)>,
+    pub(crate) shared_pins: Option<(u64, Arc<PinnedInputs>)>,
     /// How long the finished attempts took.
     pub(crate) durations: Vec<Duration>,
 }

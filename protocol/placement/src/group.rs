@@ -1,12 +1,12 @@
 //! A group of members, prepared for many look-ups.
 
-mod bar;
+mod threshold;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use bar::Bar;
 use shoal_types::{Layout, Member, PeerId};
+use threshold::StrawThreshold;
 
 use crate::spread::Spread;
 use crate::straw::{self, Straw};
@@ -30,9 +30,9 @@ pub struct Group {
     zone_count: usize,
     classes: Vec<Class>,
     /// From the highest on.
-    bars: Vec<Bar>,
+    bars: Vec<StrawThreshold>,
     /// The bar that all members reach.
-    lowest: Bar,
+    lowest: StrawThreshold,
 }
 
 /// Members of one weight.
@@ -61,8 +61,8 @@ impl Group {
             words: members.iter().map(|member| first_word(member.id.as_bytes())).collect(),
             zone_count: numbers.len(),
             zones,
-            bars: Bar::all(&classes),
-            lowest: Bar::lowest(&classes),
+            bars: StrawThreshold::all(&classes),
+            lowest: StrawThreshold::lowest(&classes),
             classes,
         }
     }
@@ -76,8 +76,8 @@ impl Group {
     /// members, unless a whole zone is unwanted: for that, and for many keys, prepare a group
     /// of the others.
     pub fn owners_where(&self, key: PlacementKey, replicas: usize, is_wanted: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
-        let highest = self.bars.partition_point(|bar| bar.expected < Bar::EXPECTED_PER_REPLICA * replicas);
-        for bar in self.bars.iter().skip(highest).step_by(Bar::LOWERED_BY) {
+        let highest = self.bars.partition_point(|bar| bar.expected < StrawThreshold::EXPECTED_PER_REPLICA * replicas);
+        for bar in self.bars.iter().skip(highest).step_by(StrawThreshold::LOWERED_BY) {
             let mut drawn = self.drawn(key, bar, &is_wanted);
             let spread = self.spread(&mut drawn, replicas);
             if spread.is_complete() {
@@ -87,7 +87,7 @@ impl Group {
                 continue;
             }
             // Enough, but in too few zones: any other owner is the best of another zone.
-            let most = bar.expected << Bar::LOWERED_BY;
+            let most = bar.expected << StrawThreshold::LOWERED_BY;
             let others = self.drawn_elsewhere(key, &drawn, most, &is_wanted);
             if others.len() <= most {
                 drawn.extend(others);
@@ -105,7 +105,12 @@ impl Group {
     }
 
     /// The straws of all wanted members that reach the bar, in no order. All others are worse.
-    fn drawn(&self, key: PlacementKey, bar: &Bar, is_wanted: impl Fn(PeerId) -> bool) -> Vec<(Straw, usize)> {
+    fn drawn(
+        &self,
+        key: PlacementKey,
+        bar: &StrawThreshold,
+        is_wanted: impl Fn(PeerId) -> bool,
+    ) -> Vec<(Straw, usize)> {
         let mut drawn = Vec::with_capacity(2 * bar.expected);
         for (class, lowest) in self.classes.iter().zip(&bar.hashes) {
             for (word, index) in self.words[class.members.clone()].iter().zip(class.members.clone()) {
@@ -311,7 +316,7 @@ mod tests {
             let members = members(seed, 60, &[3, 2], &[100, 150, 400], false);
             let mut group = Group::new(&members);
             let hashes = keys(seed, group.classes.len() as u64).map(|key| straw::hash(key.0, seed));
-            group.bars = vec![Bar::at(30, hashes.collect(), &group.classes)];
+            group.bars = vec![StrawThreshold::at(30, hashes.collect(), &group.classes)];
             for key in keys(seed, 50) {
                 assert_eq!(group.owners(key, 3), owners(key, &members, 3));
             }

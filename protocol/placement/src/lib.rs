@@ -22,7 +22,7 @@ mod straw;
 
 pub use group::{Group, Placement};
 pub use max_owners::max_owners_within;
-use rank::Ranked;
+use rank::RankedMembers;
 use shoal_types::{ChunkId, Layout, Member, PeerId};
 use spread::Spread;
 
@@ -87,7 +87,7 @@ pub fn layout_owners(key: PlacementKey, layout: &Layout, replicas: usize) -> Own
 /// The `replicas` owners of `key` among `members`, first choice first. For many keys prepare a
 /// [`Group`].
 pub fn owners<'a>(key: PlacementKey, members: impl IntoIterator<Item = &'a Member>, replicas: usize) -> Vec<PeerId> {
-    let mut ranked = Ranked::new(key, members);
+    let mut ranked = RankedMembers::new(key, members);
     let mut spread = Spread::new(replicas, ranked.zones(replicas));
     while !spread.is_complete()
         && let Some(member) = ranked.next()
@@ -99,7 +99,7 @@ pub fn owners<'a>(key: PlacementKey, members: impl IntoIterator<Item = &'a Membe
 
 /// All members with weight, the best for `key` first.
 pub fn rank<'a>(key: PlacementKey, members: impl IntoIterator<Item = &'a Member>) -> Vec<&'a Member> {
-    Ranked::new(key, members).collect()
+    RankedMembers::new(key, members).collect()
 }
 
 /// Whether `member` is none of the `replicas` owners of `key` beside the `others`, and

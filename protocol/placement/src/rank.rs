@@ -13,7 +13,7 @@ use crate::{PlacementKey, first_word};
 /// A straw's length is expensive to compute. Among members of one weight it follows the order
 /// of the hash, so it is computed for the first of each weight only. Many members of few
 /// weights cost about 10 ns each.
-pub(crate) struct Ranked<'a> {
+pub(crate) struct RankedMembers<'a> {
     members: Vec<&'a Member>,
     classes: Vec<Class>,
     /// The best that is left of each class.
@@ -28,7 +28,7 @@ type Class = BinaryHeap<(u64, usize)>;
 /// Where a member stands: its class, and its index among all.
 type Place = (usize, usize);
 
-impl<'a> Ranked<'a> {
+impl<'a> RankedMembers<'a> {
     pub(crate) fn new(key: PlacementKey, members: impl IntoIterator<Item = &'a Member>) -> Self {
         let members: Vec<&Member> = members.into_iter().filter(|member| member.weight > 0).collect();
         let mut classes: BTreeMap<u32, Vec<(u64, usize)>> = BTreeMap::new();
@@ -76,7 +76,7 @@ impl<'a> Ranked<'a> {
     }
 }
 
-impl<'a> Iterator for Ranked<'a> {
+impl<'a> Iterator for RankedMembers<'a> {
     type Item = &'a Member;
 
     fn next(&mut self) -> Option<&'a Member> {
@@ -107,7 +107,8 @@ mod tests {
                 }
             })
             .into();
-        let ranked: Vec<u8> = Ranked::new(PlacementKey(5), &members).map(|member| member.id.as_bytes()[31]).collect();
+        let ranked: Vec<u8> =
+            RankedMembers::new(PlacementKey(5), &members).map(|member| member.id.as_bytes()[31]).collect();
         assert_eq!(ranked, [1, 2, 3]);
     }
 
@@ -133,7 +134,7 @@ mod tests {
                 })
                 .collect();
             drawn.sort();
-            let ranked: Vec<PeerId> = Ranked::new(PlacementKey(key), &members).map(|member| member.id).collect();
+            let ranked: Vec<PeerId> = RankedMembers::new(PlacementKey(key), &members).map(|member| member.id).collect();
             assert_eq!(ranked, drawn.into_iter().map(|(_, id)| id).collect::<Vec<_>>());
         }
     }

@@ -17,7 +17,7 @@ use crate::quorum::Quorum;
 use attempt::Attempts;
 pub use attempt::IsBuiltOn;
 pub use outcome::{Action, Decision, Ending, Failure, Outcome};
-use phase::{Accepting, Phase, Preparing};
+use phase::{AcceptPhase, Phase, PreparePhase};
 
 /// One operation on one register.
 ///
@@ -220,12 +220,12 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
                     return self.end(Action::Done(outcome));
                 }
             }
-            (Phase::Preparing(Preparing { missing, .. }), RegisterReply::Prepare(PrepareReply::Conflict { .. }))
-            | (Phase::Accepting(Accepting { missing, .. }), RegisterReply::Accept(AcceptReply::Conflict { .. })) => {
+            (Phase::Preparing(PreparePhase { missing, .. }), RegisterReply::Prepare(PrepareReply::Conflict { .. }))
+            | (Phase::Accepting(AcceptPhase { missing, .. }), RegisterReply::Accept(AcceptReply::Conflict { .. })) => {
                 missing.refused.insert(from);
             }
             // No acceptor answers like this: it counts as no answer.
-            (Phase::Preparing(Preparing { missing, .. }) | Phase::Accepting(Accepting { missing, .. }), _) => {
+            (Phase::Preparing(PreparePhase { missing, .. }) | Phase::Accepting(AcceptPhase { missing, .. }), _) => {
                 missing.lost.insert(from);
             }
             (Phase::Waiting | Phase::Over, _) => {}
@@ -244,7 +244,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
                 phase.lost(from);
                 self.check_read()
             }
-            Phase::Preparing(Preparing { missing, .. }) | Phase::Accepting(Accepting { missing, .. }) => {
+            Phase::Preparing(PreparePhase { missing, .. }) | Phase::Accepting(AcceptPhase { missing, .. }) => {
                 missing.lost.insert(from);
                 self.check_round()
             }

@@ -10,26 +10,29 @@
 //! step        new appends enter a view
 //! compaction  segments are joined, runs are merged
 //! retention   old segments go
-//! turn        which peer does the work
+//! failover    which peer does the work
 //! status      what users are told
 //! ```
 
 mod append;
 mod compaction;
+mod failover;
 mod partitions;
 mod retention;
 mod status;
 mod step;
 mod tiers;
-mod turn;
 
 #[cfg(test)]
 mod tests;
 
 pub use append::{Append, REQUESTS_MAX, SEGMENTS_MAX, append_of, commit_append, remember};
 pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
+pub use failover::{KeeperFailover, PATIENCE};
 pub use partitions::Partitions;
 pub use retention::{expire, expired_until, has_expired};
 pub use status::status;
 pub use step::{StepResult, check_input, commit_step, is_step_due, read_until};
-pub use turn::{PATIENCE, Turn};
+
+#[deprecated(note = "use `KeeperFailover`")]
+pub type Turn = KeeperFailover;

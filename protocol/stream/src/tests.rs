@@ -167,12 +167,12 @@ fn a_step_is_due_at_once_where_output_is_awaited_and_takes_whole_segments() {
 
 #[test]
 fn the_next_in_rank_steps_in_when_work_waits_and_gives_way_when_another_moves() {
-    let mut turn = Turn::default();
-    assert!(Turn::default().is_mine(0, 0, false, Duration::ZERO));
-    assert!(!turn.is_mine(2, 0, false, PATIENCE * 10), "it stands still for want of work");
-    assert!(!turn.is_mine(2, 0, true, PATIENCE * 11) && !turn.is_mine(2, 0, true, PATIENCE * 12));
-    assert!(turn.is_mine(2, 0, true, PATIENCE * 13));
-    turn.moved(1);
-    assert!(turn.is_mine(2, 1, true, PATIENCE * 13));
-    assert!(!turn.is_mine(2, 2, true, PATIENCE * 14));
+    let mut failover = KeeperFailover::default();
+    assert!(KeeperFailover::default().is_mine(0, 0, false, Duration::ZERO));
+    assert!(!failover.is_mine(2, 0, false, PATIENCE * 10), "it stands still for want of work");
+    assert!(!failover.is_mine(2, 0, true, PATIENCE * 11) && !failover.is_mine(2, 0, true, PATIENCE * 12));
+    assert!(failover.is_mine(2, 0, true, PATIENCE * 13));
+    failover.moved(1);
+    assert!(failover.is_mine(2, 1, true, PATIENCE * 13));
+    assert!(!failover.is_mine(2, 2, true, PATIENCE * 14));
 }

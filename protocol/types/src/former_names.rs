@@ -1,8 +1,8 @@
 //! Names that earlier releases exported.
 
 use crate::{
-    AppliedRequests, ClusterRecoveryStats, Layout, Member, MerkleTree, RecoveryStats, RegisterSlot, ReplicationFactor,
-    RequestId,
+    AppliedRequests, ClusterRecoveryStats, ExamineReply, Layout, Member, MerkleTree, RecoveryStats, RegisterSlot,
+    ReplicationFactor, RequestId, TransferOutcome,
 };
 
 #[deprecated(note = "use `RequestId`")]
@@ -13,6 +13,9 @@ pub type Appends = AppliedRequests;
 
 #[deprecated(note = "use `ReplicationFactor`")]
 pub type Copies = ReplicationFactor;
+
+#[deprecated(note = "use `ExamineReply`")]
+pub type Examined = ExamineReply;
 
 #[deprecated(note = "use `ClusterRecoveryStats`")]
 pub type MeshMoving = ClusterRecoveryStats;
@@ -25,6 +28,9 @@ pub type RegisterTurn = RegisterSlot;
 
 #[deprecated(note = "use `MerkleTree`")]
 pub type Sums = MerkleTree;
+
+#[deprecated(note = "use `TransferOutcome`")]
+pub type Transferred = TransferOutcome;
 
 impl Layout {
     #[deprecated(note = "use `enter_joint`")]

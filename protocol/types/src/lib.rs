@@ -76,7 +76,7 @@ pub use register::{
 pub use remote::{Credential, CredentialSummary, RemoteFile, RemoteStats, is_remote_url, is_web_url, shown_url};
 pub use replication_factor::ReplicationFactor;
 pub use role::RoleChange;
-pub use rpc::{Examined, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
+pub use rpc::{ExamineReply, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
 pub use secret::{SecretText, Secrets};
 pub use slice::SliceProof;
-pub use transfer::{Location, Transfer, TransferUpdate, Transferred};
+pub use transfer::{Location, Transfer, TransferOutcome, TransferUpdate};

@@ -81,8 +81,8 @@ pub struct ClusterRecoveryStats {
 impl ClusterRecoveryStats {
     /// With the answer of another peer; `None` if it sends nothing.
     #[must_use]
-    pub fn with(self, said: Option<RecoveryStats>) -> Self {
-        match said {
+    pub fn with(self, stats: Option<RecoveryStats>) -> Self {
+        match stats {
             Some(moving) => Self { all: self.all.and(moving), peers: self.peers.saturating_add(1), ..self },
             None => self,
         }

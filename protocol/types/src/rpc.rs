@@ -236,7 +236,7 @@ pub enum Response {
     Job(Option<JobSummary>),
     Runs(bool),
     Secrets(Secrets),
-    Examined(Examined),
+    Examined(ExamineReply),
     Empty(bool),
     /// `None` while it sends nothing.
     RecoveryStats(Option<RecoveryStats>),
@@ -270,7 +270,7 @@ pub enum Response {
 
 /// The answer to [`Request::Examine`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Examined {
+pub struct ExamineReply {
     /// The wall clock, in ms since the epoch.
     pub wall_ms: u64,
     /// Addresses that cannot be reached, each with the reason in words.

@@ -99,23 +99,23 @@ impl SliceProof {
     }
 
     /// The position of a subtree relative to the slice.
-    fn lies(&self, at: u64, bytes: u64) -> Lies {
+    fn lies(&self, at: u64, bytes: u64) -> Overlap {
         let (start, end) = (u64::from(self.start), u64::from(self.end));
         if at + bytes <= start || end <= at {
-            Lies::Beside
+            Overlap::Beside
         } else if start <= at && at + bytes <= end {
-            Lies::Within
+            Overlap::Within
         } else {
-            Lies::Across
+            Overlap::Across
         }
     }
 
     /// The hashes of all subtrees beside the slice.
     fn collect(&self, subtree: &[u8], at: u64, beside: &mut Vec<ChainingValue>) {
         match self.lies(at, subtree.len() as u64) {
-            Lies::Within => {}
-            Lies::Beside => beside.push(value(subtree, at)),
-            Lies::Across => {
+            Overlap::Within => {}
+            Overlap::Beside => beside.push(value(subtree, at)),
+            Overlap::Across => {
                 let left = left_subtree_len(subtree.len() as u64);
                 let (one, other) = subtree.split_at(left as usize);
                 self.collect(one, at, beside);
@@ -133,12 +133,12 @@ impl SliceProof {
         beside: &mut impl Iterator<Item = &'a ChainingValue>,
     ) -> Option<ChainingValue> {
         match self.lies(at, bytes) {
-            Lies::Beside => beside.next().copied(),
-            Lies::Within => {
+            Overlap::Beside => beside.next().copied(),
+            Overlap::Within => {
                 let from = (at - u64::from(self.start)) as usize;
                 Some(value(slice.get(from..from + bytes as usize)?, at))
             }
-            Lies::Across => {
+            Overlap::Across => {
                 let left = left_subtree_len(bytes);
                 let one = self.subtree(slice, at, left, beside)?;
                 let other = self.subtree(slice, at + left, bytes - left, beside)?;
@@ -148,7 +148,7 @@ impl SliceProof {
     }
 }
 
-enum Lies {
+enum Overlap {
     Beside,
     Within,
     /// Partly in the slice, and so longer than a group.

@@ -33,12 +33,12 @@ impl FromStr for Location {
 pub enum TransferUpdate {
     /// The bytes that this attempt has read so far.
     Progress(u64),
-    Done(Transferred),
+    Done(TransferOutcome),
 }
 
 /// A finished transfer. A version is an object's ETag, or a [`RemoteFile::version`](crate::RemoteFile).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Transferred {
+pub struct TransferOutcome {
     /// The peer that made it.
     pub peer: PeerId,
     pub bytes: u64,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
-use shoal_ports::{Intake, LiveCompute, Merge, Records, Rejected, Rows, Step, StepInput, StepIo, Stepped};
+use shoal_ports::{Intake, LiveCompute, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput};
 use shoal_types::{Block, Error, Format, LiveDefinition, ObjectName, Result, Run, Segment, ViewMode, wire};
 
 use super::engine::SimCompute;
@@ -29,7 +29,7 @@ impl LiveCompute for SimCompute {
         ready(Ok(Rows { count: count.iter().sum(), bytes: bytes.concat().into() })).boxed()
     }
 
-    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<Stepped>>> {
+    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<StepOutput>>> {
         async move {
             if step.inputs.iter().all(|input| input.from == input.to) {
                 return Ok(None);
@@ -83,7 +83,9 @@ fn intake(records: Records) -> Result<Intake> {
             for (place, message) in (0..).zip(&messages) {
                 match wire::decode(message) {
                     Ok(event) => facts.push(Fact::Event(event)),
-                    Err(error) => rejected.push(Rejected { place, record: String::new(), reason: error.to_string() }),
+                    Err(error) => {
+                        rejected.push(RejectedRecord { place, record: String::new(), reason: error.to_string() })
+                    }
                 }
             }
         }
@@ -93,15 +95,15 @@ fn intake(records: Records) -> Result<Intake> {
     Ok(Intake { rows: LiveRow::encode(rows)?, latest_us, rejected })
 }
 
-async fn keep_totals(inputs: &[StepInput], io: &dyn StepIo) -> Result<Stepped> {
+async fn keep_totals(inputs: &[StepInput], io: &dyn StepIo) -> Result<StepOutput> {
     let mut sums = Sums::default();
     for (place, input) in (0..).zip(inputs) {
         sums.add_all(place, &new_rows(input, io).await?);
     }
-    Ok(Stepped { run: Run { blocks: store(sums.into_facts(|_| true), io).await? }, ..Stepped::default() })
+    Ok(StepOutput { run: Run { blocks: store(sums.into_facts(|_| true), io).await? }, ..StepOutput::default() })
 }
 
-async fn close_windows(runs: &[Run], input: &StepInput, io: &dyn StepIo) -> Result<Stepped> {
+async fn close_windows(runs: &[Run], input: &StepInput, io: &dyn StepIo) -> Result<StepOutput> {
     let (before_us, watermark_us) = (input.from.watermark_us, input.to.watermark_us);
     let (rows, mut all, mut new) = (new_rows(input, io).await?, merged(runs, io).await?, Sums::default());
     all.add_by_window(&rows);
@@ -109,7 +111,7 @@ async fn close_windows(runs: &[Run], input: &StepInput, io: &dyn StepIo) -> Resu
     let closing = all.into_facts(|end| before_us < Some(end) && Some(end) <= watermark_us);
     let open = new.into_facts(|end| Some(end) > watermark_us);
     let (run, output) = (Run { blocks: store(open, io).await? }, store(closing, io).await?);
-    Ok(Stepped { run, output, watermark_us, late_rows, ..Stepped::default() })
+    Ok(StepOutput { run, output, watermark_us, late_rows, ..StepOutput::default() })
 }
 
 async fn new_rows(input: &StepInput, io: &dyn StepIo) -> Result<Vec<LiveRow>> {

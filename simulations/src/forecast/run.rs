@@ -4,7 +4,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use shoal_job::{Action, Event, Job, JobConfig, Pinned, Relay, in_runs};
+use shoal_job::{Action, Event, Job, JobConfig, PinnedInputs, Relay, in_runs};
 use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Result, StageId, TaskReport, TaskSpec, wire};
 
 use super::machine::{Machine, Work};
@@ -146,7 +146,7 @@ impl Run {
     }
 
     /// Returns when a peer has the fragment and the pins of a task, for which it asks at `asked`.
-    fn brief(&mut self, peer: PeerId, output: OutputId, inputs: &Pinned, asked: Duration) -> Result<Duration> {
+    fn brief(&mut self, peer: PeerId, output: OutputId, inputs: &PinnedInputs, asked: Duration) -> Result<Duration> {
         let stage = output.task.stage;
         let briefing = match self.briefings.entry(stage) {
             Entry::Occupied(known) => known.into_mut(),
@@ -179,7 +179,7 @@ impl Run {
 }
 
 impl Briefing {
-    fn new(output: OutputId, coordinator: PeerId, pins: &Pinned, fragment_bytes: usize) -> Result<Self> {
+    fn new(output: OutputId, coordinator: PeerId, pins: &PinnedInputs, fragment_bytes: usize) -> Result<Self> {
         let (fragment, inputs) = (FragmentId::of(&[]), pins.clone());
         let shared = wire::encode(&TaskSpec { output, coordinator, fragment, buckets: 1, inputs, memory_bytes: 0 })?;
         // An input comes by one flow from each peer that holds some of it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::{Inbound, Ports, Store};
-use shoal_runtime::{Peer, PeerConfig, Stopped, next_incarnation, remembered_role, remembered_secrets};
+use shoal_runtime::{Peer, PeerConfig, StopReason, next_incarnation, remembered_role, remembered_secrets};
 use shoal_store::{LocalStore, StoreConfig};
 use shoal_types::{PeerInfo, Result, RoleChange, SecretText};
 use tokio::sync::mpsc;
@@ -238,9 +238,9 @@ impl World {
     }
 
     /// A peer has ended by itself. The disk of one that left may have been for others.
-    fn has_stopped(&self, id: HostId, number: u64, why: &Stopped) {
+    fn has_stopped(&self, id: HostId, number: u64, why: &StopReason) {
         let is_wiped = std::mem::take(&mut self.state().hosts[id.index()].wiped_when_left);
-        if is_wiped && *why == Stopped::Left {
+        if is_wiped && *why == StopReason::Left {
             self.give_away(id);
             self.renew(id, &mut self.random(&[3, u64::from(id.0), number]));
         } else {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
-use shoal_ports::{Connector, Direction, Endpoint, Fetched, Offsets, RecordReader, RowWriter};
+use shoal_ports::{Connector, Direction, Endpoint, FetchedRecords, Offsets, RecordReader, RowWriter};
 use shoal_types::{Error, Result};
 
 use crate::compute::LiveRow;
@@ -80,10 +80,10 @@ impl Connection {
 }
 
 impl RecordReader for Connection {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
         async move {
             self.travel(FETCH_TIME_MAX).await?;
-            let (state, mut fetched) = (self.port.world.state(), Fetched::new());
+            let (state, mut fetched) = (self.port.world.state(), FetchedRecords::new());
             for (number, partition) in state.ledger.streams.broker.partitions.iter().enumerate() {
                 let offset = self.offsets.entry(number.to_string()).or_default();
                 let records = partition.fetch(number.to_string(), *offset, self.random.below(FETCH_RECORDS_MAX + 1));

@@ -10,9 +10,9 @@ use crate::Protocol;
 
 /// The use of one connection. Its socket, its requests and the listener share it.
 #[derive(Clone)]
-pub(crate) struct Activity(Arc<Mutex<State>>);
+pub(crate) struct Activity(Arc<Mutex<ActivityState>>);
 
-struct State {
+struct ActivityState {
     protocol: Protocol,
     /// Requests whose answers are not yet handed to the socket in full.
     requests: usize,
@@ -44,7 +44,7 @@ pub(crate) enum Usage {
     Busy,
 }
 
-impl State {
+impl ActivityState {
     fn is_idle(&self) -> bool {
         self.requests == 0 && self.write_blocked.is_none()
     }
@@ -66,7 +66,7 @@ impl State {
 
 impl Activity {
     pub(crate) fn new(protocol: Protocol) -> Self {
-        Self(Arc::new(Mutex::new(State {
+        Self(Arc::new(Mutex::new(ActivityState {
             protocol,
             requests: 0,
             unread_answers: 0,
@@ -167,7 +167,7 @@ impl Activity {
         self.lock().has_unread_body
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, ActivityState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -19,9 +19,9 @@ pub(crate) struct Keys(pub(crate) Peer);
 
 /// Whether the signature of a request was good. A refusal after that is one of rights, and is not slowed down.
 #[derive(Clone, Default)]
-pub(crate) struct Signed(Arc<AtomicBool>);
+pub(crate) struct SignatureStatus(Arc<AtomicBool>);
 
-impl Signed {
+impl SignatureStatus {
     pub(crate) fn is_good(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
@@ -42,7 +42,7 @@ impl Keys {
             return Err(s3_error!(AccessDenied, "every request needs a key; make one with: shoal key new NAME --env"));
         };
         let (caller, _) = self.0.access_key(&credentials.access_key).await.or_s3()?;
-        if let Some(signed) = extensions.get::<Signed>() {
+        if let Some(signed) = extensions.get::<SignatureStatus>() {
             signed.0.store(true, Ordering::Relaxed);
         }
         match bucket {

@@ -14,7 +14,7 @@ use crate::limits::{TAG_KEY_CHARS_MAX, TAG_VALUE_CHARS_MAX, TAGS_MAX};
 /// The attributes in a request that creates an object.
 macro_rules! attributes_in {
     ($request:expr) => {
-        $crate::attributes::Given {
+        $crate::attributes::RequestAttributes {
             headers: [
                 ("cache-control", $request.input.cache_control.clone()),
                 ("content-disposition", $request.input.content_disposition.clone()),
@@ -33,7 +33,7 @@ macro_rules! attributes_in {
 
 pub(crate) use attributes_in;
 
-pub(crate) struct Given<'a> {
+pub(crate) struct RequestAttributes<'a> {
     pub(crate) headers: [(&'static str, Option<String>); 6],
     pub(crate) metadata: Option<Metadata>,
     /// As in the header `x-amz-tagging`: `a=1&b=2`.
@@ -41,7 +41,7 @@ pub(crate) struct Given<'a> {
     pub(crate) uri: &'a Uri,
 }
 
-impl Given<'_> {
+impl RequestAttributes<'_> {
     pub(crate) fn checked(self) -> S3Result<Attributes> {
         let mut attributes = Attributes::default();
         let mut tagging = self.tagging.map(str::to_owned);

@@ -1,7 +1,7 @@
 //! The source of a copy.
 //!
 //! s3s holds the bucket in `x-amz-copy-source` to Amazon's rules, whatever those of the service are. A copy from a
-//! bucket such as `my_data` therefore takes the [detour](crate::detour).
+//! bucket such as `my_data` therefore needs a [rewrite](crate::header_rewrite).
 
 use http::{Extensions, HeaderMap, HeaderValue};
 use percent_encoding::percent_decode_str;

@@ -15,12 +15,12 @@ use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{HttpResponse, S3Error, S3Result, s3_error};
 use shoal_runtime::Peer;
 
-use crate::access::{Keys, Signed};
-use crate::detour::Detour;
+use crate::access::{Keys, SignatureStatus};
+use crate::header_rewrite::HeaderRewrite;
 use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, FORM_FILE_BYTES_MAX};
 use crate::names::BucketNames;
 use crate::operations::Operations;
-use crate::verification::{self, Backlog, Verdict, Verifier};
+use crate::verification::{self, Backlog, BodyVerdict, BodyVerifier};
 use crate::{header, signature};
 
 #[derive(Clone)]
@@ -35,7 +35,7 @@ pub fn router(peer: Peer) -> Router {
     let mut service = builder();
     service.set_auth(keys.clone());
     service.set_access(keys.clone());
-    service.set_route(Detour { keys: keys.clone(), service: builder().build() });
+    service.set_route(HeaderRewrite { keys: keys.clone(), service: builder().build() });
     Router::new().fallback(handle).with_state(Endpoint { service: service.build(), keys })
 }
 
@@ -73,7 +73,7 @@ impl Endpoint {
         let claims_key = request.method() == Method::POST && request.uri().query().is_none()
             || request.headers().contains_key("authorization")
             || header::parameters(request.uri()).any(|(name, _)| name.ends_with("Signature"));
-        let signed = Signed::default();
+        let signed = SignatureStatus::default();
         request.extensions_mut().insert(signed.clone());
         let (request, verdict) = watch_body(request)?;
         let answer = self.service.call(request.map(s3s::Body::http_body_unsync)).await;
@@ -86,21 +86,21 @@ impl Endpoint {
 }
 
 /// Watches the bodies that s3s holds in memory: it bounds chunks, and verifies the checksums of XML documents.
-fn watch_body(request: Request) -> S3Result<(Request, Verdict)> {
+fn watch_body(request: Request) -> S3Result<(Request, BodyVerdict)> {
     let (mut parts, body) = request.into_parts();
     if header::text(&parts.headers, "x-amz-content-sha256").is_some_and(|hash| hash.starts_with("STREAMING-")) {
         let backlog = Backlog::default();
         parts.extensions.insert(backlog.clone());
         let body = Body::from_stream(body.into_data_stream().map(move |piece| backlog.add(piece?)));
-        return Ok((Request::from_parts(parts, body), Verdict::default()));
+        return Ok((Request::from_parts(parts, body), BodyVerdict::default()));
     }
     let has = |name: &str| header::parameter(&parts.uri, name).is_some();
     let is_completion = parts.method == Method::POST && has("uploadId");
     let is_document = is_completion || ["delete", "tagging", "acl", "versioning"].into_iter().any(has);
     if !is_document || !parts.headers.contains_key("content-length") {
-        return Ok((Request::from_parts(parts, body), Verdict::default()));
+        return Ok((Request::from_parts(parts, body), BodyVerdict::default()));
     }
-    let verifier = Verifier::of_document(&parts.headers, !is_completion)?;
+    let verifier = BodyVerifier::of_document(&parts.headers, !is_completion)?;
     let (body, verdict) = verifier.verify(verification::from_client(body.into_data_stream()));
     Ok((Request::from_parts(parts, Body::from_stream(body)), verdict))
 }

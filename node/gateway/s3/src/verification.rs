@@ -24,7 +24,7 @@ pub(crate) type Body = BoxStream<'static, S3Result<Bytes>>;
 
 /// What a client says of a body.
 #[derive(Default)]
-pub(crate) struct Verifier {
+pub(crate) struct BodyVerifier {
     bytes_left: Option<u64>,
     md5: Option<(Md5, [u8; 16])>,
     hasher: Option<Hasher>,
@@ -36,13 +36,13 @@ pub(crate) struct Verifier {
 
 /// How a body has ended: with its checksum, or with the error for the client.
 #[derive(Clone, Default)]
-pub(crate) struct Verdict(Arc<Mutex<Option<S3Result<Option<Checksum>>>>>);
+pub(crate) struct BodyVerdict(Arc<Mutex<Option<S3Result<Option<Checksum>>>>>);
 
 /// The bytes that s3s has read and not passed on. It holds a whole chunk of an `aws-chunked` body.
 #[derive(Clone, Default)]
 pub(crate) struct Backlog(Arc<AtomicU64>);
 
-impl Verifier {
+impl BodyVerifier {
     /// For the bytes of an object or a part. The MD5 is left to the store, which computes it for the ETag anyway.
     ///
     /// `claimed` is the checksum in the headers. `wanted` is computed if the client sends none.
@@ -100,8 +100,8 @@ impl Verifier {
     }
 
     /// Passes the body on without copying it.
-    pub(crate) fn verify(self, body: Body) -> (BoxStream<'static, shoal_types::Result<Bytes>>, Verdict) {
-        let step = |(mut verifier, mut body, verdict): (Self, Body, Verdict)| async move {
+    pub(crate) fn verify(self, body: Body) -> (BoxStream<'static, shoal_types::Result<Bytes>>, BodyVerdict) {
+        let step = |(mut verifier, mut body, verdict): (Self, Body, BodyVerdict)| async move {
             let end = match body.next().await.map(|piece| piece.and_then(|bytes| verifier.update(bytes))) {
                 Some(Ok(bytes)) => return Ok(Some((bytes, (verifier, body, verdict)))),
                 Some(Err(error)) => Err(error),
@@ -111,7 +111,7 @@ impl Verifier {
             verdict.with(|slot| *slot = Some(end));
             if is_good { Ok(None) } else { Err(Error::invalid("the body is not what its request says", "")) }
         };
-        let verdict = Verdict::default();
+        let verdict = BodyVerdict::default();
         (stream::try_unfold((self, body, verdict.clone()), step).fuse().boxed(), verdict)
     }
 
@@ -149,7 +149,7 @@ impl Verifier {
     }
 }
 
-impl Verdict {
+impl BodyVerdict {
     /// What reading the body has given, and its checksum. Of two errors that of the body is the cause.
     pub(crate) fn conclude<T>(self, read: shoal_types::Result<T>) -> S3Result<(T, Option<Checksum>)> {
         match (self.with(Option::take), read) {

@@ -15,7 +15,7 @@ use super::{Client, ClientError, Result};
 
 /// How long a peer may take to show that it is there.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Patience {
+pub(super) struct SilenceLimits {
     /// Without a byte in either direction, before it is asked.
     pub(super) quiet: Duration,
     /// For its status, which it mostly has within milliseconds.
@@ -24,7 +24,7 @@ pub(super) struct Patience {
 
 /// Together less than [`ANSWER_TIME_MAX`](super::ANSWER_TIME_MAX), so that what
 /// is the matter is told for small answers too.
-impl Default for Patience {
+impl Default for SilenceLimits {
     fn default() -> Self {
         Self { quiet: Duration::from_secs(20), status: Duration::from_secs(30) }
     }
@@ -88,7 +88,7 @@ mod tests {
     {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = Client::new(&listener.local_addr().unwrap().to_string()).unwrap();
-        client.patience = Patience { quiet: QUIET, status: 2 * QUIET };
+        client.patience = SilenceLimits { quiet: QUIET, status: 2 * QUIET };
         tokio::spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
                 tokio::spawn(serve(socket));

@@ -8,7 +8,7 @@ use futures::{Stream, StreamExt};
 use reqwest::header::{ETAG, IF_MATCH, IF_NONE_MATCH, RANGE};
 use reqwest::{Body, Method, RequestBuilder, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
-use shoal_runtime::{ContentMd5, CopyVersion, PutCondition, Said, Terms};
+use shoal_runtime::{ConditionalWrite, ContentMd5, ContentOptions, CopyVersion, PutCondition};
 use shoal_types::{BucketChange, BucketName, ChunkId, Error, Etag, Format, HashedChunk, ObjectName, RequestId};
 
 use super::{Client, ClientError, Result};
@@ -27,15 +27,15 @@ impl Client {
     /// Stores `body` under `name`; it is durable when this returns. `format`
     /// is told by the name and the first bytes when `None`. An error of the body's own ends
     /// the put, stores nothing, and is what comes back. Where the outcome was
-    /// not heard it may be sent again if the terms have an id.
+    /// not heard it may be sent again if it has a request id.
     pub async fn put(
         &self,
         name: &ObjectName,
-        said: impl Into<Said>,
-        terms: impl Into<Terms>,
+        options: impl Into<ContentOptions>,
+        conditional: impl Into<ConditionalWrite>,
         body: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
     ) -> Result<StoredView> {
-        self.put_read_as(name, said, None, terms, body).await
+        self.put_read_as(name, options, None, conditional, body).await
     }
 
     /// Like [`Client::put`], with the options by which queries read the object as
@@ -43,12 +43,12 @@ impl Client {
     pub async fn put_read_as(
         &self,
         name: &ObjectName,
-        said: impl Into<Said>,
+        options: impl Into<ContentOptions>,
         reading: Option<&str>,
-        terms: impl Into<Terms>,
+        conditional: impl Into<ConditionalWrite>,
         body: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
     ) -> Result<StoredView> {
-        let Said { format, md5 } = said.into();
+        let ContentOptions { format, md5 } = options.into();
         let mut url = self.object_url("objects", name);
         if let Some(reading) = reading {
             url.query_pairs_mut().append_pair("read", reading);
@@ -59,7 +59,7 @@ impl Client {
             ContentMd5::Kept => request.header(MD5_HEADER, KEEP_MD5),
             ContentMd5::Expected(md5) => request.header(CONTENT_MD5_HEADER, data_encoding::BASE64.encode(&md5)),
         };
-        self.send_body(on_terms(request, &terms.into()), format, body).await
+        self.send_body(with_conditional_write(request, &conditional.into()), format, body).await
     }
 
     /// Appends `body` to an object, which comes into being where there is
@@ -78,7 +78,7 @@ impl Client {
         let request = self.request(Method::POST, self.object_url("objects", name));
         let request = request.header(APPEND_ID_HEADER, id.to_string());
         let condition = version.map_or(PutCondition::Always, |version| PutCondition::IfMatch(version.clone()));
-        self.send_body(conditional(request, &condition), format, body).await
+        self.send_body(with_condition(request, &condition), format, body).await
     }
 
     /// Sends with a body that may break off; what it broke off with is then the error.
@@ -216,9 +216,9 @@ impl Client {
     /// Removes an object; `NotFound` when there is none, `Conflict` when it is
     /// another version than it is to be. Sent again under the same id it is
     /// removed once, and known to have been.
-    pub async fn remove(&self, name: &ObjectName, terms: impl Into<Terms>) -> Result<()> {
+    pub async fn remove(&self, name: &ObjectName, conditional: impl Into<ConditionalWrite>) -> Result<()> {
         let request = self.request(Method::DELETE, self.object_url("objects", name));
-        let request = on_terms(request, &terms.into());
+        let request = with_conditional_write(request, &conditional.into());
         self.send(request.timeout(super::ANSWER_TIME_MAX)).await.map(drop)
     }
 
@@ -229,7 +229,7 @@ impl Client {
         from: &ObjectName,
         to: &ObjectName,
         version: &CopyVersion,
-        terms: impl Into<Terms>,
+        conditional: impl Into<ConditionalWrite>,
     ) -> Result<ObjectView> {
         let (version, former) = match version {
             CopyVersion::Now => (None, None),
@@ -237,7 +237,8 @@ impl Client {
             CopyVersion::Of(version) => (None, Some(version.clone())),
         };
         let body = CopyRequest { from: from.clone(), to: to.clone(), version, former };
-        let request = on_terms(self.request(Method::POST, self.url(&["copy"])).json(&body), &terms.into());
+        let request =
+            with_conditional_write(self.request(Method::POST, self.url(&["copy"])).json(&body), &conditional.into());
         let response = self.send(request.timeout(super::ANSWER_TIME_MAX)).await?;
         self.parse(response).await
     }
@@ -272,15 +273,15 @@ fn versioned(mut url: Url, version: Option<&str>) -> Url {
     url
 }
 
-fn on_terms(request: RequestBuilder, terms: &Terms) -> RequestBuilder {
-    let request = conditional(request, &terms.condition);
-    match terms.request {
+fn with_conditional_write(request: RequestBuilder, conditional: &ConditionalWrite) -> RequestBuilder {
+    let request = with_condition(request, &conditional.condition);
+    match conditional.request {
         None => request,
         Some(id) => request.header(REQUEST_ID_HEADER, id.to_string()),
     }
 }
 
-fn conditional(request: RequestBuilder, condition: &PutCondition) -> RequestBuilder {
+fn with_condition(request: RequestBuilder, condition: &PutCondition) -> RequestBuilder {
     match condition {
         PutCondition::Always => request,
         PutCondition::IfAbsent => request.header(IF_NONE_MATCH, "*"),

@@ -7,7 +7,7 @@ use reqwest::header::ACCEPT;
 use reqwest::{Method, Response};
 use shoal_types::{AppendReceipt, Error, Format, ObjectName, RequestId};
 
-use super::{Client, Result, Watched};
+use super::{Client, ProgressStream, Result};
 use crate::log_parts::{self, PartDecoder};
 use crate::routes::WatchRequest;
 use crate::view::StreamView;
@@ -47,9 +47,9 @@ impl Client {
     }
 
     /// A step at once, and another whenever the answer of a query may have changed. Each has its number.
-    pub async fn changes(&self, sql: &str) -> Result<Watched<u64, ()>> {
+    pub async fn changes(&self, sql: &str) -> Result<ProgressStream<u64, ()>> {
         let request = self.request(Method::POST, self.url(&["sql", "watch"]));
-        Ok(self.watched(self.send(request.json(&WatchRequest { sql: sql.to_owned() })).await?))
+        Ok(self.progress_stream(self.send(request.json(&WatchRequest { sql: sql.to_owned() })).await?))
     }
 }
 

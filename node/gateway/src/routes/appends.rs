@@ -18,8 +18,8 @@ use shoal_types::{AppendReceipt, Error, Format, ObjectName, Result};
 
 use super::objects::{format_of, with_body};
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing, Parameters};
-use crate::reply::{ErrorBody, Failure};
+use crate::query::{NoParameters, QueryString, RouteParameters};
+use crate::reply::{ErrorBody, ErrorReply};
 use crate::view::ErrorView;
 use crate::{APPEND_ID_HEADER, log_parts, parse_request_id};
 
@@ -33,10 +33,10 @@ const WATERMARK_COLUMN: &str = "_watermark";
 pub(crate) async fn append(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    query: Result<Asked<Nothing>, Failure>,
+    query: Result<QueryString<NoParameters>, ErrorReply>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<AppendReceipt>, Failure> {
+) -> Result<Json<AppendReceipt>, ErrorReply> {
     with_body(body, |body| async move {
         query?;
         let id = headers.get(APPEND_ID_HEADER).map(|id| parse_request_id(&String::from_utf8_lossy(id.as_bytes())));
@@ -66,7 +66,7 @@ pub(crate) struct TailQuery {
     follow: bool,
 }
 
-impl Parameters for TailQuery {
+impl RouteParameters for TailQuery {
     const USAGE: &'static [&'static str] = &["after=N", "follow=true"];
 }
 
@@ -74,9 +74,9 @@ impl Parameters for TailQuery {
 pub(crate) async fn tail(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    Asked(TailQuery { after, follow }): Asked<TailQuery>,
+    QueryString(TailQuery { after, follow }): QueryString<TailQuery>,
     headers: HeaderMap,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     let is_arrow = headers.get(header::ACCEPT).is_some_and(|accepted| accepted == log_parts::CONTENT_TYPE);
     let form = if is_arrow { TailForm::Parts } else { TailForm::JsonLines };
     let log = peer.tail(ObjectName::new(name)?, after, follow).await?;

@@ -4,22 +4,25 @@ use axum::extract::Path;
 use shoal_types::{BucketChange, BucketName, Error};
 
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::view::BucketView;
 
 /// `GET /v1/buckets`: those that somebody has given settings.
-pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<Json<Vec<BucketView>>, Failure> {
+pub(crate) async fn list(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<Vec<BucketView>>, ErrorReply> {
     let buckets = peer.buckets().await?;
     Ok(Json(buckets.iter().map(|(name, settings)| BucketView::new(name, settings)).collect()))
 }
 
 /// `GET /v1/buckets/NAME`.
 pub(crate) async fn show(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-) -> Result<Json<BucketView>, Failure> {
+) -> Result<Json<BucketView>, ErrorReply> {
     let name = BucketName::new(name)?;
     let settings = peer.bucket(name.clone()).await?;
     Ok(Json(BucketView::new(&name, &settings)))
@@ -27,11 +30,11 @@ pub(crate) async fn show(
 
 /// `PATCH /v1/buckets/NAME`: 200 once every put follows.
 pub(crate) async fn change(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     body: Bytes,
-) -> Result<Json<BucketView>, Failure> {
+) -> Result<Json<BucketView>, ErrorReply> {
     let name = BucketName::new(name)?;
     let change: BucketChange = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(

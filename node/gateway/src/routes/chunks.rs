@@ -7,16 +7,16 @@ use shoal_types::{ChunkId, Error, Etag, ParseIdError};
 
 use crate::caller::AsCaller;
 use crate::condition::is_known;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 
 /// The bytes, which are the same for ever.
 pub(crate) async fn get(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(hash): Path<String>,
     headers: HeaderMap,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     let chunk: ChunkId = hash
         .parse()
         .map_err(|error: ParseIdError| Error::invalid(error.to_string(), "GET /v1/manifests/NAME lists them"))?;

@@ -7,8 +7,8 @@ use shoal_types::{Error, Etag, ObjectName};
 
 use crate::caller::AsCaller;
 use crate::condition;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::view::ObjectView;
 
 /// What is to get another name.
@@ -28,11 +28,11 @@ pub(crate) struct CopyRequest {
 /// `POST /v1/copy`: 201 once the content of one name has another name too. The
 /// conditions of a PUT are those on the new name.
 pub(crate) async fn copy(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<(StatusCode, Json<ObjectView>), Failure> {
+) -> Result<(StatusCode, Json<ObjectView>), ErrorReply> {
     let CopyRequest { from, to, version, former } = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body is no copy: {error}"), r#"send {"from": "b/x", "to": "b/y"}, as JSON"#)
     })?;
@@ -44,6 +44,6 @@ pub(crate) async fn copy(
             return Err(Error::invalid("a copy of two versions", "send 'version', or 'former'").into());
         }
     };
-    let manifest = peer.copy(from, to.clone(), version, condition::terms(&headers)?).await?;
+    let manifest = peer.copy(from, to.clone(), version, condition::of_write(&headers)?).await?;
     Ok((StatusCode::CREATED, Json(ObjectView::new(&to, &manifest))))
 }

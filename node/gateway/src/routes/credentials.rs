@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Credential, CredentialSummary, Error, SecretText};
 
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 
 /// The body of `PUT /v1/credentials/NAME`.
 #[derive(Serialize, Deserialize)]
@@ -22,17 +22,20 @@ pub(crate) struct CredentialRequest {
 }
 
 /// `GET /v1/credentials`. No route gives their values.
-pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<Json<Vec<CredentialSummary>>, Failure> {
+pub(crate) async fn list(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<Vec<CredentialSummary>>, ErrorReply> {
     Ok(Json(peer.credentials().await?))
 }
 
 /// `PUT /v1/credentials/NAME`: 204 once every peer uses it.
 pub(crate) async fn add(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
     body: Bytes,
-) -> Result<StatusCode, Failure> {
+) -> Result<StatusCode, ErrorReply> {
     // The parser's message may quote a secret.
     let CredentialRequest { scope, settings, replace } = serde_json::from_slice(&body).map_err(|_| {
         Error::invalid(
@@ -46,10 +49,10 @@ pub(crate) async fn add(
 
 /// `DELETE /v1/credentials/NAME`: 204 once no peer uses it.
 pub(crate) async fn remove(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-) -> Result<StatusCode, Failure> {
+) -> Result<StatusCode, ErrorReply> {
     peer.remove_credential(&name).await?;
     Ok(StatusCode::NO_CONTENT)
 }

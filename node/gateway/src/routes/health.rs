@@ -6,8 +6,8 @@ use shoal_types::Result;
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{Asked, Parameters};
-use crate::reply::Failure;
+use crate::query::{QueryString, RouteParameters};
+use crate::reply::ErrorReply;
 use crate::view::{ErrorView, HealthProgressView, HealthView};
 
 /// The query of a look at the mesh.
@@ -17,13 +17,16 @@ pub(crate) struct HealthQuery {
     quick: bool,
 }
 
-impl Parameters for HealthQuery {
+impl RouteParameters for HealthQuery {
     const USAGE: &'static [&'static str] = &["quick=true"];
 }
 
 /// `GET /v1/health?quick=`: [lines], the last a [`HealthView`]. A whole look
 /// goes through all names; it ends when the client goes.
-pub(crate) async fn health(AsCaller(peer): AsCaller, Asked(query): Asked<HealthQuery>) -> Result<Response, Failure> {
+pub(crate) async fn health(
+    AsCaller(peer): AsCaller,
+    QueryString(query): QueryString<HealthQuery>,
+) -> Result<Response, ErrorReply> {
     peer.caller().check_admin("check the health of all data")?;
     let told = peer.checkup(query.quick).map(|update| match update {
         Ok(CheckupUpdate::Progress { names, chunks }) => Line::Progress(HealthProgressView { names, chunks }),

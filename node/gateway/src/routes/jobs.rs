@@ -7,8 +7,8 @@ use shoal_types::{Error, JobId, PeerId, ProgramLog};
 
 use super::sql;
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing, Parameters};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString, RouteParameters};
+use crate::reply::ErrorReply;
 use crate::view::{JobDetailsView, JobView, ListedJobView, LogView, RunReport, StatusView};
 
 #[derive(Debug, Deserialize)]
@@ -18,15 +18,15 @@ pub(crate) struct Listing {
     recent: bool,
 }
 
-impl Parameters for Listing {
+impl RouteParameters for Listing {
     const USAGE: &'static [&'static str] = &["recent=true"];
 }
 
 /// `GET /v1/jobs`: newest first, without their events.
 pub(crate) async fn list(
-    Asked(asked): Asked<Listing>,
+    QueryString(asked): QueryString<Listing>,
     AsCaller(peer): AsCaller,
-) -> Result<Json<Vec<ListedJobView>>, Failure> {
+) -> Result<Json<Vec<ListedJobView>>, ErrorReply> {
     let jobs = if asked.recent { peer.recent_jobs_with_keys().await } else { peer.jobs_with_keys().await };
     let listed = jobs
         .iter()
@@ -36,10 +36,10 @@ pub(crate) async fn list(
 
 /// `GET /v1/jobs/ID`.
 pub(crate) async fn show(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(id): Path<String>,
-) -> Result<Json<JobDetailsView>, Failure> {
+) -> Result<Json<JobDetailsView>, ErrorReply> {
     let details = peer.job_details(parse(&id)?).await?;
     let members = match details.waits.is_empty() {
         true => Vec::new(),
@@ -56,20 +56,20 @@ pub(crate) async fn show(
 
 /// `GET /v1/jobs/ID/result`: its events, and after its end the stored answer. Closing the connection cancels nothing.
 pub(crate) async fn result(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(id): Path<String>,
     headers: HeaderMap,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     sql::respond(&headers, peer.job_result(parse(&id)?).await?).await
 }
 
 /// `GET /v1/jobs/ID/logs`: what its programs wrote to their standard error.
 pub(crate) async fn logs(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(id): Path<String>,
-) -> Result<Json<Vec<LogView>>, Failure> {
+) -> Result<Json<Vec<LogView>>, ErrorReply> {
     let id = parse(&id)?;
     let logs = peer.program_logs(id).await;
     if logs.is_empty() {
@@ -83,19 +83,19 @@ pub(crate) async fn logs(
 
 /// `GET /v1/jobs/ID/report`: what its programs reported, once it has finished.
 pub(crate) async fn report(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(id): Path<String>,
-) -> Result<Json<RunReport>, Failure> {
+) -> Result<Json<RunReport>, ErrorReply> {
     Ok(Json(peer.program_report(parse(&id)?).await?.into()))
 }
 
 /// `DELETE /v1/jobs/ID`: cancels it.
 pub(crate) async fn cancel(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(id): Path<String>,
-) -> Result<StatusCode, Failure> {
+) -> Result<StatusCode, ErrorReply> {
     peer.cancel(parse(&id)?).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{BucketName, Error, KeyName, Rights};
 
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::view::{KeyView, NewKeyView};
 
 /// The body of `POST /v1/keys`. A misspelled limit is refused: ignored, it would give more rights than were meant.
@@ -32,17 +32,24 @@ pub(crate) struct KeyRequest {
 }
 
 /// `GET /v1/key`: the key of this request, or `null` if it needed none.
-pub(crate) async fn own(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Json<Option<KeyView>> {
+pub(crate) async fn own(_: QueryString<NoParameters>, AsCaller(peer): AsCaller) -> Json<Option<KeyView>> {
     Json(peer.caller().key().map(KeyView::from))
 }
 
 /// `GET /v1/keys`.
-pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<Json<Vec<KeyView>>, Failure> {
+pub(crate) async fn list(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<Vec<KeyView>>, ErrorReply> {
     Ok(Json(peer.keys().await?.iter().map(KeyView::from).collect()))
 }
 
 /// `POST /v1/keys`: 201 with the secret, once every peer takes the key.
-pub(crate) async fn create(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn create(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<Response, ErrorReply> {
     let KeyRequest { name, buckets, read_only, exec, admin, lifetime_ms } =
         serde_json::from_slice(&body).map_err(|error| {
             let hint = r#"send {"name": "ada", "buckets": ["trips"], "read_only": true} as JSON"#;
@@ -56,10 +63,10 @@ pub(crate) async fn create(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: By
 
 /// `DELETE /v1/keys/NAME`: 204 once no peer takes the key.
 pub(crate) async fn remove(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-) -> Result<StatusCode, Failure> {
+) -> Result<StatusCode, ErrorReply> {
     peer.remove_key(&name.parse()?).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -4,8 +4,8 @@ use axum::http::StatusCode;
 use shoal_types::{Error, MemberStatus, PeerId, RoleChange};
 
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 
 /// The shortest beginning of an id that names a peer.
 const PREFIX_MIN: usize = 4;
@@ -13,11 +13,11 @@ const PREFIX_MIN: usize = 4;
 /// `POST /v1/members/WHO/role`: has a member take another part in keeping the
 /// data. WHO is `self`, a name, or an id or its beginning.
 pub(crate) async fn change_role(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(who): Path<String>,
     body: Bytes,
-) -> Result<StatusCode, Failure> {
+) -> Result<StatusCode, ErrorReply> {
     let change: RoleChange = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body is no change of a member: {error}"), r#"send {"weight": 200}, as JSON"#)
     })?;

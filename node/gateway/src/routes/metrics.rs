@@ -13,15 +13,15 @@ use shoal_types::{DiskState, Health, PeerCondition, Status};
 
 use crate::caller::AsCaller;
 use crate::exposition::{self, Exposition};
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
-use crate::requests::{Operation, Requests};
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
+use crate::requests::{Operation, RequestMeters};
 
 pub(crate) async fn metrics(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
-    Extension(requests): Extension<Arc<Requests>>,
-) -> Result<Response, Failure> {
+    Extension(requests): Extension<Arc<RequestMeters>>,
+) -> Result<Response, ErrorReply> {
     let mut out = Exposition::default();
     mesh(&mut out, &peer.status().await?);
     storage(&mut out, &peer.condition().await?, peer.meters());
@@ -101,7 +101,7 @@ fn work(out: &mut Exposition, peer: &Peer) {
     out.counter("shoal_exchanged_bytes_total", exchanged, meters.exchanged_bytes.value());
 }
 
-fn http(out: &mut Exposition, requests: &Requests) {
+fn http(out: &mut Exposition, requests: &RequestMeters) {
     out.family("shoal_http_request_seconds", "histogram", "Requests to this gateway, until the answer began.");
     for operation in Operation::ALL {
         let durations = &requests.of(operation).durations;

@@ -10,14 +10,14 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use serde::{Deserialize, Serialize};
-use shoal_runtime::{Peer, PutCondition, Said, Stored};
+use shoal_runtime::{ContentOptions, Peer, PutCondition, PutOutcome};
 use shoal_types::{Error, Format, ObjectName, Result};
 use tokio::sync::Mutex;
 
-use super::read::Source;
+use super::read::ObjectRef;
 use crate::caller::AsCaller;
-use crate::query::{self, Asked, Nothing, Parameters};
-use crate::reply::Failure;
+use crate::query::{self, NoParameters, QueryString, RouteParameters};
+use crate::reply::ErrorReply;
 use crate::view::{ManifestView, ObjectPage, ObjectView, StoredView};
 use crate::{APPEND_ID_HEADER, FORMAT_HEADER, condition};
 
@@ -41,15 +41,15 @@ pub(crate) struct ListQuery {
     markers: bool,
 }
 
-impl Parameters for ListQuery {
+impl RouteParameters for ListQuery {
     const USAGE: &'static [&'static str] = &["prefix=TEXT", "after=NAME", "limit=N", "markers=true"];
 }
 
 /// `GET /v1/objects?prefix=&after=&limit=&markers=`.
 pub(crate) async fn list(
     AsCaller(peer): AsCaller,
-    Asked(asked): Asked<ListQuery>,
-) -> Result<Json<ObjectPage>, Failure> {
+    QueryString(asked): QueryString<ListQuery>,
+) -> Result<Json<ObjectPage>, ErrorReply> {
     let limit = query::limit(asked.limit, LIST_LIMIT_MAX)?;
     let (entries, more) = match asked.markers {
         true => peer.list_markers(&asked.prefix, asked.after.as_deref(), limit).await?,
@@ -67,7 +67,7 @@ pub(crate) struct ManifestQuery {
     check: bool,
 }
 
-impl Parameters for ManifestQuery {
+impl RouteParameters for ManifestQuery {
     const USAGE: &'static [&'static str] = &["version=ETAG", "check=true"];
 }
 
@@ -75,9 +75,9 @@ impl Parameters for ManifestQuery {
 pub(crate) async fn manifest(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    Asked(ManifestQuery { version, check }): Asked<ManifestQuery>,
-) -> Result<Json<ManifestView>, Failure> {
-    let source = Source::new(peer.clone(), name, version)?;
+    QueryString(ManifestQuery { version, check }): QueryString<ManifestQuery>,
+) -> Result<Json<ManifestView>, ErrorReply> {
+    let source = ObjectRef::new(peer.clone(), name, version)?;
     let manifest = source.stat().await?;
     let mut view = ManifestView::new(source.name(), &manifest);
     if check {
@@ -93,7 +93,7 @@ pub(crate) struct PutQuery {
     read: Option<String>,
 }
 
-impl Parameters for PutQuery {
+impl RouteParameters for PutQuery {
     const USAGE: &'static [&'static str] = &["read=OPTIONS"];
 }
 
@@ -102,12 +102,12 @@ impl Parameters for PutQuery {
 pub(crate) async fn put(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    query: Result<Asked<PutQuery>, Failure>,
+    query: Result<QueryString<PutQuery>, ErrorReply>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     with_body(body, |body| async move {
-        let Asked(query) = query?;
+        let QueryString(query) = query?;
         let stored = put_object(&peer, name, query.read, &headers, body).await?;
         described(StatusCode::CREATED, &stored.object.etag, &stored)
     })
@@ -135,11 +135,11 @@ async fn put_object(
 ) -> Result<StoredView> {
     let name = ObjectName::new(name)?;
     whole(headers)?;
-    let terms = condition::terms(headers)?;
-    let said = Said { format: format_of(headers)?, md5: condition::md5(headers)? };
-    let Stored { manifest, there_bytes } = match reading {
-        None => peer.put(name.clone(), said, terms, body).await?,
-        Some(reading) => peer.put_read_as(name.clone(), said, reading, terms, body).await?,
+    let conditional = condition::of_write(headers)?;
+    let options = ContentOptions { format: format_of(headers)?, md5: condition::md5(headers)? };
+    let PutOutcome { manifest, there_bytes } = match reading {
+        None => peer.put(name.clone(), options, conditional, body).await?,
+        Some(reading) => peer.put_read_as(name.clone(), options, reading, conditional, body).await?,
     };
     Ok(StoredView { object: ObjectView::new(&name, &manifest), there_bytes })
 }
@@ -149,10 +149,10 @@ async fn put_object(
 pub(crate) async fn append(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    query: Result<Asked<Nothing>, Failure>,
+    query: Result<QueryString<NoParameters>, ErrorReply>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     with_body(body, |body| async move {
         query?;
         let object = append_to(&peer, name, &headers, body).await?;
@@ -181,7 +181,7 @@ pub(super) fn format_of(headers: &HeaderMap) -> Result<Option<Format>> {
 }
 
 /// What was written as an answer, its ETag as a header too.
-fn described(status: StatusCode, etag: &str, written: &impl Serialize) -> Result<Response, Failure> {
+fn described(status: StatusCode, etag: &str, written: &impl Serialize) -> Result<Response, ErrorReply> {
     let etag = HeaderValue::try_from(format!("\"{etag}\""))
         .map_err(|error| Error::bug(format!("an etag that is no header: {error}")))?;
     Ok((status, [(header::ETAG, etag)], Json(written)).into_response())
@@ -197,7 +197,7 @@ pub(crate) struct RemoveQuery {
     version: Option<String>,
 }
 
-impl Parameters for RemoveQuery {
+impl RouteParameters for RemoveQuery {
     const USAGE: &'static [&'static str] = &["purge=true", "version=ETAG"];
 }
 
@@ -207,13 +207,13 @@ impl Parameters for RemoveQuery {
 pub(crate) async fn remove(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    Asked(query): Asked<RemoveQuery>,
+    QueryString(query): QueryString<RemoveQuery>,
     headers: HeaderMap,
-) -> Result<StatusCode, Failure> {
+) -> Result<StatusCode, ErrorReply> {
     let name = ObjectName::new(name)?;
-    let terms = condition::of_delete(&headers)?;
-    let was_there = match (&terms.condition, query.version) {
-        (_, None) if !query.purge => peer.remove(name.clone(), terms).await?,
+    let conditional = condition::of_delete(&headers)?;
+    let was_there = match (&conditional.condition, query.version) {
+        (_, None) if !query.purge => peer.remove(name.clone(), conditional).await?,
         (PutCondition::Always, Some(version)) => {
             remove_version(&peer, name, version).await?;
             return Ok(StatusCode::NO_CONTENT);
@@ -248,10 +248,10 @@ async fn remove_version(peer: &Peer, name: ObjectName, version: String) -> Resul
 }
 
 /// Hands a body to what stores it. If that fails, the rest is drained, so that the client hears why.
-pub(super) async fn with_body<T, F: Future<Output = Result<T, Failure>>>(
+pub(super) async fn with_body<T, F: Future<Output = Result<T, ErrorReply>>>(
     body: Body,
     store: impl FnOnce(BoxStream<'static, Result<Bytes>>) -> F,
-) -> Result<T, Failure> {
+) -> Result<T, ErrorReply> {
     let body = Arc::new(Mutex::new(body.into_data_stream()));
     let stored = store(read(body.clone())).await;
     if stored.is_err() {

@@ -9,8 +9,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use shoal_types::Error;
 
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 
 /// Everything comes from this peer. Beside that the page may only look whether
 /// another peer of this machine answers, to go on there when this one is gone.
@@ -53,20 +53,20 @@ const FILES: &[PageFile] = files![
 ];
 
 /// `GET /`.
-pub(crate) async fn index(_: Asked<Nothing>, headers: HeaderMap) -> Result<Response, Failure> {
+pub(crate) async fn index(_: QueryString<NoParameters>, headers: HeaderMap) -> Result<Response, ErrorReply> {
     file("index.html", &headers)
 }
 
 /// `GET /page/NAME`.
 pub(crate) async fn asset(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     Path(name): Path<String>,
     headers: HeaderMap,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     file(&name, &headers)
 }
 
-fn file(name: &str, headers: &HeaderMap) -> Result<Response, Failure> {
+fn file(name: &str, headers: &HeaderMap) -> Result<Response, ErrorReply> {
     let Some(file) = FILES.iter().find(|file| file.name == name) else {
         return Err(Error::not_found("the page has no such file", "it begins at /").into());
     };

@@ -16,9 +16,9 @@ use shoal_types::{Error, Format, Manifest, ObjectName, Result};
 
 use crate::caller::AsCaller;
 use crate::condition::{is_known, is_known_by_date, is_too_new, is_unwanted, strong_tag};
-use crate::query::{Asked, Parameters};
-use crate::range::{Part, Wanted};
-use crate::reply::Failure;
+use crate::query::{QueryString, RouteParameters};
+use crate::range::{RangeRequest, ResolvedRange};
+use crate::reply::ErrorReply;
 use crate::{FORMAT_HEADER, MD5_HEADER, MODIFIED_HEADER};
 
 /// How often a range is asked for again because the object was replaced
@@ -35,18 +35,18 @@ pub(crate) struct ReadQuery {
     version: Option<String>,
 }
 
-impl Parameters for ReadQuery {
+impl RouteParameters for ReadQuery {
     const USAGE: &'static [&'static str] = &["version=ETAG"];
 }
 
 /// An object, or a version of it.
-pub(crate) struct Source {
+pub(crate) struct ObjectRef {
     peer: Peer,
     name: ObjectName,
     version: Option<String>,
 }
 
-impl Source {
+impl ObjectRef {
     pub(crate) fn new(peer: Peer, name: String, version: Option<String>) -> Result<Self> {
         Ok(Self { peer, name: ObjectName::new(name)?, version })
     }
@@ -84,10 +84,10 @@ impl Source {
 pub(crate) async fn head(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    Asked(query): Asked<ReadQuery>,
+    QueryString(query): QueryString<ReadQuery>,
     headers: HeaderMap,
-) -> Result<Response, Failure> {
-    let source = Source::new(peer, name, query.version)?;
+) -> Result<Response, ErrorReply> {
+    let source = ObjectRef::new(peer, name, query.version)?;
     let manifest = source.stat().await?;
     source.is_wanted(&manifest, &headers)?;
     if is_cached(&headers, &manifest) {
@@ -102,11 +102,11 @@ pub(crate) async fn head(
 pub(crate) async fn get(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-    Asked(query): Asked<ReadQuery>,
+    QueryString(query): QueryString<ReadQuery>,
     headers: HeaderMap,
-) -> Result<Response, Failure> {
-    let source = Source::new(peer, name, query.version)?;
-    let wanted = headers.get(header::RANGE).and_then(|value| value.to_str().ok()).and_then(Wanted::parse);
+) -> Result<Response, ErrorReply> {
+    let source = ObjectRef::new(peer, name, query.version)?;
+    let wanted = headers.get(header::RANGE).and_then(|value| value.to_str().ok()).and_then(RangeRequest::parse);
     if let Some(wanted) = wanted {
         return get_part(&source, wanted, &headers).await;
     }
@@ -122,7 +122,7 @@ pub(crate) async fn get(
     answer(&manifest, None, bytes).await
 }
 
-async fn get_part(source: &Source, wanted: Wanted, headers: &HeaderMap) -> Result<Response, Failure> {
+async fn get_part(source: &ObjectRef, wanted: RangeRequest, headers: &HeaderMap) -> Result<Response, ErrorReply> {
     for _ in 0..REPLACED_RETRIES_MAX {
         let seen = source.stat().await?;
         source.is_wanted(&seen, headers)?;
@@ -150,16 +150,16 @@ async fn get_part(source: &Source, wanted: Wanted, headers: &HeaderMap) -> Resul
 /// told then, where later on the connection can only break.
 async fn answer(
     manifest: &Manifest,
-    part: Option<Part>,
+    part: Option<ResolvedRange>,
     bytes: BoxStream<'static, Result<Bytes>>,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     let mut bytes = bytes.peekable();
     if let Some(Err(error)) = Pin::new(&mut bytes).peek().await {
         return Err(error.clone().into());
     }
     let mut response = Body::from_stream(bytes).into_response();
     describe(&mut response, manifest, part.map_or(manifest.bytes, |part| part.length))?;
-    if let Some(Part { offset, length }) = part {
+    if let Some(ResolvedRange { offset, length }) = part {
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
         let range = format!("bytes {offset}-{}/{}", offset + length - 1, manifest.bytes);
         response.headers_mut().insert(header::CONTENT_RANGE, value(range)?);
@@ -171,15 +171,15 @@ fn is_cached(headers: &HeaderMap, manifest: &Manifest) -> bool {
     is_known(headers, &manifest.etag) || is_known_by_date(headers, manifest.modified_ms)
 }
 
-fn not_modified(manifest: &Manifest) -> Result<Response, Failure> {
+fn not_modified(manifest: &Manifest) -> Result<Response, ErrorReply> {
     let mut response = StatusCode::NOT_MODIFIED.into_response();
     response.headers_mut().insert(header::ETAG, value(format!("\"{}\"", manifest.etag))?);
     Ok(response)
 }
 
-fn unsatisfiable(manifest: &Manifest, name: &ObjectName) -> Result<Response, Failure> {
+fn unsatisfiable(manifest: &Manifest, name: &ObjectName) -> Result<Response, ErrorReply> {
     let error = Error::invalid(format!("the range lies past the {} bytes of '{name}'", manifest.bytes), "");
-    let mut response = Failure::with_status(StatusCode::RANGE_NOT_SATISFIABLE, error).into_response();
+    let mut response = ErrorReply::with_status(StatusCode::RANGE_NOT_SATISFIABLE, error).into_response();
     response.headers_mut().insert(header::CONTENT_RANGE, value(format!("bytes */{}", manifest.bytes))?);
     Ok(response)
 }

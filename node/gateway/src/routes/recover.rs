@@ -2,13 +2,13 @@ use axum::body::Bytes;
 use axum::response::Response;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
-use shoal_runtime::{Recover, RecoveryUpdate};
+use shoal_runtime::{RecoveryCommand, RecoveryUpdate};
 use shoal_types::{Error, PeerId, Status};
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::routes::members;
 use crate::view::{ErrorView, RecoveryProgressView, RecoveryView};
 
@@ -22,7 +22,11 @@ pub(crate) struct RecoverRequest {
 }
 
 /// `POST /v1/recover`: [lines], the last a [`RecoveryView`]. Without `confirm` it changes nothing.
-pub(crate) async fn recover(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn recover(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<Response, ErrorReply> {
     peer.caller().check_admin("recover the mesh")?;
     let RecoverRequest { lost, confirm } = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body is no recovery: {error}"), r#"send {"lost": ["peer-2"]}, as JSON"#)
@@ -30,8 +34,8 @@ pub(crate) async fn recover(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: B
     let status = peer.status().await?;
     let lost: Vec<PeerId> = lost.iter().map(|who| find(who, &status)).collect::<Result<_, _>>()?;
     let asked = match confirm {
-        true => Recover::Confirm { lost },
-        false => Recover::Preview { lost: Some(lost).filter(|lost| !lost.is_empty()) },
+        true => RecoveryCommand::Confirm { lost },
+        false => RecoveryCommand::Preview { lost: Some(lost).filter(|lost| !lost.is_empty()) },
     };
     let told = peer.recover(asked).map(|update| match update {
         Ok(RecoveryUpdate::Progress { objects }) => Line::Progress(RecoveryProgressView { objects }),

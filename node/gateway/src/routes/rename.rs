@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Error, ObjectName};
 
 use crate::caller::AsCaller;
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 
 /// A source, materialized view or sink that is to get another name.
 #[derive(Debug, Serialize, Deserialize)]
@@ -19,7 +19,11 @@ pub(crate) struct RenameRequest {
 }
 
 /// `POST /v1/rename`: 204 once a live name has its new name, and the old one is gone.
-pub(crate) async fn rename(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<StatusCode, Failure> {
+pub(crate) async fn rename(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<StatusCode, ErrorReply> {
     let RenameRequest { from, to, replace } = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body is no rename: {error}"), r#"send {"from": "b/x", "to": "b/y"}, as JSON"#)
     })?;

@@ -37,7 +37,7 @@ const EXACT_MAX: u64 = (1 << 53) - 1;
 
 /// Gathers the first rows of an answer.
 pub(super) async fn gather(mut updates: BoxStream<'static, Result<Update>>) -> Result<RowsView> {
-    let mut rows = Rows::default();
+    let mut rows = RowCollector::default();
     let mut until: Option<Instant> = None;
     loop {
         let next = updates.next();
@@ -62,13 +62,13 @@ pub(super) async fn gather(mut updates: BoxStream<'static, Result<Update>>) -> R
 }
 
 #[derive(Default)]
-struct Rows {
+struct RowCollector {
     decoder: StreamDecoder,
     rows: Vec<Vec<Value>>,
     text_bytes: usize,
 }
 
-impl Rows {
+impl RowCollector {
     fn is_full(&self) -> bool {
         self.rows.len() >= ROWS_MAX || self.text_bytes >= TEXT_BYTES_MAX
     }

@@ -9,15 +9,15 @@ use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
 use futures::stream;
-use shoal_runtime::{Peer, Unnamed};
+use shoal_runtime::{Peer, UnpublishedObject};
 use shoal_types::{Error, JobWork, ProgramFile, Result};
 use tokio::sync::mpsc;
 
 use super::stored_files;
 use crate::caller::AsCaller;
 use crate::job_options::JobParameters;
-use crate::query::Asked;
-use crate::reply::Failure;
+use crate::query::QueryString;
+use crate::reply::ErrorReply;
 use crate::routes::sql;
 use crate::view::RunOptions;
 
@@ -31,14 +31,14 @@ const TABLE_BYTES_MAX: u64 = 32 << 20;
 const PIECES_AHEAD: usize = 4;
 
 pub(crate) async fn run(
-    Asked(parameters): Asked<JobParameters>,
+    QueryString(parameters): QueryString<JobParameters>,
     AsCaller(peer): AsCaller,
     headers: HeaderMap,
     body: Body,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     peer.caller().check_exec()?;
     let job_options = parameters.into_options(&headers)?;
-    let mut parts = Parts { body: body.into_data_stream(), rest: Bytes::new() };
+    let mut parts = BodyReader { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;
     let (request, options) = RunOptions::parse_with_request(&line).map_err(|error| {
         let hint = r#"the body begins with a line as {"map": "wc -l", "input": "b/logs/"}"#;
@@ -63,13 +63,13 @@ pub(crate) async fn run(
 }
 
 /// A body that is read part by part.
-struct Parts {
+struct BodyReader {
     body: BodyDataStream,
     /// What has come and was not taken yet.
     rest: Bytes,
 }
 
-impl Parts {
+impl BodyReader {
     /// What comes next, at most so many bytes; `None` at the end.
     async fn next(&mut self, most: u64) -> Result<Option<Bytes>> {
         while self.rest.is_empty() {
@@ -103,7 +103,7 @@ impl Parts {
         Ok(line.freeze())
     }
 
-    async fn store(&mut self, peer: &Peer, bytes: u64) -> Result<Unnamed> {
+    async fn store(&mut self, peer: &Peer, bytes: u64) -> Result<UnpublishedObject> {
         let (to_store, mut arrived) = mpsc::channel(PIECES_AHEAD);
         let body = stream::poll_fn(move |cx| arrived.poll_recv(cx)).boxed();
         let feed = async move {

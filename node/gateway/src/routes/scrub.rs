@@ -8,8 +8,8 @@ use shoal_types::{Error, Health, PeerId};
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::routes::members;
 use crate::view::{MemberScrubView, ScrubView};
 
@@ -30,7 +30,11 @@ pub(crate) struct ScrubRequest {
 
 /// `POST /v1/scrub`: [lines], each how far one member is, the last what came of
 /// it. When the client goes, all of them stop.
-pub(crate) async fn scrub(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn scrub(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<Response, ErrorReply> {
     peer.caller().check_admin("scrub disks")?;
     let ScrubRequest { who, bytes_per_second } = serde_json::from_slice(&body)
         .map_err(|error| Error::invalid(format!("the body is no scrub: {error}"), r#"send {"who": "all"}, as JSON"#))?;
@@ -54,9 +58,9 @@ pub(crate) async fn scrub(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Byt
     let told = stream::unfold(Some((progress, ScrubView::default())), |state| async {
         let (mut progress, mut report) = state?;
         Some(match progress.next().await {
-            Some(said) => {
-                report.note(&said);
-                (Line::Progress(said), Some((progress, report)))
+            Some(update) => {
+                report.note(&update);
+                (Line::Progress(update), Some((progress, report)))
             }
             None => (Line::Report(report), None),
         })

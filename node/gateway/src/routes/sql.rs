@@ -15,16 +15,16 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use shoal_runtime::{Answer, Peer, Unnamed, Update};
+use shoal_runtime::{Answer, Peer, UnpublishedObject, Update};
 use shoal_types::{Error, JobOptions, JobWork, Query, QuerySource, Result};
 
 use self::accept::{AnswerForm, RECORDS_TYPE};
 use crate::JOB_HEADER;
 use crate::caller::AsCaller;
 use crate::job_options::JobParameters;
-use crate::query::{Asked, Nothing};
+use crate::query::{NoParameters, QueryString};
 use crate::record::Record;
-use crate::reply::Failure;
+use crate::reply::ErrorReply;
 use crate::routes::{SQL_BYTES_MAX, rows};
 use crate::view::{ErrorView, EventView, JobView, TimedEvent};
 
@@ -55,10 +55,10 @@ pub(crate) struct TablesView {
 
 /// The tables that a statement reads, as it names them; none where it is wrong.
 pub(crate) async fn tables(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     body: Result<Bytes, BytesRejection>,
-) -> Result<Json<TablesView>, Failure> {
+) -> Result<Json<TablesView>, ErrorReply> {
     let tables = peer.tables_of(parse(body)?.sql).await?;
     Ok(Json(TablesView { tables }))
 }
@@ -67,11 +67,11 @@ pub(crate) async fn tables(
 /// first rows as JSON, where the client asks for that. A client that closes the
 /// connection drops the stream, and so cancels the query.
 pub(crate) async fn sql(
-    Asked(parameters): Asked<JobParameters>,
+    QueryString(parameters): QueryString<JobParameters>,
     AsCaller(peer): AsCaller,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     let options = parameters.into_options(&headers)?;
     let request = parse(body)?;
     let source = request.params.as_ref().map(|_| source_with_parameters(&request)).transpose()?;
@@ -92,8 +92,8 @@ pub(super) async fn submit(
     headers: &HeaderMap,
     work: JobWork,
     options: JobOptions,
-    files: Vec<Unnamed>,
-) -> Result<Response, Failure> {
+    files: Vec<UnpublishedObject>,
+) -> Result<Response, ErrorReply> {
     let answer = peer.submit(work, options, files).await?;
     if !options.is_detached {
         return respond(headers, answer).await;
@@ -112,7 +112,7 @@ fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {
 }
 
 /// The answer of a job, as the client asks for it.
-pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Response, Failure> {
+pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Response, ErrorReply> {
     let job = HeaderValue::try_from(answer.job.to_string())
         .map_err(|error| Error::bug(format!("a job id that is no header: {error}")))?;
     let (body, content_type) = match AnswerForm::accepted(headers) {
@@ -126,9 +126,9 @@ pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Respo
     Ok(response)
 }
 
-fn parse(body: Result<Bytes, BytesRejection>) -> Result<SqlRequest, Failure> {
+fn parse(body: Result<Bytes, BytesRejection>) -> Result<SqlRequest, ErrorReply> {
     let body = body.map_err(|error| match error.status() {
-        StatusCode::PAYLOAD_TOO_LARGE => Failure::with_status(
+        StatusCode::PAYLOAD_TOO_LARGE => ErrorReply::with_status(
             StatusCode::PAYLOAD_TOO_LARGE,
             Error::invalid(
                 format!("the query is longer than {SQL_BYTES_MAX} bytes"),

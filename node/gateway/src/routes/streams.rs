@@ -13,8 +13,8 @@ use shoal_types::{Error, ObjectName};
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::view::{ErrorView, StreamView};
 
 /// The least time between two notices to a watcher.
@@ -28,26 +28,29 @@ pub(crate) struct WatchRequest {
 }
 
 /// `GET /v1/streams`.
-pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller) -> Result<Json<Vec<StreamView>>, Failure> {
+pub(crate) async fn list(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<Vec<StreamView>>, ErrorReply> {
     Ok(Json(peer.live_statuses().await?.into_iter().map(StreamView::from).collect()))
 }
 
 /// `GET /v1/streams/NAME`.
 pub(crate) async fn show(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-) -> Result<Json<StreamView>, Failure> {
+) -> Result<Json<StreamView>, ErrorReply> {
     Ok(Json(peer.live_status(ObjectName::new(name)?).await?.into()))
 }
 
 /// `POST /v1/sql/watch`: a line at once, and another whenever something that the query reads may have changed.
 /// A query that begins after a line sees every change before that line.
 pub(crate) async fn watch(
-    _: Asked<Nothing>,
+    _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     body: Result<Bytes, BytesRejection>,
-) -> Result<Response, Failure> {
+) -> Result<Response, ErrorReply> {
     let refused =
         |why: String| Error::invalid(format!("the body is not a query: {why}"), r#"send {"sql": "select 1"}"#);
     let body = body.map_err(|error| refused(error.body_text()))?;

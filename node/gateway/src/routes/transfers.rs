@@ -7,8 +7,8 @@ use shoal_types::{Error, Transfer, TransferUpdate};
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{Asked, Nothing};
-use crate::reply::Failure;
+use crate::query::{NoParameters, QueryString};
+use crate::reply::ErrorReply;
 use crate::view::{ErrorView, TransferProgressView, TransferView};
 
 /// The files in one line of a listing.
@@ -32,7 +32,11 @@ pub(crate) struct RemoteListRequest {
 }
 
 /// `POST /v1/transfers`: [lines], the last a [`TransferView`]. When the client goes, the transfer stops.
-pub(crate) async fn transfer(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn transfer(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<Response, ErrorReply> {
     let TransferRequest { from, to } = parse(&body, r#"{"from": "s3://lake/x", "to": "b/x"}"#)?;
     let updates = peer.transfer(Transfer { from: from.parse()?, to: to.parse()? })?;
     let told = updates.map(|update| match update {
@@ -45,7 +49,11 @@ pub(crate) async fn transfer(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: 
 
 /// `POST /v1/transfers/list`: [lines] of remote files, the last their number. It is a POST because
 /// a URL may hold a token, and so that no web page can make the peer reach out.
-pub(crate) async fn list(_: Asked<Nothing>, AsCaller(peer): AsCaller, body: Bytes) -> Result<Response, Failure> {
+pub(crate) async fn list(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<Response, ErrorReply> {
     let RemoteListRequest { url, recursive } = parse(&body, r#"{"url": "s3://lake/sales", "recursive": true}"#)?;
     let files = peer.remote_files(&url, recursive).await?;
     let report = stream::iter([Line::Report(files.len())]);

@@ -3,8 +3,8 @@ use serde::Deserialize;
 use shoal_types::RegisterPlace;
 
 use crate::caller::AsCaller;
-use crate::query::{self, Asked, Parameters};
-use crate::reply::Failure;
+use crate::query::{self, QueryString, RouteParameters};
+use crate::reply::ErrorReply;
 use crate::view::{VersionPage, VersionView};
 
 /// Versions in one page, at most and by default.
@@ -22,15 +22,15 @@ pub(crate) struct VersionsQuery {
     limit: Option<u32>,
 }
 
-impl Parameters for VersionsQuery {
+impl RouteParameters for VersionsQuery {
     const USAGE: &'static [&'static str] = &["prefix=TEXT", "after=NAME", "after_number=NUMBER", "limit=N"];
 }
 
 /// `GET /v1/versions?prefix=&after=&after_number=&limit=`.
 pub(crate) async fn list(
     AsCaller(peer): AsCaller,
-    Asked(asked): Asked<VersionsQuery>,
-) -> Result<Json<VersionPage>, Failure> {
+    QueryString(asked): QueryString<VersionsQuery>,
+) -> Result<Json<VersionPage>, ErrorReply> {
     let after = asked.after.map(|name| RegisterPlace { name, version: asked.after_number });
     let limit = query::limit(asked.limit, LIMIT_MAX)?;
     let (versions, more) = peer.versions(asked.prefix, after, limit).await?;

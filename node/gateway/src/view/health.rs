@@ -147,16 +147,16 @@ impl From<&Checkup> for HealthView {
 
 impl From<&MemberCheck> for MemberHealthView {
     fn from(member: &MemberCheck) -> Self {
-        let condition = member.condition.as_ref().map_or_else(ConditionView::default, |said| {
-            let (disk, why) = disk(&said.disk);
+        let condition = member.condition.as_ref().map_or_else(ConditionView::default, |reported| {
+            let (disk, why) = disk(&reported.disk);
             ConditionView {
                 disk: Some(disk),
                 disk_why: why.map(|why| why.chars().take(WHY_CHARS_MAX).collect()),
-                chunks: Some(said.chunks),
-                chunk_bytes: Some(said.chunk_bytes),
-                free_bytes: Some(said.free_bytes),
-                bad_copies: Some(said.bad_copies),
-                last_scrub: said.last_scrub.map(LastScrubView::from),
+                chunks: Some(reported.chunks),
+                chunk_bytes: Some(reported.chunk_bytes),
+                free_bytes: Some(reported.free_bytes),
+                bad_copies: Some(reported.bad_copies),
+                last_scrub: reported.last_scrub.map(LastScrubView::from),
             }
         });
         Self {
@@ -207,8 +207,8 @@ mod tests {
             bytes_missing: 30,
         };
         let failed = DiskState::Failed { why: "x".repeat(WHY_CHARS_MAX + 1) };
-        let said = PeerCondition { disk: failed, chunks: 7, ..PeerCondition::default() };
-        let members = vec![member(1, Some(said)), member(2, None)];
+        let reported = PeerCondition { disk: failed, chunks: 7, ..PeerCondition::default() };
+        let members = vec![member(1, Some(reported)), member(2, None)];
         let view = HealthView::from(&Checkup { members, copies_missing: 6, ..Checkup::default() });
         let json = serde_json::to_value(&view).unwrap();
         assert_eq!((&json["full"], &json["members"][0]["disk"]), (&false.into(), &"failed".into()));

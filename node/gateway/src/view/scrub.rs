@@ -59,11 +59,11 @@ pub struct ScrubView {
 impl ScrubView {
     /// Takes in what a member said: all that it had found before is in it, or
     /// else it says why it stopped.
-    pub fn note(&mut self, said: &MemberScrubView) {
-        match self.members.iter_mut().find(|member| member.id == said.id) {
-            Some(member) if said.error.is_some() => member.error.clone_from(&said.error),
-            Some(member) => member.clone_from(said),
-            None => self.members.push(said.clone()),
+    pub fn note(&mut self, update: &MemberScrubView) {
+        match self.members.iter_mut().find(|member| member.id == update.id) {
+            Some(member) if update.error.is_some() => member.error.clone_from(&update.error),
+            Some(member) => member.clone_from(update),
+            None => self.members.push(update.clone()),
         }
         self.members.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         let sum = |of: fn(&MemberScrubView) -> u64| self.members.iter().map(of).fold(0, u64::saturating_add);
@@ -83,14 +83,16 @@ mod tests {
 
     #[test]
     fn the_report_sums_up_what_was_heard_last_of_each_and_keeps_what_one_found_before_it_failed() {
-        let said = |n, copies, outcome: Result<(), Error>| {
+        let update = |n, copies, outcome: Result<(), Error>| {
             let progress = ScrubProgress { copies, bytes: 10 * copies, bad: 1, ..ScrubProgress::default() };
             let outcome = outcome.map(|()| progress);
             MemberScrubView::of(PeerId::from_bytes([n; 32]), format!("peer-{n}"), outcome.as_ref())
         };
         let mut report = ScrubView::default();
-        for said in [said(2, 1, Ok(())), said(1, 3, Ok(())), said(2, 5, Ok(())), said(2, 0, Err(Error::Cancelled))] {
-            report.note(&said);
+        for update in
+            [update(2, 1, Ok(())), update(1, 3, Ok(())), update(2, 5, Ok(())), update(2, 0, Err(Error::Cancelled))]
+        {
+            report.note(&update);
         }
         assert_eq!((report.copies, report.bytes, report.bad, report.mended), (8, 80, 2, 0));
         assert_eq!(report.members.iter().map(|member| member.error.is_some()).collect::<Vec<_>>(), [false, true]);

@@ -1,5 +1,5 @@
 use serde::{Deserialize, Serialize};
-use shoal_types::Transferred;
+use shoal_types::TransferOutcome;
 
 /// How far a transfer is. It starts again at 0 if another peer takes over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,8 +18,8 @@ pub struct TransferView {
     pub to_version: String,
 }
 
-impl From<Transferred> for TransferView {
-    fn from(Transferred { peer, bytes, from_version, to_version }: Transferred) -> Self {
+impl From<TransferOutcome> for TransferView {
+    fn from(TransferOutcome { peer, bytes, from_version, to_version }: TransferOutcome) -> Self {
         Self { peer: peer.to_string(), bytes, from_version, to_version }
     }
 }

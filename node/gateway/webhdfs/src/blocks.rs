@@ -11,23 +11,23 @@ use crate::path::Path;
 
 /// A peer as a DataNode.
 #[derive(Clone)]
-struct Node {
+struct DataNode {
     host: String,
     port: u16,
     /// Its zone, as a path.
     rack: String,
 }
 
-struct Located {
+struct LocatedBlock {
     offset: u64,
     bytes: u64,
-    nodes: Vec<Node>,
+    nodes: Vec<DataNode>,
 }
 
 impl FileSystem {
     pub(crate) async fn block_locations(&self, path: &Path, range: (u64, u64)) -> Result<Value, Exception> {
-        let describe = |block: &Located| {
-            let each = |text: fn(&Node) -> String| block.nodes.iter().map(text).collect::<Vec<_>>();
+        let describe = |block: &LocatedBlock| {
+            let each = |text: fn(&DataNode) -> String| block.nodes.iter().map(text).collect::<Vec<_>>();
             json!({
                 "offset": block.offset,
                 "length": block.bytes,
@@ -45,7 +45,7 @@ impl FileSystem {
 
     /// The same in the NameNode's own form, of which clients use hosts, racks and ranges.
     pub(crate) async fn located_blocks(&self, path: &Path, range: (u64, u64)) -> Result<Value, Exception> {
-        let data_node = |node: &Node| {
+        let data_node = |node: &DataNode| {
             json!({
                 "ipAddr": node.host,
                 "hostName": node.host,
@@ -55,7 +55,7 @@ impl FileSystem {
                 "networkLocation": node.rack,
             })
         };
-        let describe = |block: &Located| {
+        let describe = |block: &LocatedBlock| {
             json!({
                 "block": { "blockPoolId": "shoal", "blockId": block.offset, "numBytes": block.bytes, "generationStamp": 0 },
                 "startOffset": block.offset,
@@ -75,24 +75,24 @@ impl FileSystem {
     }
 
     /// The length of a file, and its blocks that a range (offset, length) touches.
-    async fn locate(&self, path: &Path, (offset, length): (u64, u64)) -> Result<(u64, Vec<Located>), Exception> {
+    async fn locate(&self, path: &Path, (offset, length): (u64, u64)) -> Result<(u64, Vec<LocatedBlock>), Exception> {
         let file = self.require_file(path).await?;
         let members = self.peer.status().await?.members;
-        let nodes: BTreeMap<PeerId, Node> = members.iter().filter_map(|it| Some((it.id, node_of(it)?))).collect();
+        let nodes: BTreeMap<PeerId, DataNode> = members.iter().filter_map(|it| Some((it.id, node_of(it)?))).collect();
         let end = offset.saturating_add(length.max(1));
         let blocks = self.peer.locate(&file).await?.into_iter();
         let blocks = blocks.filter(|block| block.offset < end && block.offset + block.bytes > offset).map(|block| {
             let nodes = block.owners.iter().filter_map(|owner| nodes.get(owner).cloned()).collect();
-            Located { offset: block.offset, bytes: block.bytes, nodes }
+            LocatedBlock { offset: block.offset, bytes: block.bytes, nodes }
         });
         Ok((file.manifest.bytes, blocks.collect()))
     }
 }
 
 /// A member at the address where its peers reach it.
-fn node_of(member: &MemberStatus) -> Option<Node> {
+fn node_of(member: &MemberStatus) -> Option<DataNode> {
     let (host, port) = member.info.addresses.first()?.rsplit_once(':')?;
     // Hadoop wants all racks at one depth.
     let rack = format!("/{}", member.info.zone.replace('/', "-"));
-    Some(Node { host: host.trim_matches(['[', ']']).to_owned(), port: port.parse().ok()?, rack })
+    Some(DataNode { host: host.trim_matches(['[', ']']).to_owned(), port: port.parse().ok()?, rack })
 }

@@ -4,8 +4,8 @@ use futures::TryStreamExt;
 use shoal_runtime::{BucketRemoval, PutCondition};
 use shoal_types::{ObjectName, Result};
 
-use crate::exception::{Class, Exception};
-use crate::file_system::{FileSystem, Found};
+use crate::exception::{Exception, ExceptionClass};
+use crate::file_system::{FileSystem, PathEntry};
 use crate::path::Path;
 
 impl FileSystem {
@@ -15,8 +15,8 @@ impl FileSystem {
             return Ok(false);
         };
         let was_there = match found {
-            Found::File(file) => self.peer.remove_object(file.name, PutCondition::Always).await?,
-            Found::Folder if is_recursive => {
+            PathEntry::File(file) => self.peer.remove_object(file.name, PutCondition::Always).await?,
+            PathEntry::Folder if is_recursive => {
                 let mut pages = self.walk(bucket.clone(), prefix);
                 while let Some(page) = pages.try_next().await? {
                     let names: Result<_> = page.iter().map(|object| ObjectName::of_key(&bucket, &object.key)).collect();
@@ -27,7 +27,7 @@ impl FileSystem {
                 self.unmark_folder(path).await?;
                 true
             }
-            Found::Folder => {
+            PathEntry::Folder => {
                 self.check_empty(path).await?;
                 self.unmark_folder(path).await?;
                 true
@@ -54,5 +54,5 @@ impl FileSystem {
 }
 
 fn not_empty(folder: &Path) -> Exception {
-    Class::DirectoryNotEmpty.saying(format!("{folder} is not empty"))
+    ExceptionClass::DirectoryNotEmpty.saying(format!("{folder} is not empty"))
 }

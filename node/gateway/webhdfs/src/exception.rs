@@ -10,13 +10,13 @@ use crate::reply;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Exception {
-    pub(crate) class: Class,
+    pub(crate) class: ExceptionClass,
     pub(crate) message: String,
 }
 
 /// The Java classes that clients tell apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Class {
+pub(crate) enum ExceptionClass {
     IllegalArgument,
     UnsupportedOperation,
     AccessControl,
@@ -31,7 +31,7 @@ pub(crate) enum Class {
     Io,
 }
 
-impl Class {
+impl ExceptionClass {
     pub(crate) fn saying(self, message: impl Into<String>) -> Exception {
         Exception { class: self, message: message.into() }
     }
@@ -70,11 +70,11 @@ impl Class {
 impl Exception {
     /// Clients look for the words "does not exist".
     pub(crate) fn missing(path: &Path) -> Self {
-        Class::FileNotFound.saying(format!("{path} does not exist"))
+        ExceptionClass::FileNotFound.saying(format!("{path} does not exist"))
     }
 
     pub(crate) fn exists(path: &Path) -> Self {
-        Class::FileAlreadyExists.saying(format!("{path} already exists"))
+        ExceptionClass::FileAlreadyExists.saying(format!("{path} already exists"))
     }
 
     /// The error of a write under `path`, which was to be absent.
@@ -90,7 +90,7 @@ impl From<Error> for Exception {
     fn from(error: Error) -> Self {
         let hint = if error.is_in_doubt() { "a change may still take effect".to_owned() } else { error.hint() };
         // `hadoop fs` shows the first line only.
-        Class::of(&error).saying(if hint.is_empty() { error.to_string() } else { format!("{error} ({hint})") })
+        ExceptionClass::of(&error).saying(if hint.is_empty() { error.to_string() } else { format!("{error} ({hint})") })
     }
 }
 
@@ -110,12 +110,15 @@ mod tests {
     #[test]
     fn only_what_had_no_effect_is_retriable() {
         let class = |error| Exception::from(error).class;
-        assert_eq!(class(Error::NoQuorum { what: "b/k".into(), answered: 1, needed: 2 }), Class::Retriable);
-        assert_eq!(class(Error::Timeout { what: "an append".into(), ms: 1 }), Class::Io);
+        assert_eq!(class(Error::NoQuorum { what: "b/k".into(), answered: 1, needed: 2 }), ExceptionClass::Retriable);
+        assert_eq!(class(Error::Timeout { what: "an append".into(), ms: 1 }), ExceptionClass::Io);
         let created = |found: &str| {
             let conflict = Error::Conflict { name: "b/k".into(), found: found.into() };
             Exception::of_creating(&Path::parse("/b/k").unwrap(), conflict).class
         };
-        assert_eq!((created("it has ETag 7"), created(Error::IN_DOUBT)), (Class::FileAlreadyExists, Class::Io));
+        assert_eq!(
+            (created("it has ETag 7"), created(Error::IN_DOUBT)),
+            (ExceptionClass::FileAlreadyExists, ExceptionClass::Io)
+        );
     }
 }

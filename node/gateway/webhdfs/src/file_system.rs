@@ -4,7 +4,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_runtime::Peer;
 use shoal_types::{BucketName, ListQuery, ObjectName, Result, StoredObject};
 
-use crate::exception::{Class, Exception};
+use crate::exception::{Exception, ExceptionClass};
 use crate::path::Path;
 
 /// Names that one request reads or changes at the same time.
@@ -18,12 +18,12 @@ pub(crate) struct FileSystem {
 }
 
 /// What is at a path. If a name is both an object and a prefix, as S3 allows, it is the file.
-pub(crate) enum Found {
+pub(crate) enum PathEntry {
     File(Box<StoredObject>),
     Folder,
 }
 
-impl Found {
+impl PathEntry {
     pub(crate) const fn is_file(&self) -> bool {
         matches!(self, Self::File(_))
     }
@@ -41,21 +41,21 @@ impl FileSystem {
         }
     }
 
-    pub(crate) async fn find(&self, path: &Path) -> Result<Option<Found>> {
+    pub(crate) async fn find(&self, path: &Path) -> Result<Option<PathEntry>> {
         if let Some(file) = self.find_file(path).await? {
-            return Ok(Some(Found::File(Box::new(file))));
+            return Ok(Some(PathEntry::File(Box::new(file))));
         }
-        Ok(self.is_folder(path).await?.then_some(Found::Folder))
+        Ok(self.is_folder(path).await?.then_some(PathEntry::Folder))
     }
 
-    pub(crate) async fn require(&self, path: &Path) -> Result<Found, Exception> {
+    pub(crate) async fn require(&self, path: &Path) -> Result<PathEntry, Exception> {
         self.find(path).await?.ok_or_else(|| Exception::missing(path))
     }
 
     pub(crate) async fn require_file(&self, path: &Path) -> Result<StoredObject, Exception> {
         match self.require(path).await? {
-            Found::File(file) => Ok(*file),
-            Found::Folder => Err(Class::FileNotFound.saying(format!("{path} is a folder, not a file"))),
+            PathEntry::File(file) => Ok(*file),
+            PathEntry::Folder => Err(ExceptionClass::FileNotFound.saying(format!("{path} is a folder, not a file"))),
         }
     }
 
@@ -77,7 +77,9 @@ impl FileSystem {
     pub(crate) async fn check_ancestors(&self, path: &Path) -> Result<(), Exception> {
         let check = |ancestor: Path| async move {
             match self.find_file(&ancestor).await? {
-                Some(_) => Err(Class::ParentNotDirectory.saying(format!("{ancestor} is a file, not a directory"))),
+                Some(_) => {
+                    Err(ExceptionClass::ParentNotDirectory.saying(format!("{ancestor} is a file, not a directory")))
+                }
                 None => Ok(()),
             }
         };

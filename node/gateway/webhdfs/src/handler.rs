@@ -11,12 +11,12 @@ use shoal_listener::Connection;
 use shoal_runtime::Peer;
 use shoal_types::Error;
 
-use crate::exception::{Class, Exception};
+use crate::exception::{Exception, ExceptionClass};
 use crate::file_system::FileSystem;
 use crate::operation::Operation;
 use crate::parameters::Parameters;
 use crate::path::Path;
-use crate::write::Creation;
+use crate::write::CreateOptions;
 use crate::{reply, status, usage};
 
 /// The parameter that marks the second request of a read or write, which has the data.
@@ -58,7 +58,9 @@ impl Request {
             error => error,
         })?;
         if parameters.text("doas").is_some() {
-            return Err(Class::AccessControl.saying("a key cannot act for another user (doas): use that user's key"));
+            return Err(
+                ExceptionClass::AccessControl.saying("a key cannot act for another user (doas): use that user's key")
+            );
         }
         let operation = Operation::parse(&head.method, parameters.required("op")?)?;
         let files = FileSystem { peer };
@@ -81,9 +83,9 @@ impl Request {
                 files.require_file(path).await?;
                 self.redirect()?
             }
-            Operation::Create if has_data => files.create(path, Creation::of(parameters)?, body).await?,
+            Operation::Create if has_data => files.create(path, CreateOptions::of(parameters)?, body).await?,
             Operation::Create => {
-                files.check_creation(path, Creation::of(parameters)?).await?;
+                files.check_creation(path, CreateOptions::of(parameters)?).await?;
                 self.redirect()?
             }
             Operation::FileStatus => reply::json(&files.file_status(path).await?),

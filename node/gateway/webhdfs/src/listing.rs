@@ -10,11 +10,11 @@ use shoal_types::{BucketName, Error, ListEntry, ListQuery, ObjectSummary, Result
 use crate::exception::Exception;
 use crate::file_system::FileSystem;
 use crate::path::Path;
-use crate::status::Entry;
+use crate::status::ListingEntry;
 
 /// Entries of a folder in the order of their names.
 struct Batch {
-    entries: Vec<Entry>,
+    entries: Vec<ListingEntry>,
     has_more: bool,
 }
 
@@ -85,7 +85,7 @@ impl FileSystem {
     async fn first_batch(&self, path: &Path) -> Result<Batch, Exception> {
         let found = self.require(path).await?;
         if found.is_file() {
-            return Ok(Batch { entries: vec![Entry::of(&found)], has_more: false });
+            return Ok(Batch { entries: vec![ListingEntry::of(&found)], has_more: false });
         }
         Ok(self.batch(path, "").await?)
     }
@@ -97,7 +97,7 @@ impl FileSystem {
     async fn batch(&self, folder: &Path, after: &str) -> Result<Batch> {
         let Some((bucket, prefix)) = folder.in_bucket() else {
             let buckets = self.peer.all_buckets().await?;
-            let entries = buckets.iter().map(|(bucket, _)| Entry::folder(bucket.as_str()));
+            let entries = buckets.iter().map(|(bucket, _)| ListingEntry::folder(bucket.as_str()));
             return Ok(Batch {
                 entries: entries.filter(|entry| entry.name.as_str() > after).collect(),
                 has_more: false,
@@ -125,7 +125,7 @@ impl FileSystem {
                 && let Ok(path) = folder.join(name)
                 && self.is_folder(&path).await?
             {
-                batch.entries.push(Entry::folder(name));
+                batch.entries.push(ListingEntry::folder(name));
             }
         }
         // Of a file and a folder with one name, the file stays.
@@ -140,11 +140,13 @@ impl FileSystem {
 }
 
 /// The folder's own marker gets an empty name.
-fn entry_of(listed: &ListEntry, prefix: &str) -> Entry {
+fn entry_of(listed: &ListEntry, prefix: &str) -> ListingEntry {
     let name = listed.key().strip_prefix(prefix).unwrap_or_default().trim_end_matches('/').to_owned();
     match listed {
-        ListEntry::Object(file) => Entry { name, is_file: true, bytes: file.bytes, modified_ms: file.modified_ms },
-        ListEntry::Prefix(_) => Entry::folder(name),
+        ListEntry::Object(file) => {
+            ListingEntry { name, is_file: true, bytes: file.bytes, modified_ms: file.modified_ms }
+        }
+        ListEntry::Prefix(_) => ListingEntry::folder(name),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use axum::http::Method;
 
-use crate::exception::{Class, Exception};
+use crate::exception::{Exception, ExceptionClass};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
@@ -74,11 +74,13 @@ impl Operation {
         let op: String = op.chars().take(40).map(|letter| letter.to_ascii_uppercase()).collect();
         match OPERATIONS.iter().find(|(_, name, _)| *name == op) {
             Some((wanted, _, operation)) if *wanted == method.as_str() => Ok(*operation),
-            Some((wanted, ..)) => Err(Class::IllegalArgument.saying(format!("{op} needs the HTTP method {wanted}"))),
+            Some((wanted, ..)) => {
+                Err(ExceptionClass::IllegalArgument.saying(format!("{op} needs the HTTP method {wanted}")))
+            }
             None => {
                 let remedy = REMEDIES.iter().find(|(word, _)| op.contains(word));
                 let remedy = remedy.map_or("docs/hadoop.md lists the operations", |(_, remedy)| remedy);
-                Err(Class::UnsupportedOperation.saying(format!("Shoal does not support {op}: {remedy}")))
+                Err(ExceptionClass::UnsupportedOperation.saying(format!("Shoal does not support {op}: {remedy}")))
             }
         }
     }

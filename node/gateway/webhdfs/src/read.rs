@@ -7,7 +7,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 
-use crate::exception::{Class, Exception};
+use crate::exception::{Exception, ExceptionClass};
 use crate::file_system::FileSystem;
 use crate::path::Path;
 
@@ -18,7 +18,9 @@ impl FileSystem {
         let file = self.require_file(path).await?;
         let Some(rest) = file.manifest.bytes.checked_sub(offset) else {
             let bytes = file.manifest.bytes;
-            return Err(Class::EndOfFile.saying(format!("offset {offset} lies past the {bytes} bytes of {path}")));
+            return Err(
+                ExceptionClass::EndOfFile.saying(format!("offset {offset} lies past the {bytes} bytes of {path}"))
+            );
         };
         let length = length.min(rest);
         let mut bytes = self.peer.read_object(&file, Some((offset, length)))?.peekable();

@@ -4,8 +4,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_runtime::PutCondition;
 use shoal_types::{Error, ObjectName};
 
-use crate::exception::{Class, Exception};
-use crate::file_system::{FileSystem, Found, NAMES_AT_ONCE};
+use crate::exception::{Exception, ExceptionClass};
+use crate::file_system::{FileSystem, NAMES_AT_ONCE, PathEntry};
 use crate::path::Path;
 
 impl FileSystem {
@@ -13,7 +13,7 @@ impl FileSystem {
     /// if the source or the target's parent is missing, or the target is taken.
     pub(crate) async fn rename_or_decline(&self, from: &Path, to: &Path) -> Result<bool, Exception> {
         let to = match self.find(to).await? {
-            Some(Found::Folder) if from != to => to.join(from.file_name())?,
+            Some(PathEntry::Folder) if from != to => to.join(from.file_name())?,
             Some(_) | None => to.clone(),
         };
         if *from == to {
@@ -24,7 +24,9 @@ impl FileSystem {
         }
         let Err(refusal) = self.rename(from, &to, false).await else { return Ok(true) };
         match refusal.class {
-            Class::FileNotFound | Class::FileAlreadyExists | Class::ParentNotDirectory => Ok(false),
+            ExceptionClass::FileNotFound | ExceptionClass::FileAlreadyExists | ExceptionClass::ParentNotDirectory => {
+                Ok(false)
+            }
             _ => Err(refusal),
         }
     }
@@ -35,34 +37,35 @@ impl FileSystem {
         let source = self.require(from).await?;
         let Some(parent) = to.parent().filter(|_| from != to) else { return Err(Exception::exists(to)) };
         if to.is_below(from) {
-            return Err(Class::IllegalArgument.saying(format!("{from} cannot be moved into itself")));
+            return Err(ExceptionClass::IllegalArgument.saying(format!("{from} cannot be moved into itself")));
         }
         if self.require(&parent).await?.is_file() {
-            return Err(Class::ParentNotDirectory.saying(format!("{parent} is a file, not a directory")));
+            return Err(ExceptionClass::ParentNotDirectory.saying(format!("{parent} is a file, not a directory")));
         }
         match (self.find(to).await?, &source) {
             (None, _) => {}
-            (Some(Found::File(_)), Found::File(_)) if overwrites => {}
-            (Some(Found::Folder), Found::Folder) if overwrites => self.check_empty(to).await?,
-            (Some(Found::Folder), Found::File(_)) if overwrites => {
+            (Some(PathEntry::File(_)), PathEntry::File(_)) if overwrites => {}
+            (Some(PathEntry::Folder), PathEntry::Folder) if overwrites => self.check_empty(to).await?,
+            (Some(PathEntry::Folder), PathEntry::File(_)) if overwrites => {
                 let why = format!("{to} is a folder, which a file cannot replace: name the file's new path in it");
-                return Err(Class::FileAlreadyExists.saying(why));
+                return Err(ExceptionClass::FileAlreadyExists.saying(why));
             }
-            (Some(Found::File(_)), Found::Folder) if overwrites => {
+            (Some(PathEntry::File(_)), PathEntry::Folder) if overwrites => {
                 let why = format!("{to} is a file, which a folder cannot replace: delete it first");
-                return Err(Class::FileAlreadyExists.saying(why));
+                return Err(ExceptionClass::FileAlreadyExists.saying(why));
             }
             (Some(_), _) => return Err(Exception::exists(to)),
         }
         match source {
-            Found::File(file) => {
+            PathEntry::File(file) => {
                 let condition = if overwrites { PutCondition::Always } else { PutCondition::IfAbsent };
                 let renamed = self.peer.rename(&file.name, to.object()?, condition).await;
                 renamed.map_err(|error| Exception::of_creating(to, error))?;
             }
             // Not retriable: a second rename would move the rest into the new folder.
-            Found::Folder => self.move_folder(from, to).await.map_err(|cause| {
-                Class::Io.saying(format!("{from} may be moved to {to} in part; each file is in one: {}", cause.message))
+            PathEntry::Folder => self.move_folder(from, to).await.map_err(|cause| {
+                ExceptionClass::Io
+                    .saying(format!("{from} may be moved to {to} in part; each file is in one: {}", cause.message))
             })?,
         }
         Ok(self.keep_parent(from).await?)

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::checksum::CRC_BYTES;
 use crate::exception::Exception;
-use crate::file_system::{FileSystem, Found};
+use crate::file_system::{FileSystem, PathEntry};
 use crate::path::Path;
 
 /// The block size that files report. Hadoop makes a task for each so many bytes.
@@ -14,7 +14,7 @@ const GROUP: &str = "shoal";
 
 /// A file or folder, as a listing has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct ListingEntry {
     /// Its name in the listed folder; empty for the very path that was asked for.
     pub(crate) name: String,
     pub(crate) is_file: bool,
@@ -22,21 +22,21 @@ pub(crate) struct Entry {
     pub(crate) modified_ms: u64,
 }
 
-impl Entry {
+impl ListingEntry {
     /// A folder has no time of its own.
     pub(crate) fn folder(name: impl Into<String>) -> Self {
         Self { name: name.into(), is_file: false, bytes: 0, modified_ms: 0 }
     }
 
-    pub(crate) fn of(found: &Found) -> Self {
-        let Found::File(file) = found else { return Self::folder("") };
+    pub(crate) fn of(found: &PathEntry) -> Self {
+        let PathEntry::File(file) = found else { return Self::folder("") };
         Self { name: String::new(), is_file: true, bytes: file.manifest.bytes, modified_ms: file.manifest.modified_ms }
     }
 }
 
 impl FileSystem {
     pub(crate) async fn file_status(&self, path: &Path) -> Result<Value, Exception> {
-        let entry = Entry::of(&self.require(path).await?);
+        let entry = ListingEntry::of(&self.require(path).await?);
         Ok(json!({ "FileStatus": self.describe(&entry, self.replication(path).await?) }))
     }
 
@@ -48,7 +48,7 @@ impl FileSystem {
     }
 
     /// A `FileStatus`. Every key sees itself as the owner, with its own rights as the mode.
-    pub(crate) fn describe(&self, entry: &Entry, replication: u32) -> Value {
+    pub(crate) fn describe(&self, entry: &ListingEntry, replication: u32) -> Value {
         json!({
             "pathSuffix": entry.name,
             "type": if entry.is_file { "FILE" } else { "DIRECTORY" },

@@ -6,7 +6,7 @@ use shoal_runtime::{CheckupUpdate, Peer};
 use shoal_types::{Error, Result};
 
 use crate::exception::Exception;
-use crate::file_system::{FileSystem, Found};
+use crate::file_system::{FileSystem, PathEntry};
 use crate::path::Path;
 
 /// Hadoop's number for no quota.
@@ -26,9 +26,9 @@ impl FileSystem {
     pub(crate) async fn usage(&self, path: &Path) -> Result<Value, Exception> {
         let mut usage = Usage::default();
         match self.require(path).await? {
-            Found::File(file) => usage.add_file(file.manifest.bytes, self.replication(path).await?),
-            Found::Folder if path.depth() > 0 => self.add_folder(path, &mut usage).await?,
-            Found::Folder => {
+            PathEntry::File(file) => usage.add_file(file.manifest.bytes, self.replication(path).await?),
+            PathEntry::Folder if path.depth() > 0 => self.add_folder(path, &mut usage).await?,
+            PathEntry::Folder => {
                 usage.folders += 1;
                 for (bucket, _) in self.peer.all_buckets().await? {
                     self.add_folder(&path.join(bucket.as_str())?, &mut usage).await?;

@@ -8,8 +8,8 @@ use futures::{StreamExt, TryStreamExt};
 use shoal_runtime::PutCondition;
 use shoal_types::{Attributes, Error, Format, Result};
 
-use crate::exception::{Class, Exception};
-use crate::file_system::{FileSystem, Found};
+use crate::exception::{Exception, ExceptionClass};
+use crate::file_system::{FileSystem, PathEntry};
 use crate::parameters::Parameters;
 use crate::path::Path;
 use crate::reply;
@@ -19,15 +19,17 @@ const COPYING: &str = "._COPYING_";
 
 /// The options of `CREATE`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Creation {
+pub(crate) struct CreateOptions {
     overwrites: bool,
     makes_parent: bool,
 }
 
-impl Creation {
+impl CreateOptions {
     pub(crate) fn of(parameters: &Parameters) -> Result<Self, Exception> {
         if parameters.lists("createflag", "append") {
-            return Err(Class::UnsupportedOperation.saying("Shoal does not support CREATE with APPEND: use APPEND"));
+            return Err(
+                ExceptionClass::UnsupportedOperation.saying("Shoal does not support CREATE with APPEND: use APPEND")
+            );
         }
         Ok(Self {
             overwrites: parameters.flag("overwrite")? == Some(true) || parameters.lists("createflag", "overwrite"),
@@ -38,11 +40,11 @@ impl Creation {
 
 impl FileSystem {
     /// Refuses a file that cannot be created, before the client sends its bytes.
-    pub(crate) async fn check_creation(&self, path: &Path, creation: Creation) -> Result<(), Exception> {
+    pub(crate) async fn check_creation(&self, path: &Path, creation: CreateOptions) -> Result<(), Exception> {
         path.object()?;
         let (found, ancestors) = futures::join!(self.find(path), self.check_ancestors(path));
         match found? {
-            Some(Found::File(_)) if creation.overwrites => return Ok(()),
+            Some(PathEntry::File(_)) if creation.overwrites => return Ok(()),
             Some(_) => return Err(Exception::exists(path)),
             None => ancestors?,
         }
@@ -52,7 +54,7 @@ impl FileSystem {
         }
     }
 
-    pub(crate) async fn create(&self, path: &Path, creation: Creation, body: Body) -> Result<Response, Exception> {
+    pub(crate) async fn create(&self, path: &Path, creation: CreateOptions, body: Body) -> Result<Response, Exception> {
         // Text is cut at its records for the name that it will have.
         let format = path.file_name().strip_suffix(COPYING).map(Format::of_name).filter(|format| format.is_text());
         let staged = self.peer.stage(path.object()?, format, bytes_of(body)).await?;

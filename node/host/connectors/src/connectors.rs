@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
-use shoal_ports::{Connector, Direction, Endpoint, Fetched, Offsets, RecordReader, RowWriter};
+use shoal_ports::{Connector, Direction, Endpoint, FetchedRecords, Offsets, RecordReader, RowWriter};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 
@@ -14,7 +14,7 @@ pub struct Connectors {
 }
 
 /// A connector with the options of one source or sink.
-pub(crate) trait Configured: Send {
+pub(crate) trait ConfiguredConnector: Send {
     /// What it dials first.
     fn urls(&self) -> &[String];
 
@@ -27,7 +27,7 @@ pub(crate) trait Configured: Send {
     }
 }
 
-type Configure = fn(&Options<'_>, Direction) -> Result<Box<dyn Configured>>;
+type Configure = fn(&Options<'_>, Direction) -> Result<Box<dyn ConfiguredConnector>>;
 
 /// The kinds in this build.
 const KINDS: &[(&str, Configure)] = &[
@@ -60,7 +60,7 @@ impl Connector for Connectors {
         let (configured, dialer) = (configure(endpoint, Direction::In), self.dialer.clone());
         Dialer::run(async move {
             let reader = configured?.read(dialer, from).await?;
-            Ok(Box::new(Elsewhere(Some(reader))) as Box<dyn RecordReader>)
+            Ok(Box::new(OnRemoteThreads(Some(reader))) as Box<dyn RecordReader>)
         })
     }
 
@@ -68,12 +68,12 @@ impl Connector for Connectors {
         let (configured, dialer) = (configure(endpoint, Direction::Out), self.dialer.clone());
         Dialer::run(async move {
             let writer = configured?.write(dialer).await?;
-            Ok(Box::new(Elsewhere(Some(writer))) as Box<dyn RowWriter>)
+            Ok(Box::new(OnRemoteThreads(Some(writer))) as Box<dyn RowWriter>)
         })
     }
 }
 
-fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn Configured>> {
+fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     let kind = endpoint.connector.as_str();
     let (is_known, hint) = match direction {
         Direction::In => (["kafka", "nats", "mqtt"].contains(&kind), "sources have: kafka, nats, mqtt, files"),
@@ -95,9 +95,9 @@ fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn Config
 
 /// A reader or writer that works on the threads for other systems, so that decoding delays no
 /// heartbeat of the peer. It is `None` after an error.
-struct Elsewhere<T>(Option<T>);
+struct OnRemoteThreads<T>(Option<T>);
 
-impl<T: Send + 'static> Elsewhere<T> {
+impl<T: Send + 'static> OnRemoteThreads<T> {
     async fn run<R: Send + 'static>(
         &mut self,
         work: impl for<'a> FnOnce(&'a mut T) -> BoxFuture<'a, Result<R>> + Send + 'static,
@@ -113,8 +113,8 @@ impl<T: Send + 'static> Elsewhere<T> {
     }
 }
 
-impl RecordReader for Elsewhere<Box<dyn RecordReader>> {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>> {
+impl RecordReader for OnRemoteThreads<Box<dyn RecordReader>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
         self.run(|reader| reader.fetch()).boxed()
     }
 
@@ -123,7 +123,7 @@ impl RecordReader for Elsewhere<Box<dyn RecordReader>> {
     }
 }
 
-impl RowWriter for Elsewhere<Box<dyn RowWriter>> {
+impl RowWriter for OnRemoteThreads<Box<dyn RowWriter>> {
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
         self.run(move |writer| writer.deliver(rows)).boxed()
     }

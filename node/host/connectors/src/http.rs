@@ -6,7 +6,7 @@ use shoal_ports::{Direction, RowWriter};
 use shoal_remote::Dialer;
 use shoal_types::{Result, is_web_url, shown_url};
 
-use crate::connectors::Configured;
+use crate::connectors::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 use crate::rows::{self, Row};
 
@@ -27,7 +27,7 @@ struct Hook {
     body: Body,
 }
 
-pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn Configured>> {
+pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     options.allow_only(&["url", "body"])?;
     let url = options.require("url", "https://example.org/hook")?;
     if !is_web_url(url) {
@@ -37,22 +37,22 @@ pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn C
     Ok(Box::new(Hook { id: options.id(), url: url.to_owned(), body }))
 }
 
-impl Configured for Hook {
+impl ConfiguredConnector for Hook {
     fn urls(&self) -> &[String] {
         std::slice::from_ref(&self.url)
     }
 
     fn write(self: Box<Self>, dialer: Dialer) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
-        ready(Ok(Box::new(Poster { hook: *self, dialer }) as Box<dyn RowWriter>)).boxed()
+        ready(Ok(Box::new(HookWriter { hook: *self, dialer }) as Box<dyn RowWriter>)).boxed()
     }
 }
 
-struct Poster {
+struct HookWriter {
     hook: Hook,
     dialer: Dialer,
 }
 
-impl Poster {
+impl HookWriter {
     async fn post_all(&self, stream: Bytes) -> Result<()> {
         let rows = rows::decode(&stream, None)?;
         let bytes_max = if matches!(self.hook.body, Body::Object) { 0 } else { BODY_BYTES_MAX };
@@ -72,7 +72,7 @@ impl Poster {
     }
 }
 
-impl RowWriter for Poster {
+impl RowWriter for HookWriter {
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
         self.post_all(rows).boxed()
     }

@@ -28,7 +28,7 @@ use shoal_types::Result;
 
 use self::cluster::Cluster;
 use crate::brokers::Brokers;
-use crate::connectors::Configured;
+use crate::connectors::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 
 const COMPRESSIONS: [(&str, Compression); 5] = [
@@ -48,7 +48,7 @@ struct Kafka {
     compression: Compression,
 }
 
-pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<Box<dyn Configured>> {
+pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     options.allow_only(match direction {
         Direction::In => &["brokers", "topic", "tls", "start"],
         Direction::Out => &["brokers", "topic", "tls", "key", "compression"],
@@ -68,7 +68,7 @@ pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<B
     }))
 }
 
-impl Configured for Kafka {
+impl ConfiguredConnector for Kafka {
     fn urls(&self) -> &[String] {
         &self.brokers.urls
     }
@@ -76,7 +76,8 @@ impl Configured for Kafka {
     fn read(self: Box<Self>, dialer: Dialer, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
         async move {
             let cluster = Cluster::connect(&dialer, &self.brokers, &self.topic, Direction::In).await?;
-            Ok(Box::new(reader::Reader::open(cluster, from, self.starts_at_latest).await?) as Box<dyn RecordReader>)
+            Ok(Box::new(reader::KafkaReader::open(cluster, from, self.starts_at_latest).await?)
+                as Box<dyn RecordReader>)
         }
         .boxed()
     }
@@ -85,7 +86,7 @@ impl Configured for Kafka {
         async move {
             let cluster = Cluster::connect(&dialer, &self.brokers, &self.topic, Direction::Out).await?;
             let Self { id, key, compression, .. } = *self;
-            Ok(Box::new(writer::Writer { cluster, id, key, compression }) as Box<dyn RowWriter>)
+            Ok(Box::new(writer::KafkaWriter { cluster, id, key, compression }) as Box<dyn RowWriter>)
         }
         .boxed()
     }

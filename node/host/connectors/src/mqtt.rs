@@ -11,7 +11,7 @@ use rumqttc::{
     AckMode, AsyncClient, BrokerSessionResumePolicy, ConnectionError, Event, EventLoop, ManualAck, MqttOptions, Packet,
     Publish, QoS, SubscribeReasonCode, valid_filter,
 };
-use shoal_ports::{Direction, Fetched, Offsets, PartitionRecords, Record, RecordReader};
+use shoal_ports::{Direction, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::brokers::{ANSWER_TIME_MAX, Broker, Brokers, FETCH_BYTES, FETCH_WAIT};
-use crate::connectors::Configured;
+use crate::connectors::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 
 /// The messages that the broker may send before any is acknowledged.
@@ -34,7 +34,7 @@ struct Mqtt {
     topic: String,
 }
 
-pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn Configured>> {
+pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     options.allow_only(&["brokers", "topic", "tls"])?;
     let brokers = Brokers::from_options(options, "m1:1883")?;
     let topic = options.require("topic", "sensors/#")?;
@@ -44,7 +44,7 @@ pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn C
     Ok(Box::new(Mqtt { id: options.id(), brokers, topic: topic.to_owned() }))
 }
 
-impl Configured for Mqtt {
+impl ConfiguredConnector for Mqtt {
     fn urls(&self) -> &[String] {
         &self.brokers.urls
     }
@@ -60,7 +60,7 @@ impl Configured for Mqtt {
 }
 
 impl Mqtt {
-    async fn open(&self, broker: Broker, next: Option<u64>) -> Result<Reader> {
+    async fn open(&self, broker: Broker, next: Option<u64>) -> Result<MqttReader> {
         let (client, mut events, is_resumed) = self.connect(&broker, next.is_none(), SESSION_SECONDS).await?;
         let mut early = Vec::new();
         if !is_resumed && let Err(error) = self.subscribe(&broker, &client, &mut events, &mut early).await {
@@ -73,7 +73,7 @@ impl Mqtt {
         let (sender, messages) = mpsc::channel(UNACKNOWLEDGED_MAX.into());
         let _receiving = AbortOnDropHandle::new(tokio::spawn(receive(broker.clone(), events, early, sender)));
         let (topic, next) = (self.topic.clone(), next.unwrap_or(0));
-        Ok(Reader { broker, topic, client, messages, unacknowledged: Vec::new(), next, lost, _receiving })
+        Ok(MqttReader { broker, topic, client, messages, unacknowledged: Vec::new(), next, lost, _receiving })
     }
 
     /// Also returns whether the broker still had the session.
@@ -148,10 +148,10 @@ async fn next_packet(broker: &Broker, events: &mut EventLoop) -> Result<Packet> 
 }
 
 /// A message, and its share of the memory for those that wait.
-type Waiting = (Publish, OwnedSemaphorePermit);
+type QueuedMessage = (Publish, OwnedSemaphorePermit);
 
 /// Keeps the connection alive while rows are stored. It stops reading while a whole fetch waits.
-async fn receive(broker: Broker, mut events: EventLoop, early: Vec<Publish>, to: mpsc::Sender<Result<Waiting>>) {
+async fn receive(broker: Broker, mut events: EventLoop, early: Vec<Publish>, to: mpsc::Sender<Result<QueuedMessage>>) {
     let memory = Arc::new(Semaphore::new(FETCH_BYTES));
     let mut early = early.into_iter();
     loop {
@@ -174,11 +174,11 @@ async fn receive(broker: Broker, mut events: EventLoop, early: Vec<Publish>, to:
     }
 }
 
-struct Reader {
+struct MqttReader {
     broker: Broker,
     topic: String,
     client: AsyncClient,
-    messages: mpsc::Receiver<Result<Waiting>>,
+    messages: mpsc::Receiver<Result<QueuedMessage>>,
     unacknowledged: Vec<ManualAck>,
     next: u64,
     /// Told by the next fetch.
@@ -186,8 +186,8 @@ struct Reader {
     _receiving: AbortOnDropHandle<()>,
 }
 
-impl RecordReader for Reader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>> {
+impl RecordReader for MqttReader {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
         async move {
             let mut waiting = Vec::new();
             let received = timeout(FETCH_WAIT, self.messages.recv_many(&mut waiting, UNACKNOWLEDGED_MAX.into())).await;

@@ -12,7 +12,7 @@ use shoal_remote::Dialer;
 use shoal_types::Result;
 
 use crate::brokers::{ANSWER_TIME_MAX, Broker, Brokers, CONNECT_TIME_MAX};
-use crate::connectors::Configured;
+use crate::connectors::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 use crate::rows;
 
@@ -29,7 +29,7 @@ struct Nats {
     starts_at_latest: bool,
 }
 
-pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<Box<dyn Configured>> {
+pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     let (stream, subject) = match direction {
         Direction::In => {
             options.allow_only(&["brokers", "stream", "subject", "tls", "start"])?;
@@ -61,7 +61,7 @@ pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<B
     }))
 }
 
-impl Configured for Nats {
+impl ConfiguredConnector for Nats {
     fn urls(&self) -> &[String] {
         &self.brokers.urls
     }
@@ -69,7 +69,7 @@ impl Configured for Nats {
     fn read(self: Box<Self>, dialer: Dialer, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
         async move {
             let (broker, client) = self.brokers.connect_any(&dialer, connect).await?;
-            Ok(Box::new(reader::Reader::open(*self, broker, client, &from).await?) as Box<dyn RecordReader>)
+            Ok(Box::new(reader::NatsReader::open(*self, broker, client, &from).await?) as Box<dyn RecordReader>)
         }
         .boxed()
     }
@@ -77,7 +77,7 @@ impl Configured for Nats {
     fn write(self: Box<Self>, dialer: Dialer) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
         async move {
             let (broker, client) = self.brokers.connect_any(&dialer, connect).await?;
-            Ok(Box::new(Writer { nats: *self, broker, context: jetstream::new(client) }) as Box<dyn RowWriter>)
+            Ok(Box::new(NatsWriter { nats: *self, broker, context: jetstream::new(client) }) as Box<dyn RowWriter>)
         }
         .boxed()
     }
@@ -110,13 +110,13 @@ async fn connect(broker: Broker) -> Result<(Broker, Client)> {
 }
 
 /// Publishes each row with its id as `Nats-Msg-Id`, by which the server drops duplicates.
-struct Writer {
+struct NatsWriter {
     nats: Nats,
     broker: Broker,
     context: Context,
 }
 
-impl Writer {
+impl NatsWriter {
     async fn publish(&self, stream: Bytes) -> Result<()> {
         let Self { nats, broker, context } = self;
         let rows = rows::decode(&stream, None)?;
@@ -138,7 +138,7 @@ impl Writer {
     }
 }
 
-impl RowWriter for Writer {
+impl RowWriter for NatsWriter {
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
         self.publish(rows).boxed()
     }

@@ -34,6 +34,6 @@ mod handshake;
 mod messages;
 mod refusal;
 
-pub(crate) use handshake::{Rejected, Terms, dial, listen};
+pub(crate) use handshake::{HandshakeContext, HandshakeFailure, dial, listen};
 pub(crate) use messages::PROOFS;
-pub(crate) use refusal::{Refusal, Refused};
+pub(crate) use refusal::{Refusal, RefusalReport};

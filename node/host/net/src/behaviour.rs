@@ -21,19 +21,19 @@ use shoal_types::PeerId;
 use crate::address;
 use crate::handler::{Handler, Intent};
 use crate::identity::from_libp2p;
-use crate::shared::{Failure, Shared, Target};
+use crate::shared::{FailedDial, NetState, Target};
 
 /// Addresses whose failure is told of a peer with many.
 const TOLD_MAX: usize = 3;
 
 pub(crate) struct Behaviour {
-    shared: Arc<Shared>,
+    shared: Arc<NetState>,
     /// What the dials under way are for.
     intents: HashMap<ConnectionId, Intent>,
 }
 
 impl Behaviour {
-    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+    pub(crate) fn new(shared: Arc<NetState>) -> Self {
         Self { shared, intents: HashMap::new() }
     }
 
@@ -52,7 +52,7 @@ impl Behaviour {
         let address = address::describe(remote);
         let Some(peer) = from_libp2p(&peer) else {
             tracing::debug!(address, %peer, "not a peer: its key is not ed25519");
-            return Err(ConnectionDenied::new(crate::admission::Refused::NoPeer.to_string()));
+            return Err(ConnectionDenied::new(crate::admission::RefusalReport::NoPeer.to_string()));
         };
         Ok(Handler::new(self.shared.clone(), id, peer, address, intent))
     }
@@ -63,11 +63,11 @@ impl Behaviour {
         };
         let failure = match error {
             // The swarm leaves out what it listens at itself, and then has nothing to dial.
-            DialError::LocalPeerId { .. } | DialError::NoAddresses => Failure::Myself,
-            DialError::WrongPeerId { .. } => Failure::SomebodyElse,
-            DialError::Transport(errors) => Failure::NoConnection(tell(errors)),
-            DialError::Denied { cause } => Failure::NoConnection(root(cause)),
-            DialError::DialPeerConditionFalse(_) | DialError::Aborted => Failure::NoConnection(error.to_string()),
+            DialError::LocalPeerId { .. } | DialError::NoAddresses => FailedDial::Myself,
+            DialError::WrongPeerId { .. } => FailedDial::SomebodyElse,
+            DialError::Transport(errors) => FailedDial::NoConnection(tell(errors)),
+            DialError::Denied { cause } => FailedDial::NoConnection(root(cause)),
+            DialError::DialPeerConditionFalse(_) | DialError::Aborted => FailedDial::NoConnection(error.to_string()),
         };
         if let Target::Peer(peer) = intent.target {
             self.drop_wrong_addresses(peer, error);

@@ -109,7 +109,7 @@ pub(crate) async fn call(link: &Arc<Link>, payload: Bytes) -> Result<Bytes> {
         let (answer, answered) = oneshot::channel();
         let id = calls.next.fetch_add(1, Relaxed);
         calls.pending().insert(id, answer);
-        let _pending = Pending { calls, id };
+        let _pending = PendingCall { calls, id };
         calls.queue.send(Request { id, payload }).await.map_err(|_| link.unreachable())?;
         answered.await.map_err(|_| link.unreachable())?
     };
@@ -117,12 +117,12 @@ pub(crate) async fn call(link: &Arc<Link>, payload: Bytes) -> Result<Bytes> {
 }
 
 /// A call under way; forgotten when dropped.
-struct Pending<'a> {
+struct PendingCall<'a> {
     calls: &'a Calls,
     id: u64,
 }
 
-impl Drop for Pending<'_> {
+impl Drop for PendingCall<'_> {
     fn drop(&mut self) {
         self.calls.pending().remove(&self.id);
     }

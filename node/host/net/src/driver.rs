@@ -27,7 +27,7 @@ use crate::behaviour::Behaviour;
 use crate::handler::Intent;
 use crate::identity::{from_libp2p, to_libp2p};
 use crate::link::Role;
-use crate::shared::{Asked, Failure, Shared, Target};
+use crate::shared::{FailedDial, NetState, RequestedAddress, Target};
 use crate::{Limits, address, socket};
 
 /// How often dials that rest after a failure are looked at again.
@@ -59,33 +59,33 @@ const MENTION_AGAIN: Duration = Duration::from_secs(15);
 const MDNS_QUERY: Duration = Duration::from_secs(30);
 
 #[derive(NetworkBehaviour)]
-struct Parts {
+struct SwarmBehaviours {
     limits: connection_limits::Behaviour,
     links: Behaviour,
     mdns: Toggle<mdns::tokio::Behaviour>,
 }
 
 pub(crate) struct Driver {
-    swarm: Swarm<Parts>,
-    shared: Arc<Shared>,
+    swarm: Swarm<SwarmBehaviours>,
+    shared: Arc<NetState>,
     /// Addresses to dial of which the peer is not known.
     dials: mpsc::Receiver<String>,
     closes: mpsc::UnboundedReceiver<ConnectionId>,
-    resolving: FuturesUnordered<BoxFuture<'static, Resolved>>,
-    found: HashMap<libp2p::PeerId, Found>,
+    resolving: FuturesUnordered<BoxFuture<'static, ResolvedDial>>,
+    found: HashMap<libp2p::PeerId, DiscoveredPeer>,
 }
 
-struct Resolved {
-    intent: Intended,
+struct ResolvedDial {
+    intent: DialTarget,
     addresses: Result<Vec<Multiaddr>, String>,
 }
 
-enum Intended {
+enum DialTarget {
     Peer(PeerId, Role),
     Address(String),
 }
 
-struct Found {
+struct DiscoveredPeer {
     address: String,
     mentioned: Instant,
 }
@@ -93,13 +93,13 @@ struct Found {
 impl Driver {
     pub(crate) fn new(
         key: &Keypair,
-        shared: Arc<Shared>,
+        shared: Arc<NetState>,
         mdns: bool,
         dials: mpsc::Receiver<String>,
         closes: mpsc::UnboundedReceiver<ConnectionId>,
     ) -> Result<Self> {
         let me = key.public().to_peer_id();
-        let parts = Parts {
+        let parts = SwarmBehaviours {
             limits: connection_limits::Behaviour::new(connection_limits(&shared.limits)),
             links: Behaviour::new(shared.clone()),
             mdns: discovery(mdns, me).into(),
@@ -192,7 +192,7 @@ impl Driver {
 
     fn dial_due(&mut self) {
         for due in self.shared.due() {
-            let intent = Intended::Peer(due.peer, due.role);
+            let intent = DialTarget::Peer(due.peer, due.role);
             self.resolve(intent, due.addresses);
         }
     }
@@ -205,38 +205,38 @@ impl Driver {
             let why = "it is not HOST:PORT".to_string();
             return self.shared.tell(Inbound::Refused { address, why });
         }
-        self.resolve(Intended::Address(address.clone()), vec![address]);
+        self.resolve(DialTarget::Address(address.clone()), vec![address]);
     }
 
     /// Looks names up, beside everything else.
-    fn resolve(&mut self, intent: Intended, addresses: Vec<String>) {
+    fn resolve(&mut self, intent: DialTarget, addresses: Vec<String>) {
         let limit = self.shared.limits.connect;
         self.resolving.push(Box::pin(async move {
             let found = timeout(limit, address::resolve(&addresses)).await;
             let addresses = found.unwrap_or_else(|_| Err("its name was not resolved in time".into()));
-            Resolved { intent, addresses }
+            ResolvedDial { intent, addresses }
         }));
     }
 
-    fn dial(&mut self, Resolved { intent, addresses }: Resolved) {
+    fn dial(&mut self, ResolvedDial { intent, addresses }: ResolvedDial) {
         match (intent, addresses) {
-            (Intended::Peer(peer, role), Ok(mut addresses)) => {
+            (DialTarget::Peer(peer, role), Ok(mut addresses)) => {
                 addresses.truncate(DIALED_MAX);
                 let target = Target::Peer(peer);
                 let Some(id) = to_libp2p(peer) else {
-                    let failure = Failure::NoConnection("its id is not a key".into());
+                    let failure = FailedDial::NoConnection("its id is not a key".into());
                     return self.shared.dial_failed(&target, role, "", &failure);
                 };
                 let opts = DialOpts::peer_id(id).addresses(addresses).condition(PeerCondition::Always);
                 self.start_dial(opts.allocate_new_port().build(), Intent { role, target });
             }
-            (Intended::Peer(peer, role), Err(why)) => {
-                self.shared.dial_failed(&Target::Peer(peer), role, "", &Failure::NoConnection(why));
+            (DialTarget::Peer(peer, role), Err(why)) => {
+                self.shared.dial_failed(&Target::Peer(peer), role, "", &FailedDial::NoConnection(why));
             }
             // A name may stand for many peers: each is dialed.
-            (Intended::Address(address), Ok(mut addresses)) => {
+            (DialTarget::Address(address), Ok(mut addresses)) => {
                 addresses.truncate(DIALED_MAX);
-                let asked = Arc::new(Asked {
+                let asked = Arc::new(RequestedAddress {
                     address,
                     left: AtomicUsize::new(addresses.len()),
                     reached: AtomicBool::new(false),
@@ -246,7 +246,7 @@ impl Driver {
                     self.start_dial(opts, Intent { role: Role::Control, target: Target::Address(asked.clone()) });
                 }
             }
-            (Intended::Address(address), Err(why)) => self.shared.tell(Inbound::Refused { address, why }),
+            (DialTarget::Address(address), Err(why)) => self.shared.tell(Inbound::Refused { address, why }),
         }
     }
 
@@ -258,7 +258,7 @@ impl Driver {
         }
     }
 
-    fn on_event(&mut self, event: SwarmEvent<PartsEvent>) {
+    fn on_event(&mut self, event: SwarmEvent<SwarmBehavioursEvent>) {
         match event {
             SwarmEvent::NewListenAddr { address, .. } => {
                 if let Some(address) = address::from_multiaddr(&address) {
@@ -280,12 +280,12 @@ impl Driver {
                 }
             }
             SwarmEvent::ListenerError { error, .. } => tracing::warn!(%error, "listening has trouble"),
-            SwarmEvent::Behaviour(PartsEvent::Mdns(mdns::Event::Discovered(peers))) => {
+            SwarmEvent::Behaviour(SwarmBehavioursEvent::Mdns(mdns::Event::Discovered(peers))) => {
                 for (peer, address) in peers {
                     self.on_found(peer, &address);
                 }
             }
-            SwarmEvent::Behaviour(PartsEvent::Mdns(mdns::Event::Expired(peers))) => {
+            SwarmEvent::Behaviour(SwarmBehavioursEvent::Mdns(mdns::Event::Expired(peers))) => {
                 for (peer, _) in peers {
                     self.found.remove(&peer);
                 }
@@ -300,7 +300,7 @@ impl Driver {
             return;
         };
         if self.found.len() < FOUND_MAX {
-            self.found.insert(peer, Found { address: address.clone(), mentioned: Instant::now() });
+            self.found.insert(peer, DiscoveredPeer { address: address.clone(), mentioned: Instant::now() });
         }
         if !self.is_linked(&peer) {
             self.shared.tell(Inbound::Found { address });

@@ -33,9 +33,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
 use crate::frame::{length, read_length, read_payload};
-use crate::link::{BACK, Busy, FLOW, Link, OPENS_MAX};
-use crate::shared::Shared;
-use halves::{Reader, Writer};
+use crate::link::{BACK, BusyGuard, FLOW, Link, OPENS_MAX};
+use crate::shared::NetState;
+use halves::{FlowReadHalf, FlowWriteHalf};
 
 /// How long the first bytes of a stream may take.
 const FIRST_BYTES: Duration = Duration::from_secs(5);
@@ -50,11 +50,11 @@ const BUSY: u8 = 1;
 pub(crate) struct Flows {
     next: AtomicU64,
     opening: Semaphore,
-    waiting: Mutex<HashMap<u64, oneshot::Sender<Back>>>,
+    waiting: Mutex<HashMap<u64, oneshot::Sender<FlowReply>>>,
 }
 
 /// The other side's answer: its status, and the stream on which it came.
-struct Back {
+struct FlowReply {
     status: u8,
     stream: Stream,
 }
@@ -66,26 +66,26 @@ impl Default for Flows {
 }
 
 impl Flows {
-    fn waiting(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<Back>>> {
+    fn waiting(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<FlowReply>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// What a flow keeps occupied while one of its halves lives.
-pub(crate) struct Held {
-    _busy: Busy,
+pub(crate) struct FlowPermit {
+    _busy: BusyGuard,
     _room: Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)>,
 }
 
 /// Opens a flow on a bulk link; ready when the other side has taken it.
 pub(crate) async fn open(link: &Arc<Link>, header: &[u8]) -> Result<Flow> {
-    let held = Held { _busy: link.busy(), _room: None };
+    let held = FlowPermit { _busy: link.busy(), _room: None };
     let opening = async {
         let _room = link.flows.opening.acquire().await.map_err(|_| link.unreachable())?;
         let id = link.flows.next.fetch_add(1, Relaxed);
         let (back, answered) = oneshot::channel();
         link.flows.waiting().insert(id, back);
-        let _waiting = Waiting { flows: &link.flows, id };
+        let _waiting = PendingFlow { flows: &link.flows, id };
         let mut stream = link.stream(FLOW).await?;
         let broken = |error: io::Error| Error::Unreachable { peer: link.peer, why: error.to_string() };
         let mut first = id.to_le_bytes().to_vec();
@@ -103,28 +103,28 @@ pub(crate) async fn open(link: &Arc<Link>, header: &[u8]) -> Result<Flow> {
     Ok(flow(link, out, back, held))
 }
 
-fn flow(link: &Arc<Link>, out: Stream, back: Stream, held: Held) -> Flow {
+fn flow(link: &Arc<Link>, out: Stream, back: Stream, held: FlowPermit) -> Flow {
     let held = Arc::new(held);
     Flow {
-        writer: Box::new(Writer::new(link.clone(), out, held.clone())),
-        reader: Box::new(Reader::new(link.clone(), back, held)),
+        writer: Box::new(FlowWriteHalf::new(link.clone(), out, held.clone())),
+        reader: Box::new(FlowReadHalf::new(link.clone(), back, held)),
     }
 }
 
 /// A flow being opened; forgotten when dropped.
-struct Waiting<'a> {
+struct PendingFlow<'a> {
     flows: &'a Flows,
     id: u64,
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for PendingFlow<'_> {
     fn drop(&mut self) {
         self.flows.waiting().remove(&self.id);
     }
 }
 
 /// Takes in a flow that the peer opens.
-pub(crate) async fn accept(shared: Arc<Shared>, link: Arc<Link>, mut stream: Stream) {
+pub(crate) async fn accept(shared: Arc<NetState>, link: Arc<Link>, mut stream: Stream) {
     let accepting = async {
         let mut id = [0; 8];
         let header = timeout(FIRST_BYTES, async {
@@ -141,7 +141,7 @@ pub(crate) async fn accept(shared: Arc<Shared>, link: Arc<Link>, mut stream: Str
     }
 }
 
-async fn answer(shared: &Shared, link: &Arc<Link>, id: [u8; 8], stream: Stream, header: Bytes) -> io::Result<()> {
+async fn answer(shared: &NetState, link: &Arc<Link>, id: [u8; 8], stream: Stream, header: Bytes) -> io::Result<()> {
     let room = link.flow_room.clone().try_acquire_owned().and_then(|peers| {
         let all = shared.flow_room.clone().try_acquire_owned()?;
         Ok((peers, all))
@@ -153,7 +153,7 @@ async fn answer(shared: &Shared, link: &Arc<Link>, id: [u8; 8], stream: Stream, 
         return back.close().await;
     };
     send_status(&mut back, id, ACCEPTED).await?;
-    let held = Held { _busy: link.busy(), _room: Some(room) };
+    let held = FlowPermit { _busy: link.busy(), _room: Some(room) };
     queue.send(Inbound::Open { from: link.peer, header, flow: flow(link, back, stream, held) });
     Ok(())
 }
@@ -178,6 +178,6 @@ pub(crate) async fn accept_back(link: Arc<Link>, mut stream: Stream) {
     // Whoever opened it may have given up.
     let waiting = link.flows.waiting().remove(&u64::from_le_bytes(bytes));
     if let Some(waiting) = waiting {
-        let _ = waiting.send(Back { status: status[0], stream });
+        let _ = waiting.send(FlowReply { status: status[0], stream });
     }
 }

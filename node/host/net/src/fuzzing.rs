@@ -14,7 +14,7 @@ use shoal_types::wire::{FRAME_BYTES_MAX, GOSSIP_BYTES_MAX};
 use crate::address;
 pub use crate::admission::fuzzing::{admission, admissions};
 pub use crate::calls::fuzzing::call_heads;
-use crate::flows::halves::Partial;
+use crate::flows::halves::PartialFrame;
 use crate::frame::{FrameSink, length, read_length, read_payload};
 pub use mux::mux;
 
@@ -43,7 +43,7 @@ pub fn gossip_frames(bytes: &[u8]) {
 pub fn flow_frames(bytes: &[u8]) {
     let Some((piece, bytes)) = bytes.split_first() else { return };
     let mut stream = Pieces::of(bytes, *piece);
-    let mut partial = Partial::default();
+    let mut partial = PartialFrame::default();
     let mut rest = bytes;
     while let Ok(Some(frame)) = block_on(partial.read(&mut stream)) {
         assert!(frame.len() <= FRAME_BYTES_MAX);

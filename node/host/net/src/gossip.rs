@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 
 use crate::frame::{FrameSink, length, read_length, read_payload};
 use crate::link::{GOSSIP, Link};
-use crate::shared::Shared;
+use crate::shared::NetState;
 
 /// Sends what is in the link's queue. A link on which this fails is closed.
 pub(crate) async fn send(link: Arc<Link>, mut queue: mpsc::Receiver<Bytes>) {
@@ -34,7 +34,7 @@ pub(crate) async fn send(link: Arc<Link>, mut queue: mpsc::Receiver<Bytes>) {
 }
 
 /// Hands what comes in to the runtime, dropping what it has no room for.
-pub(crate) async fn receive(shared: Arc<Shared>, link: Arc<Link>, mut stream: Stream) {
+pub(crate) async fn receive(shared: Arc<NetState>, link: Arc<Link>, mut stream: Stream) {
     let receiving = async {
         loop {
             let bytes = read_length(&mut stream, GOSSIP_BYTES_MAX).await?;

@@ -26,22 +26,22 @@ use shoal_types::PeerId;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Sleep, sleep};
 
-use crate::admission::{Refusal, Refused, Rejected, Terms, dial, listen};
+use crate::admission::{HandshakeContext, HandshakeFailure, Refusal, RefusalReport, dial, listen};
 use crate::link::{ADMIT, BACK, CALLS, Connection, FLOW, GOSSIP, Link, OPENS_MAX, OpenStream, Role};
-use crate::shared::{Failure, Shared, Target};
+use crate::shared::{FailedDial, NetState, Target};
 use crate::{calls, flows, gossip};
 
 /// Streams of a peer that has proved itself and is not yet linked here.
 const PARKED_MAX: usize = 64;
 
 pub(crate) struct Handler {
-    shared: Arc<Shared>,
+    shared: Arc<NetState>,
     id: ConnectionId,
     address: String,
     phase: Phase,
     deadline: Pin<Box<Sleep>>,
     attempt: Option<Attempt>,
-    terms: Option<Terms>,
+    handshake: Option<HandshakeContext>,
     accepting: Arc<AtomicBool>,
     opens: mpsc::Receiver<OpenStream>,
     parked: VecDeque<(StreamProtocol, Stream)>,
@@ -52,7 +52,7 @@ enum Phase {
     Fresh,
     /// The admission stream is on its way.
     Waiting,
-    Admitting(BoxFuture<'static, Result<Arc<Link>, Rejected>>),
+    Admitting(BoxFuture<'static, Result<Arc<Link>, HandshakeFailure>>),
     Linked(Arc<Link>),
     /// It was refused, and the other side is being told.
     Parting(BoxFuture<'static, ()>),
@@ -69,7 +69,7 @@ pub(crate) struct Intent {
 
 /// A dial whose outcome somebody waits for. Dropped without one, it failed.
 struct Attempt {
-    shared: Arc<Shared>,
+    shared: Arc<NetState>,
     intent: Intent,
     peer: PeerId,
     address: String,
@@ -82,11 +82,11 @@ impl Attempt {
         self.shared.dial_succeeded(&self.intent.target, self.intent.role);
     }
 
-    fn failed(mut self, refused: Refused) {
-        self.end(Failure::Refused(refused));
+    fn failed(mut self, refused: RefusalReport) {
+        self.end(FailedDial::Refused(refused));
     }
 
-    fn end(&mut self, failure: Failure) {
+    fn end(&mut self, failure: FailedDial) {
         if !std::mem::replace(&mut self.ended, true) {
             self.shared.dial_failed(&self.intent.target, self.intent.role, &self.address, &failure);
         }
@@ -98,17 +98,17 @@ impl Drop for Attempt {
         // Of several dials to one peer all but one come to nothing, and not
         // each hears why.
         let refused = if self.shared.links().is_up(self.peer) {
-            Refused::There(Refusal::Duplicate)
+            RefusalReport::There(Refusal::Duplicate)
         } else {
-            Refused::Lost("the other side closed it".into())
+            RefusalReport::Lost("the other side closed it".into())
         };
-        self.end(Failure::Refused(refused));
+        self.end(FailedDial::Refused(refused));
     }
 }
 
 impl Handler {
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<NetState>,
         id: ConnectionId,
         peer: PeerId,
         address: String,
@@ -125,7 +125,7 @@ impl Handler {
         };
         let accepting = Arc::new(AtomicBool::new(false));
         let limits = shared.limits.clone();
-        let terms = Terms {
+        let handshake = HandshakeContext {
             shared: shared.clone(),
             peer,
             accepting: accepting.clone(),
@@ -141,7 +141,7 @@ impl Handler {
                 address: address.clone(),
                 ended: false,
             }),
-            terms: Some(terms),
+            handshake: Some(handshake),
             accepting,
             opens,
             parked: VecDeque::new(),
@@ -171,7 +171,7 @@ impl Handler {
         self.phase = Phase::Linked(link);
     }
 
-    fn rejected(&mut self, rejected: Rejected) {
+    fn rejected(&mut self, rejected: HandshakeFailure) {
         match self.attempt.take() {
             Some(attempt) => attempt.failed(rejected.refused.clone()),
             None => self.shared.refused_inbound(&self.address, &rejected.refused),
@@ -209,8 +209,8 @@ impl Handler {
     fn on_inbound(&mut self, protocol: StreamProtocol, stream: Stream) {
         match &self.phase {
             Phase::Waiting if protocol == ADMIT && !self.is_dialer() => {
-                if let Some(terms) = self.terms.take() {
-                    self.phase = Phase::Admitting(listen(stream, terms).boxed());
+                if let Some(handshake) = self.handshake.take() {
+                    self.phase = Phase::Admitting(listen(stream, handshake).boxed());
                 }
             }
             Phase::Linked(link) if protocol != ADMIT => self.serve(&link.clone(), &protocol, stream),
@@ -227,15 +227,15 @@ impl Handler {
         }
     }
 
-    fn on_outbound(&mut self, stream: Stream, wanted: Wanted) {
+    fn on_outbound(&mut self, stream: Stream, wanted: StreamPurpose) {
         match wanted {
-            Wanted::Admission => {
-                if let (Some(terms), Some(attempt)) = (self.terms.take(), &self.attempt) {
-                    self.phase = Phase::Admitting(dial(stream, attempt.intent.role, terms).boxed());
+            StreamPurpose::Admission => {
+                if let (Some(handshake), Some(attempt)) = (self.handshake.take(), &self.attempt) {
+                    self.phase = Phase::Admitting(dial(stream, attempt.intent.role, handshake).boxed());
                 }
             }
             // Whoever wanted it may have given up; dropping it resets it.
-            Wanted::Link(opened) => drop(opened.send(Ok(stream))),
+            StreamPurpose::Link(opened) => drop(opened.send(Ok(stream))),
         }
     }
 }
@@ -251,12 +251,12 @@ impl Drop for Handler {
 }
 
 /// What an outbound stream is for.
-pub(crate) enum Wanted {
+pub(crate) enum StreamPurpose {
     Admission,
     Link(oneshot::Sender<Result<Stream, String>>),
 }
 
-type Event = ConnectionHandlerEvent<Offer, Wanted, Infallible>;
+type Event = ConnectionHandlerEvent<Offer, StreamPurpose, Infallible>;
 
 impl ConnectionHandler for Handler {
     type FromBehaviour = Infallible;
@@ -264,7 +264,7 @@ impl ConnectionHandler for Handler {
     type InboundProtocol = Offer;
     type OutboundProtocol = Offer;
     type InboundOpenInfo = ();
-    type OutboundOpenInfo = Wanted;
+    type OutboundOpenInfo = StreamPurpose;
 
     fn listen_protocol(&self) -> SubstreamProtocol<Offer> {
         let protocols = if self.accepting.load(Acquire) {
@@ -290,7 +290,7 @@ impl ConnectionHandler for Handler {
         };
         if let Phase::Fresh = self.phase {
             self.phase = Phase::Waiting;
-            return open(ADMIT, Wanted::Admission);
+            return open(ADMIT, StreamPurpose::Admission);
         }
         if let Phase::Admitting(admitting) = &mut self.phase
             && let Poll::Ready(outcome) = admitting.poll_unpin(cx)
@@ -308,12 +308,12 @@ impl ConnectionHandler for Handler {
         match &self.phase {
             Phase::Linked(_) => {
                 if let Poll::Ready(Some(OpenStream { protocol, opened })) = self.opens.poll_recv(cx) {
-                    return open(protocol, Wanted::Link(opened));
+                    return open(protocol, StreamPurpose::Link(opened));
                 }
             }
             Phase::Fresh | Phase::Waiting | Phase::Admitting(_) => {
                 if self.deadline.as_mut().poll(cx).is_ready() {
-                    self.rejected(Refused::Silent.into());
+                    self.rejected(RefusalReport::Silent.into());
                     // It has not listened so far.
                     self.over();
                 }
@@ -341,7 +341,7 @@ impl ConnectionHandler for Handler {
         match event {}
     }
 
-    fn on_connection_event(&mut self, event: ConnectionEvent<'_, Offer, Offer, (), Wanted>) {
+    fn on_connection_event(&mut self, event: ConnectionEvent<'_, Offer, Offer, (), StreamPurpose>) {
         match event {
             ConnectionEvent::FullyNegotiatedInbound(FullyNegotiatedInbound {
                 protocol: (stream, protocol), ..
@@ -350,11 +350,11 @@ impl ConnectionHandler for Handler {
                 self.on_outbound(stream, info)
             }
             ConnectionEvent::DialUpgradeError(failed) => match failed.info {
-                Wanted::Admission => {
-                    self.rejected(Refused::Lost(failed.error.to_string()).into());
+                StreamPurpose::Admission => {
+                    self.rejected(RefusalReport::Lost(failed.error.to_string()).into());
                     self.over();
                 }
-                Wanted::Link(opened) => drop(opened.send(Err(failed.error.to_string()))),
+                StreamPurpose::Link(opened) => drop(opened.send(Err(failed.error.to_string()))),
             },
             // Nothing to do for the rest, and for what later versions add.
             _ => {}

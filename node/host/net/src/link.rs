@@ -81,7 +81,7 @@ pub(crate) struct Link {
     pub(crate) flows: Flows,
     /// Room for flows that the peer opens.
     pub(crate) flow_room: Arc<Semaphore>,
-    pub(crate) feeds: Mutex<Option<Feeds>>,
+    pub(crate) feeds: Mutex<Option<LinkQueues>>,
     opens: mpsc::Sender<OpenStream>,
     closes: mpsc::UnboundedSender<ConnectionId>,
     close_asked: AtomicBool,
@@ -89,7 +89,7 @@ pub(crate) struct Link {
 }
 
 /// What the link's own tasks read from.
-pub(crate) struct Feeds {
+pub(crate) struct LinkQueues {
     pub(crate) gossip: mpsc::Receiver<Bytes>,
     pub(crate) requests: mpsc::Receiver<crate::calls::Request>,
 }
@@ -131,7 +131,7 @@ impl Link {
             calls,
             flows: Flows::default(),
             flow_room: Arc::new(Semaphore::new(limits.flows_per_peer)),
-            feeds: Mutex::new(Some(Feeds { gossip: gossip_feed, requests })),
+            feeds: Mutex::new(Some(LinkQueues { gossip: gossip_feed, requests })),
             opens,
             closes,
             close_asked: AtomicBool::new(false),
@@ -172,9 +172,9 @@ impl Link {
     }
 
     /// Counts as use of the link until dropped.
-    pub(crate) fn busy(self: &Arc<Self>) -> Busy {
+    pub(crate) fn busy(self: &Arc<Self>) -> BusyGuard {
         self.busy.fetch_add(1, Relaxed);
-        Busy(self.clone())
+        BusyGuard(self.clone())
     }
 
     /// Closes the link when it is no longer in use.
@@ -195,7 +195,7 @@ impl Link {
         });
     }
 
-    pub(crate) fn take_feeds(&self) -> Option<Feeds> {
+    pub(crate) fn take_feeds(&self) -> Option<LinkQueues> {
         self.feeds.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }
@@ -208,9 +208,9 @@ impl fmt::Debug for Link {
 }
 
 /// Something under way on a link.
-pub(crate) struct Busy(Arc<Link>);
+pub(crate) struct BusyGuard(Arc<Link>);
 
-impl Drop for Busy {
+impl Drop for BusyGuard {
     fn drop(&mut self) {
         self.0.busy.fetch_sub(1, Relaxed);
     }

@@ -1,5 +1,5 @@
 //! Which links there are, to whom, and who is to be dialed. Decides; what it
-//! decides is carried out by [`Shared`](crate::shared::Shared) and the driver.
+//! decides is carried out by [`NetState`](crate::shared::NetState) and the driver.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ impl Dial {
 }
 
 /// What there is for somebody who wants a link.
-pub(crate) enum Want {
+pub(crate) enum LinkAvailability {
     Link(Arc<Link>),
     /// It is being made; look again when told.
     Wait(Arc<Notify>),
@@ -80,7 +80,7 @@ pub(crate) enum Want {
 }
 
 /// A peer to dial.
-pub(crate) struct Due {
+pub(crate) struct DueDial {
     pub(crate) peer: PeerId,
     pub(crate) role: Role,
     pub(crate) addresses: Vec<String>,
@@ -167,34 +167,34 @@ impl Links {
     }
 
     /// A link of this role to a peer, or what to wait for.
-    pub(crate) fn want(&mut self, peer: PeerId, role: Role, now: Instant) -> Want {
+    pub(crate) fn want(&mut self, peer: PeerId, role: Role, now: Instant) -> LinkAvailability {
         if self.stopped {
-            return Want::No("this peer is stopping".into());
+            return LinkAvailability::No("this peer is stopping".into());
         }
         if let Some(link) = self.find(peer, role) {
-            return Want::Link(link);
+            return LinkAvailability::Link(link);
         }
         let Some(state) = self.peers.get_mut(&peer) else {
-            return Want::No("no address of it is known".into());
+            return LinkAvailability::No("no address of it is known".into());
         };
         // The bulk link is made by whoever dialed the control link: perhaps
         // only that side can dial.
         let role = if state.up.is_some() { role } else { Role::Control };
         if role == Role::Bulk && !state.control.iter().any(|link| link.dialed) {
-            return Want::Wait(state.changed.clone());
+            return LinkAvailability::Wait(state.changed.clone());
         }
         let has_address = !state.addresses.is_empty();
         let changed = state.changed.clone();
         let dial = state.dial(role);
         if dial.under_way {
-            Want::Wait(changed)
+            LinkAvailability::Wait(changed)
         } else if !has_address {
-            Want::No("no address of it is known".into())
+            LinkAvailability::No("no address of it is known".into())
         } else if dial.rests(now) {
-            Want::No(dial.why.clone())
+            LinkAvailability::No(dial.why.clone())
         } else {
             dial.wanted = true;
-            Want::Wait(changed)
+            LinkAvailability::Wait(changed)
         }
     }
 
@@ -407,7 +407,7 @@ impl Links {
     }
 
     /// Whom to dial now. Each counts as being dialed until [`Links::dialed`].
-    pub(crate) fn due(&mut self, now: Instant) -> Vec<Due> {
+    pub(crate) fn due(&mut self, now: Instant) -> Vec<DueDial> {
         let mut due = Vec::new();
         if self.stopped {
             return due;
@@ -424,7 +424,7 @@ impl Links {
                 if wanted && !dial.under_way && !dial.rests(now) {
                     dial.under_way = true;
                     dial.wanted = false;
-                    due.push(Due { peer: *peer, role, addresses: state.addresses.iter().cloned().collect() });
+                    due.push(DueDial { peer: *peer, role, addresses: state.addresses.iter().cloned().collect() });
                 }
             }
         }

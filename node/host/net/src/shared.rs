@@ -12,14 +12,14 @@ use shoal_types::{Error, PeerId, PeerInfo, Result};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::Instant;
 
-use crate::admission::{Refusal, Refused};
+use crate::admission::{Refusal, RefusalReport};
 use crate::link::{Link, Role};
-use crate::links::{Due, Links, Want};
+use crate::links::{DueDial, LinkAvailability, Links};
 use crate::reports::Reports;
 use crate::socket::Counters;
 use crate::{Limits, Secret, address};
 
-pub(crate) struct Shared {
+pub(crate) struct NetState {
     pub(crate) local: PeerId,
     pub(crate) protocol: u16,
     pub(crate) limits: Limits,
@@ -41,7 +41,7 @@ pub(crate) struct Shared {
     reports: Mutex<Reports>,
 }
 
-impl Shared {
+impl NetState {
     #[allow(clippy::too_many_arguments)] // Called once, where all of these are made.
     pub(crate) fn new(
         local: PeerId,
@@ -135,9 +135,9 @@ impl Shared {
             }
             let want = self.links().want(peer, role, Instant::now());
             match (want, notified) {
-                (Want::Link(link), _) => return Ok(link),
-                (Want::No(why), _) => return Err(Error::Unreachable { peer, why }),
-                (Want::Wait(now), notified) => {
+                (LinkAvailability::Link(link), _) => return Ok(link),
+                (LinkAvailability::No(why), _) => return Err(Error::Unreachable { peer, why }),
+                (LinkAvailability::Wait(now), notified) => {
                     self.dial_wanted.notify_one();
                     if let (Some(notified), true) =
                         (notified, changed.as_ref().is_some_and(|known| Arc::ptr_eq(known, &now)))
@@ -154,22 +154,22 @@ impl Shared {
     pub(crate) fn gossip(&self, peer: PeerId, frame: Bytes) {
         let mut links = self.links();
         match links.want(peer, Role::Control, Instant::now()) {
-            Want::Link(link) => {
+            LinkAvailability::Link(link) => {
                 if link.gossip.try_send(frame).is_err() {
                     tracing::trace!(peer = %peer.short(), "a gossip frame was dropped: the link lags");
                 }
             }
-            Want::Wait(_) => {
+            LinkAvailability::Wait(_) => {
                 links.park(peer, frame);
                 self.dial_wanted.notify_one();
             }
-            Want::No(why) => tracing::trace!(peer = %peer.short(), why, "a gossip frame was dropped"),
+            LinkAvailability::No(why) => tracing::trace!(peer = %peer.short(), why, "a gossip frame was dropped"),
         }
     }
 
-    pub(crate) fn claim(self: &Arc<Self>, peer: PeerId, role: Role, incarnation: u64) -> Result<Claim, Refusal> {
+    pub(crate) fn claim(self: &Arc<Self>, peer: PeerId, role: Role, incarnation: u64) -> Result<DialClaim, Refusal> {
         self.links().claim(peer, role, incarnation)?;
-        Ok(Claim { shared: self.clone(), peer, role })
+        Ok(DialClaim { shared: self.clone(), peer, role })
     }
 
     /// Takes an admitted link in. Its tasks are started by its handler.
@@ -195,7 +195,7 @@ impl Shared {
         self.unannounced.notify_one();
     }
 
-    pub(crate) fn due(&self) -> Vec<Due> {
+    pub(crate) fn due(&self) -> Vec<DueDial> {
         self.links().due(Instant::now())
     }
 
@@ -220,15 +220,15 @@ impl Shared {
     }
 
     /// A connection from outside was not admitted. Its port says nothing: it is another each time.
-    pub(crate) fn refused_inbound(&self, address: &str, refused: &Refused) {
+    pub(crate) fn refused_inbound(&self, address: &str, refused: &RefusalReport) {
         self.counters.refused.fetch_add(1, Relaxed);
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         self.complain(host.to_string(), refused);
     }
 
     /// A dial ended without a link.
-    pub(crate) fn dial_failed(&self, target: &Target, role: Role, address: &str, failure: &Failure) {
-        if let Failure::Refused(_) = failure {
+    pub(crate) fn dial_failed(&self, target: &Target, role: Role, address: &str, failure: &FailedDial) {
+        if let FailedDial::Refused(_) = failure {
             self.counters.refused.fetch_add(1, Relaxed);
         }
         match target {
@@ -242,8 +242,8 @@ impl Shared {
                 self.links().dialed(*peer, role, Err(failure.to_string()), Instant::now());
                 // A peer that leaves also breaks the dial for the bulk link. The end
                 // of the control link already reports that.
-                if let Failure::Refused(refused) = failure
-                    && !(role == Role::Bulk && matches!(refused, Refused::Lost(_)))
+                if let FailedDial::Refused(refused) = failure
+                    && !(role == Role::Bulk && matches!(refused, RefusalReport::Lost(_)))
                 {
                     self.complain(address.to_string(), refused);
                 }
@@ -258,7 +258,7 @@ impl Shared {
         }
     }
 
-    fn complain(&self, address: String, refused: &Refused) {
+    fn complain(&self, address: String, refused: &RefusalReport) {
         let why = refused.to_string();
         tracing::debug!(address, why, "not admitted");
         if refused.is_news()
@@ -280,20 +280,20 @@ impl Shared {
 #[derive(Debug, Clone)]
 pub(crate) enum Target {
     Peer(PeerId),
-    Address(Arc<Asked>),
+    Address(Arc<RequestedAddress>),
 }
 
 /// An address that somebody asked to dial. Its name may lead to many
 /// machines; that it led nowhere is told when the last of them has failed.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct RequestedAddress {
     pub(crate) address: String,
     /// Dials that have not ended.
     pub(crate) left: AtomicUsize,
     pub(crate) reached: AtomicBool,
 }
 
-impl Asked {
+impl RequestedAddress {
     /// One of the dials has ended. Whether all have, and none reached a peer.
     fn is_in_vain(&self, reached: bool) -> bool {
         self.reached.fetch_or(reached, SeqCst);
@@ -303,7 +303,7 @@ impl Asked {
 
 /// Why a dial ended without a link.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
+pub(crate) enum FailedDial {
     #[error("{0}")]
     NoConnection(String),
     #[error("that is this peer itself, or another with a copy of its data directory")]
@@ -311,10 +311,10 @@ pub(crate) enum Failure {
     #[error("another peer is there")]
     SomebodyElse,
     #[error("{0}")]
-    Refused(Refused),
+    Refused(RefusalReport),
 }
 
-impl Failure {
+impl FailedDial {
     fn is_news(&self) -> bool {
         match self {
             Self::NoConnection(_) | Self::Myself | Self::SomebodyElse => true,
@@ -324,13 +324,13 @@ impl Failure {
 }
 
 /// The right to go on with a dial; given back when dropped.
-pub(crate) struct Claim {
-    shared: Arc<Shared>,
+pub(crate) struct DialClaim {
+    shared: Arc<NetState>,
     peer: PeerId,
     role: Role,
 }
 
-impl Drop for Claim {
+impl Drop for DialClaim {
     fn drop(&mut self) {
         self.shared.links().unclaim(self.peer, self.role);
     }

@@ -44,7 +44,7 @@ impl Tls {
         let provider = Arc::new(provider());
         let (certificate, private) = certificate::generate(key).map_err(|error| bug(error.to_string()))?;
         let signer = provider.key_provider.load_private_key(private).map_err(|error| bug(error.to_string()))?;
-        let own = Arc::new(Own(Arc::new(CertifiedKey::new(vec![certificate], signer))));
+        let own = Arc::new(OwnCertificate(Arc::new(CertifiedKey::new(vec![certificate], signer))));
         let verifier = Arc::new(Verifier);
 
         let mut server = ServerConfig::builder_with_provider(provider.clone())
@@ -145,15 +145,15 @@ fn remote(state: &CommonState) -> io::Result<libp2p::PeerId> {
 
 /// The certificate of this peer: the only one, whoever asks.
 #[derive(Debug)]
-struct Own(Arc<CertifiedKey>);
+struct OwnCertificate(Arc<CertifiedKey>);
 
-impl ResolvesServerCert for Own {
+impl ResolvesServerCert for OwnCertificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(self.0.clone())
     }
 }
 
-impl ResolvesClientCert for Own {
+impl ResolvesClientCert for OwnCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(self.0.clone())
     }

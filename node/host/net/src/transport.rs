@@ -16,7 +16,7 @@ use crate::admission::PROOFS;
 use crate::calls::{self, RETRY_AFTER_MS, too_long};
 use crate::driver::Driver;
 use crate::link::Role;
-use crate::shared::Shared;
+use crate::shared::NetState;
 use crate::{NetConfig, Secret, flows, identity};
 
 /// How long it may take to connect to who is only looked for: less than a call
@@ -43,7 +43,7 @@ pub async fn start(config: NetConfig) -> Result<(Arc<dyn Transport>, mpsc::Recei
     let (inbound, events) = mpsc::channel(limits.inbound_queue.max(1));
     let (dial_queue, dials) = mpsc::channel(limits.dials.max(1));
     let (closes, close_queue) = mpsc::unbounded_channel();
-    let shared = Arc::new(Shared::new(local, secret, protocol, limits, info, advertise, inbound, closes));
+    let shared = Arc::new(NetState::new(local, secret, protocol, limits, info, advertise, inbound, closes));
     let mut driver = Driver::new(&key, shared.clone(), mdns, dials, close_queue)?;
     driver.listen(&listen).await?;
     let (stop, stopped) = (CancellationToken::new(), CancellationToken::new());
@@ -62,7 +62,7 @@ pub async fn start(config: NetConfig) -> Result<(Arc<dyn Transport>, mpsc::Recei
 }
 
 struct Net {
-    shared: Arc<Shared>,
+    shared: Arc<NetState>,
     dial_queue: mpsc::Sender<String>,
     stop: CancellationToken,
     stopped: CancellationToken,

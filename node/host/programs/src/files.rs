@@ -24,14 +24,14 @@ const TRIES: u32 = 3;
 #[derive(Debug)]
 pub(crate) struct Files {
     dir: PathBuf,
-    kept: Mutex<VecDeque<Kept>>,
+    kept: Mutex<VecDeque<CachedFile>>,
     /// One file is fetched at a time, and none twice.
     fetching: tokio::sync::Mutex<()>,
     spares: Arc<Spares>,
 }
 
 #[derive(Debug)]
-struct Kept {
+struct CachedFile {
     path: PathBuf,
     bytes: u64,
     stamp: Stamp,
@@ -102,18 +102,18 @@ impl Files {
             .and_then(|()| fs::rename(&partial, &path))
             .and_then(|()| Stamp::of(&path))
             .map_err(failed)?;
-        self.keep(Kept { path: path.clone(), bytes: file.content.bytes, stamp });
+        self.keep(CachedFile { path: path.clone(), bytes: file.content.bytes, stamp });
         Ok(path)
     }
 
     /// Whether a file is there as it was fetched.
     fn has(&self, path: &Path) -> bool {
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_as_kept = |kept: &Kept| Stamp::of(path).is_ok_and(|stamp| stamp == kept.stamp);
+        let is_as_kept = |kept: &CachedFile| Stamp::of(path).is_ok_and(|stamp| stamp == kept.stamp);
         kept.iter().find(|kept| kept.path == path).is_some_and(is_as_kept)
     }
 
-    fn keep(&self, file: Kept) {
+    fn keep(&self, file: CachedFile) {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         kept.retain(|known| known.path != file.path);
         kept.push_back(file);

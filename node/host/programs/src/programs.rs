@@ -16,7 +16,7 @@ use crate::launch;
 use crate::logs::Logs;
 use crate::mark::Marks;
 use crate::running_logs::RunningLogs;
-use crate::waiting::{Waiting, Worker};
+use crate::waiting::{Worker, WorkerPool};
 use crate::watchdog::Watchdog;
 
 /// Pieces of output that wait to be taken.
@@ -24,13 +24,13 @@ const PIECES_AHEAD: usize = 4;
 
 /// Runs programs as processes of this machine.
 #[derive(Debug, Clone)]
-pub struct LocalPrograms(Arc<Inner>);
+pub struct LocalPrograms(Arc<ProgramsState>);
 
 #[derive(Debug)]
-struct Inner {
+struct ProgramsState {
     folders: Folders,
     files: Files,
-    waiting: Arc<Waiting>,
+    waiting: Arc<WorkerPool>,
     machine: Machine,
 }
 
@@ -61,7 +61,7 @@ impl LocalPrograms {
         // As the kernel tells it of processes in there.
         let dir = dir.canonicalize().map_err(failed)?;
         let marks = Marks::draw(&dir).map_err(failed)?;
-        Ok(Self(Arc::new(Inner {
+        Ok(Self(Arc::new(ProgramsState {
             folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
             waiting: Arc::default(),
@@ -74,7 +74,7 @@ impl LocalPrograms {
     }
 }
 
-impl Inner {
+impl ProgramsState {
     /// A folder with the files of a program in it.
     async fn folder(&self, program: &Program, io: &Arc<dyn TaskIo>) -> Result<Folder> {
         let mut folder = self.folders.make()?;

@@ -55,9 +55,9 @@ pub(crate) async fn run(
     let program = &launch.program;
     let scripted = Program { command: script(launch), ..program.clone() };
     let (mut process, Pipes { stdin, stdout, stderr }) = Process::start(&scripted, folder, &machine.watchdog)?;
-    let (family, mut said, is_read) = (process.family(), Stderr::default(), Notify::new());
+    let (family, mut diagnostics, is_read) = (process.family(), Stderr::default(), Notify::new());
     let work = async {
-        let mut reader = Reader::new(stdout, program);
+        let mut reader = OutputReader::new(stdout, program);
         let read = async {
             while let Some(piece) = reader.next().await? {
                 match &mut output {
@@ -67,7 +67,7 @@ pub(crate) async fn run(
             }
             Ok(())
         };
-        let read = async { futures::try_join!(read, said.follow(stderr).map(Ok)).map(|_| is_read.notify_one()) };
+        let read = async { futures::try_join!(read, diagnostics.follow(stderr).map(Ok)).map(|_| is_read.notify_one()) };
         // Once the command has ended, and all in its group, the pipes come to their ends.
         let end = async {
             let status = process.ended().await?;
@@ -79,7 +79,7 @@ pub(crate) async fn run(
         let (status, ()) = futures::try_join!(end, read)?;
         match is_success(program, status) {
             true => Ok(()),
-            false => Err(failed(program, status, &said.last_words())),
+            false => Err(failed(program, status, &diagnostics.last_words())),
         }
     };
     let fed = async {
@@ -96,12 +96,12 @@ pub(crate) async fn run(
         error = fed => return Err(error),
         error = exceeded(program, family) => Err(error),
     };
-    let log = said.log();
+    let log = diagnostics.log();
     let has_log = !log.is_empty();
     machine.logs.add(program, log);
     match outcome {
         Err(Error::Cancelled) => Err(Error::Cancelled),
-        outcome => Ok(Run { outcome: outcome.map(|()| process), reported: said.into_report(), has_log }),
+        outcome => Ok(Run { outcome: outcome.map(|()| process), reported: diagnostics.into_report(), has_log }),
     }
 }
 
@@ -132,14 +132,14 @@ async fn feed(mut stdin: ChildStdin, mut input: ByteStream) -> Result<()> {
 }
 
 /// Reads what a program writes, up to its limit.
-pub(crate) struct Reader<'a, R> {
+pub(crate) struct OutputReader<'a, R> {
     program: &'a Program,
     stdout: R,
     buffer: BytesMut,
     read_bytes: u64,
 }
 
-impl<'a, R: AsyncRead + Unpin> Reader<'a, R> {
+impl<'a, R: AsyncRead + Unpin> OutputReader<'a, R> {
     pub(crate) fn new(stdout: R, program: &'a Program) -> Self {
         Self { program, stdout, buffer: BytesMut::new(), read_bytes: 0 }
     }

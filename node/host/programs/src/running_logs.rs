@@ -21,13 +21,13 @@ pub(crate) struct RunningLogs {
 }
 
 /// Lists a log until it is dropped.
-pub(crate) struct Listed<'a>(&'a RunningLogs, u64);
+pub(crate) struct LogRegistration<'a>(&'a RunningLogs, u64);
 
 impl RunningLogs {
-    pub(crate) fn list(&self, program: &Program, tail: &Tail) -> Listed<'_> {
+    pub(crate) fn list(&self, program: &Program, tail: &Tail) -> LogRegistration<'_> {
         let number = self.last.fetch_add(1, Ordering::Relaxed);
         self.logs().insert(number, (program.job, describe(program), tail.clone()));
-        Listed(self, number)
+        LogRegistration(self, number)
     }
 
     /// The whole lines that a job's programs have written so far. The programs share the bound.
@@ -43,7 +43,7 @@ impl RunningLogs {
     }
 }
 
-impl Drop for Listed<'_> {
+impl Drop for LogRegistration<'_> {
     fn drop(&mut self) {
         self.0.logs().remove(&self.1);
     }

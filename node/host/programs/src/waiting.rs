@@ -20,7 +20,7 @@ use crate::limits::{exceeded, excess};
 use crate::messages::{describe, failed};
 use crate::process::{Pipes, Process, Tail};
 use crate::programs::Machine;
-use crate::run::Reader;
+use crate::run::OutputReader;
 
 /// How long a program waits to be asked again before it is ended.
 const WAITING_TIME_MAX: Duration = Duration::from_secs(60);
@@ -94,9 +94,9 @@ impl Worker {
         spawn_blocking(check).await.ok()?
     }
 
-    fn remains(&self) -> Remains {
+    fn remains(&self) -> IdleProcesses {
         let input_inode = rustix::fs::fstat(&self.stdin).map_or(0, |pipe| pipe.st_ino);
-        Remains { family: self.process.family(), memory_bytes: self.memory_bytes, input_inode }
+        IdleProcesses { family: self.process.family(), memory_bytes: self.memory_bytes, input_inode }
     }
 
     /// Gives it the files of a program that it runs, as far as it has others.
@@ -124,11 +124,11 @@ impl Worker {
         let _listed = machine.running_logs.list(program, &self.tail);
         let was_used = std::mem::replace(&mut self.is_used, true);
         let ended = self.ask(program, input, &mut is_whole, output).await;
-        if matches!(ended, Err(_) | Ok(Ended::Answered { .. })) {
+        if matches!(ended, Err(_) | Ok(OutputEnd::Answered { .. })) {
             machine.logs.add(program, self.tail.text());
         }
         let ended = ended?;
-        if let Ended::Answered { is_fed } = ended {
+        if let OutputEnd::Answered { is_fed } = ended {
             // What it has not read would be taken for the beginning of the next input.
             return Ok(is_fed.then_some(self));
         }
@@ -142,7 +142,7 @@ impl Worker {
         machine.logs.add(program, self.tail.text());
         match ended {
             _ if !status.success() => Err(failed(program, status, &last_words)),
-            Ended::Before if was_used => {
+            OutputEnd::Before if was_used => {
                 let why = "a program that waited to be asked again has ended";
                 Err(Error::NotReady { peer: PeerId::from_bytes([0; 32]), why: why.into() })
             }
@@ -159,9 +159,9 @@ impl Worker {
         input: ByteStream,
         is_whole: &mut AnswerEnd,
         output: Sender<Result<Bytes>>,
-    ) -> Result<Ended> {
+    ) -> Result<OutputEnd> {
         let Self { process, stdin, stdout, .. } = self;
-        let mut reader = Reader::new(stdout, program);
+        let mut reader = OutputReader::new(stdout, program);
         let read = async {
             let mut has_answered = false;
             while let Some(piece) = reader.next().await? {
@@ -169,10 +169,10 @@ impl Worker {
                 let is_last = is_whole(&piece)?;
                 output.send(Ok(piece)).await.map_err(|_| Error::Cancelled)?;
                 if is_last {
-                    return Ok::<_, Error>(Ended::Answered { is_fed: false });
+                    return Ok::<_, Error>(OutputEnd::Answered { is_fed: false });
                 }
             }
-            Ok(if has_answered { Ended::Within } else { Ended::Before })
+            Ok(if has_answered { OutputEnd::Within } else { OutputEnd::Before })
         };
         let (mut read, mut feeding) = (std::pin::pin!(read), std::pin::pin!(feed(stdin, input)));
         let mut exceeded = std::pin::pin!(exceeded(program, process.family()));
@@ -188,26 +188,26 @@ impl Worker {
                 () = &mut orphans => {}
             }
         };
-        if !matches!(ended, Ended::Answered { .. }) {
+        if !matches!(ended, OutputEnd::Answered { .. }) {
             return Ok(ended);
         }
         let is_fed = match is_fed {
             Some(is_fed) => is_fed,
             None => tokio::time::timeout(REST_TIME_MAX, feeding).await.unwrap_or(Ok(false))?,
         };
-        Ok(Ended::Answered { is_fed })
+        Ok(OutputEnd::Answered { is_fed })
     }
 }
 
 /// The processes of a program between two tasks. Its methods block.
 #[derive(Clone)]
-struct Remains {
+struct IdleProcesses {
     family: Family,
     memory_bytes: u64,
     input_inode: u64,
 }
 
-impl Remains {
+impl IdleProcesses {
     fn is_within_limits(&self) -> bool {
         excess(&self.family, self.memory_bytes).is_none()
     }
@@ -219,7 +219,7 @@ impl Remains {
 }
 
 /// How far a program was when it stopped writing.
-enum Ended {
+enum OutputEnd {
     Before,
     Within,
     /// Its answer is whole; whether it has taken all of its input.
@@ -240,15 +240,15 @@ async fn feed(stdin: &mut ChildStdin, mut input: ByteStream) -> Result<bool> {
 
 /// Programs that wait to be asked again.
 #[derive(Default)]
-pub(crate) struct Waiting(Mutex<Line>);
+pub(crate) struct WorkerPool(Mutex<IdleWorkers>);
 
 #[derive(Default)]
-struct Line {
+struct IdleWorkers {
     last: u64,
     workers: Vec<(u64, Worker)>,
 }
 
-impl Waiting {
+impl WorkerPool {
     /// One that runs this command with these files, and is clean. Those that are not are ended.
     pub(crate) async fn take(&self, program: &Program) -> Option<Worker> {
         loop {
@@ -272,7 +272,7 @@ impl Waiting {
     }
 
     /// Ends a waiting program when its time is over, it exceeds its limits, or it has strays.
-    async fn watch(this: Weak<Self>, number: u64, remains: Remains) {
+    async fn watch(this: Weak<Self>, number: u64, remains: IdleProcesses) {
         let end = Instant::now() + WAITING_TIME_MAX;
         let is_waiting = |this: Arc<Self>| this.line().workers.iter().any(|(waiting, _)| *waiting == number);
         while Instant::now() < end {
@@ -297,12 +297,12 @@ impl Waiting {
         Some(line.workers.remove(at).1)
     }
 
-    fn line(&self) -> MutexGuard<'_, Line> {
+    fn line(&self) -> MutexGuard<'_, IdleWorkers> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl std::fmt::Debug for Waiting {
+impl std::fmt::Debug for WorkerPool {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Waiting")
     }

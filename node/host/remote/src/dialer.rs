@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::credentials::Settings;
 use crate::fault::{Fault, Refusal};
 use crate::guard::{Guard, host_name, permitted_addresses};
-use crate::http::Reading;
+use crate::http::BodyMode;
 use crate::location::Service;
 use crate::{Allowed, threads, web};
 
@@ -72,7 +72,7 @@ impl Dialer {
             request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
             request.headers_mut().insert("idempotency-key", key.clone());
             let explain = |fault: Fault| fault.explain("post to", &location, &settings);
-            let response = self.0.http.send(request, Reading::Buffered).await.map_err(explain)?;
+            let response = self.0.http.send(request, BodyMode::Buffered).await.map_err(explain)?;
             let (status, headers) = (response.status(), response.headers());
             if status.is_success() {
                 return Ok(());

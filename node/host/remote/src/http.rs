@@ -35,7 +35,7 @@ const BUFFERED_BYTES_MAX: usize = 256 << 20;
 
 /// How the body of a successful answer is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reading {
+pub(crate) enum BodyMode {
     /// By the caller, who resumes it if it breaks.
     Streamed,
     /// Here, so that the request is repeated if it breaks.
@@ -77,7 +77,7 @@ impl Http {
     }
 
     /// Returns the first answer that is not a transient failure. It follows no redirect.
-    pub(crate) async fn send(&self, request: HttpRequest, reading: Reading) -> Result<HttpResponse, Fault> {
+    pub(crate) async fn send(&self, request: HttpRequest, reading: BodyMode) -> Result<HttpResponse, Fault> {
         let url = Url::parse(&request.uri().to_string()).map_err(|error| Fault::Other(error.to_string()))?;
         let host = url.host_str().unwrap_or_default();
         check_host(host)?;
@@ -117,12 +117,12 @@ impl Http {
         }
     }
 
-    async fn attempt(&self, client: &Client, request: HttpRequest, reading: Reading) -> Result<Attempt, HttpError> {
+    async fn attempt(&self, client: &Client, request: HttpRequest, reading: BodyMode) -> Result<Attempt, HttpError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let time_max = SILENCE_MAX + Duration::from_secs(request.body().content_length() as u64 / UPLOAD_RATE_MIN);
         let answer = tokio::time::timeout(time_max, HttpService::call(client, request)).await;
         let response = answer.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))??;
-        if response.status().is_success() && reading == Reading::Streamed {
+        if response.status().is_success() && reading == BodyMode::Streamed {
             return Ok(Attempt::Answered(Box::new(response)));
         }
         let (head, body) = response.into_parts();

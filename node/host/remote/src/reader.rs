@@ -20,7 +20,7 @@ const RESERVED_BYTES_MAX: u64 = 64 << 20;
 /// The bytes of a range as a server sends them. They may end early.
 pub(crate) type Body = BoxStream<'static, Result<Bytes, Fault>>;
 
-pub(crate) struct Reader {
+pub(crate) struct RangeReader {
     remote: Remote,
     location: Location,
     file: RemoteFile,
@@ -30,7 +30,7 @@ pub(crate) struct Reader {
     backoff: Backoff,
 }
 
-impl Reader {
+impl RangeReader {
     pub(crate) fn new(remote: Remote, file: RemoteFile, range: Range<u64>) -> Result<Self> {
         let location = remote.context.guard.locate(&file.url)?;
         let end = range.end.min(file.bytes);

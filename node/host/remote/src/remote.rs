@@ -11,7 +11,7 @@ use shoal_types::{Credential, Error, RemoteFile, RemoteStats, Result, shown_url}
 
 use crate::context::Context;
 use crate::location::{Location, Service};
-use crate::reader::Reader;
+use crate::reader::RangeReader;
 use crate::stores::Stores;
 use crate::threads::run;
 use crate::web::Web;
@@ -93,12 +93,12 @@ impl RemoteStores for Remote {
     }
 
     fn read(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<Bytes>> {
-        let reader = Reader::new(self.clone(), file.clone(), range);
+        let reader = RangeReader::new(self.clone(), file.clone(), range);
         run(async move { reader?.read(u64::MAX).await })
     }
 
     fn stream(&self, file: &RemoteFile) -> ByteStream {
-        let reader = Reader::new(self.clone(), file.clone(), 0..file.bytes);
+        let reader = RangeReader::new(self.clone(), file.clone(), 0..file.bytes);
         stream::try_unfold(reader, |reader| {
             run(async move {
                 let mut reader = reader?;
@@ -126,7 +126,8 @@ impl RemoteStores for Remote {
             if file.bytes > WHOLE_BYTES_MAX {
                 return Err(Error::invalid(format!("'{}' is longer than 2 GiB", shown_url(&file.url)), ""));
             }
-            let bytes = Reader::new(remote, file.clone(), 0..file.bytes)?.starting_with(body).read(u64::MAX).await?;
+            let bytes =
+                RangeReader::new(remote, file.clone(), 0..file.bytes)?.starting_with(body).read(u64::MAX).await?;
             Ok(Some((file, bytes)))
         })
     }

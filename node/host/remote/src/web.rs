@@ -21,10 +21,10 @@ use url::Url;
 use crate::context::Context;
 use crate::credentials::Settings;
 use crate::fault::{Fault, Refusal};
-use crate::http::Reading;
+use crate::http::BodyMode;
 use crate::location::{Location, Service};
 use crate::reader::Body;
-use answer::Answer;
+use answer::WebResponse;
 use spool::{BY_HASH, Download, Spool};
 
 pub(crate) const REDIRECTS_MAX: usize = 10;
@@ -84,14 +84,14 @@ impl Web {
             let what = format!("'{}' is not the URL of a web service", shown_url(&location.url));
             return Err(Error::invalid(what, "it begins with https:// or http://"));
         }
-        let (answer, settings) = self.follow(location, None, Reading::Buffered).await?;
+        let (answer, settings) = self.follow(location, None, BodyMode::Buffered).await?;
         let status = answer.status().as_u16();
         let body = answer.response.into_body().bytes().await;
         Ok((status, body.map_err(|error| Fault::Other(error.to_string()).explain("read", location, &settings))?))
     }
 
     /// Downloads a file, from the start again if it breaks. `first` is a whole answer that is open already.
-    async fn download(&self, location: &Location, mut first: Option<Answer>) -> Result<Option<Download>> {
+    async fn download(&self, location: &Location, mut first: Option<WebResponse>) -> Result<Option<Download>> {
         let mut backoff = self.context.backoff();
         loop {
             let answer = match first.take() {
@@ -110,9 +110,9 @@ impl Web {
     }
 
     /// The file or a part of it; `None` if there is no such file.
-    async fn fetch(&self, location: &Location, range: Option<Range<u64>>) -> Result<Option<Answer>> {
+    async fn fetch(&self, location: &Location, range: Option<Range<u64>>) -> Result<Option<WebResponse>> {
         let is_ranged = range.is_some();
-        let (answer, settings) = self.follow(location, range, Reading::Streamed).await?;
+        let (answer, settings) = self.follow(location, range, BodyMode::Streamed).await?;
         match answer.status().as_u16() {
             200 => Ok(Some(answer)),
             206 | 416 if is_ranged => Ok(Some(answer)),
@@ -127,7 +127,12 @@ impl Web {
     }
 
     /// Follows redirects. Each step passes the guard, and gets only the credential of its own URL.
-    async fn follow(&self, from: &Location, range: Option<Range<u64>>, reading: Reading) -> Result<(Answer, Settings)> {
+    async fn follow(
+        &self,
+        from: &Location,
+        range: Option<Range<u64>>,
+        reading: BodyMode,
+    ) -> Result<(WebResponse, Settings)> {
         let failed = |why: String, hint: String| Error::invalid(format!("'{}' {why}", shown_url(&from.url)), hint);
         let mut location = from.clone();
         for _ in 0..=REDIRECTS_MAX {
@@ -141,7 +146,7 @@ impl Web {
             let response = response.map_err(|fault| fault.explain("read", from, &settings))?;
             let next = response.headers().get(LOCATION).filter(|_| response.status().is_redirection());
             let Some(next) = next.map(|next| url.join(&String::from_utf8_lossy(next.as_bytes()))) else {
-                return Ok((Answer { url: from.url.clone(), response }, settings));
+                return Ok((WebResponse { url: from.url.clone(), response }, settings));
             };
             let next = next.ok().filter(|next| matches!(next.scheme(), "http" | "https"));
             let next = next.ok_or_else(|| failed("redirects to what is no web URL".into(), String::new()))?;

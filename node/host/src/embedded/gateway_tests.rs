@@ -9,7 +9,7 @@ use reqwest::header::{CONTENT_RANGE, ETAG, IF_NONE_MATCH, RANGE};
 use shoal_engine::read_frames;
 use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, ClientError, Gateway, Serving, SqlUpdate};
-use shoal_runtime::{ContentMd5, CopyVersion, PutCondition, Said};
+use shoal_runtime::{ContentMd5, ContentOptions, CopyVersion, PutCondition};
 use shoal_types::{Error, Etag, Format, ObjectName, Query, RequestId, Result};
 
 use super::Embedded;
@@ -55,8 +55,8 @@ async fn an_md5_is_kept_where_asked_for_and_checked_where_expected() {
     let put = async |name: &str, md5| {
         // Several pieces, and more than is hashed where it comes up.
         let body = stream::iter(vec![Ok(Bytes::from(vec![7; 40_000])); 3]);
-        let said = Said { format: None, md5 };
-        served.client.put(&name.parse().unwrap(), said, &PutCondition::Always, body).await.map(|put| put.object.md5)
+        let options = ContentOptions { format: None, md5 };
+        served.client.put(&name.parse().unwrap(), options, &PutCondition::Always, body).await.map(|put| put.object.md5)
     };
     // As md5sum has it.
     let expected = "0db21189d5950d58ee1191f5214599c0";

@@ -15,10 +15,10 @@ const CHUNK_BYTES_MAX: u64 = 1 << 30;
 /// A store that is gone with the process, and costs nothing to open.
 pub(crate) struct MemoryStore {
     peer: PeerId,
-    kept: Mutex<Kept>,
+    kept: Mutex<StoreContents>,
 }
 
-struct Kept {
+struct StoreContents {
     chunks: BTreeMap<ChunkId, Bytes>,
     chunk_bytes: u64,
     registers: BTreeMap<RegisterKey, RegisterEntry>,
@@ -28,7 +28,7 @@ struct Kept {
 
 impl MemoryStore {
     pub(crate) fn new(peer: PeerId) -> Self {
-        let kept = Kept {
+        let kept = StoreContents {
             chunks: BTreeMap::new(),
             chunk_bytes: 0,
             registers: BTreeMap::new(),
@@ -38,7 +38,7 @@ impl MemoryStore {
         Self { peer, kept: Mutex::new(kept) }
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept> {
+    fn kept(&self) -> MutexGuard<'_, StoreContents> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,13 +10,13 @@ use tokio::sync::mpsc;
 
 /// The transport of a peer that is alone: every call is unreachable, and
 /// nothing ever comes.
-pub(crate) struct Nobody {
+pub(crate) struct NullTransport {
     peer: PeerId,
     /// Held so that the channel does not say that the transport is gone.
     _inbound: mpsc::Sender<Inbound>,
 }
 
-impl Nobody {
+impl NullTransport {
     pub(crate) fn transport(peer: PeerId) -> (Arc<dyn Transport>, mpsc::Receiver<Inbound>) {
         let (sender, receiver) = mpsc::channel(1);
         (Arc::new(Self { peer, _inbound: sender }), receiver)
@@ -27,7 +27,7 @@ fn unreachable<T: Send + 'static>(peer: PeerId) -> BoxFuture<'static, Result<T>>
     ready(Err(Error::Unreachable { peer, why: "this peer is alone".into() })).boxed()
 }
 
-impl Transport for Nobody {
+impl Transport for NullTransport {
     fn local(&self) -> PeerId {
         self.peer
     }

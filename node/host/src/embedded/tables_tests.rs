@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_engine::read_frames;
-use shoal_runtime::{Answer, CopyVersion, PutCondition, Said, Update};
+use shoal_runtime::{Answer, ContentOptions, CopyVersion, PutCondition, Update};
 use shoal_types::{Error, Format, ObjectName, Query, QuerySource, RequestId, Result};
 
 use super::Embedded;
@@ -19,7 +19,7 @@ impl Embedded {
 
     async fn put(&self, object: &str, content: impl Into<Bytes>) {
         let body = stream::iter([Ok(content.into())]).boxed();
-        self.running.peer.put(name(object), Said::default(), PutCondition::Always, body).await.unwrap();
+        self.running.peer.put(name(object), ContentOptions::default(), PutCondition::Always, body).await.unwrap();
     }
 
     async fn copy(&self, from: &str, to: &str) -> Format {

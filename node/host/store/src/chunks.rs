@@ -74,7 +74,7 @@ struct Shard {
 }
 
 /// What reading a copy came to.
-enum Copy {
+enum ReplicaRead {
     Good(Bytes),
     Missing,
     /// Not what its name says: why.
@@ -274,8 +274,8 @@ impl Chunks {
             return Ok(None);
         }
         match self.read_copy(id, is_good)? {
-            Copy::Good(bytes) => Ok(Some(bytes)),
-            Copy::Missing | Copy::Bad(_) | Copy::Unreadable(_) => self.set_aside(id),
+            ReplicaRead::Good(bytes) => Ok(Some(bytes)),
+            ReplicaRead::Missing | ReplicaRead::Bad(_) | ReplicaRead::Unreadable(_) => self.set_aside(id),
         }
     }
 
@@ -284,15 +284,15 @@ impl Chunks {
     fn set_aside(&self, id: ChunkId) -> Result<Option<Bytes>> {
         let _shard = self.shard(id);
         let why = match self.read_copy(id, |bytes| ChunkId::of(bytes) == id)? {
-            Copy::Good(bytes) => return Ok(Some(bytes)),
-            Copy::Missing => "its file is gone".to_owned(),
-            Copy::Bad(why) => {
+            ReplicaRead::Good(bytes) => return Ok(Some(bytes)),
+            ReplicaRead::Missing => "its file is gone".to_owned(),
+            ReplicaRead::Bad(why) => {
                 self.quarantine.take(id, self.copies(id).unwrap_or_default());
                 why
             }
             // Its file stays for the next start, as the cable may be loose;
             // until then nobody counts on it, and another takes its place.
-            Copy::Unreadable(why) => why,
+            ReplicaRead::Unreadable(why) => why,
         };
         self.cache.remove(id);
         // One that was deleted while it was read is not bad, only gone.
@@ -309,7 +309,7 @@ impl Chunks {
         Ok(None)
     }
 
-    fn read_copy(&self, id: ChunkId, is_good: impl Fn(&[u8]) -> bool) -> Result<Copy> {
+    fn read_copy(&self, id: ChunkId, is_good: impl Fn(&[u8]) -> bool) -> Result<ReplicaRead> {
         let read = || -> io::Result<Option<Bytes>> {
             let file = self.open_file(id)?;
             let bytes = file.len()?;
@@ -319,15 +319,15 @@ impl Chunks {
             read_range(&*file, 0..bytes as usize).map(Some)
         };
         match read() {
-            Ok(Some(bytes)) if is_good(&bytes) => Ok(Copy::Good(bytes)),
-            Ok(_) => Ok(Copy::Bad("its bytes are not what its name says".into())),
+            Ok(Some(bytes)) if is_good(&bytes) => Ok(ReplicaRead::Good(bytes)),
+            Ok(_) => Ok(ReplicaRead::Bad("its bytes are not what its name says".into())),
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 // With the whole directory every file is gone: that says nothing of this one.
                 self.health.there()?;
-                Ok(Copy::Missing)
+                Ok(ReplicaRead::Missing)
             }
-            Err(error) if is_of_the_medium(&error) => Ok(Copy::Unreadable(error.to_string())),
-            Err(error) if is_of_the_copy(&error) => Ok(Copy::Bad(error.to_string())),
+            Err(error) if is_of_the_medium(&error) => Ok(ReplicaRead::Unreadable(error.to_string())),
+            Err(error) if is_of_the_copy(&error) => Ok(ReplicaRead::Bad(error.to_string())),
             Err(error) => Err(self.health.error("cannot read a chunk", &error)),
         }
     }

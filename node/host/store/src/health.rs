@@ -23,12 +23,12 @@ pub(crate) struct Health {
 }
 
 /// Room that is held for a chunk.
-pub(crate) struct Room<'a> {
+pub(crate) struct SpaceReservation<'a> {
     health: &'a Health,
     bytes: u64,
 }
 
-impl Drop for Room<'_> {
+impl Drop for SpaceReservation<'_> {
     fn drop(&mut self) {
         self.health.coming_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
@@ -57,9 +57,9 @@ impl Health {
 
     /// Room for a chunk of `bytes`, as long as the answer lives; an error when
     /// there is none beside those that are being written.
-    pub(crate) fn room_for_chunk(&self, bytes: u64) -> Result<Room<'_>> {
+    pub(crate) fn room_for_chunk(&self, bytes: u64) -> Result<SpaceReservation<'_>> {
         let others = self.coming_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let room = Room { health: self, bytes };
+        let room = SpaceReservation { health: self, bytes };
         let refused = self.room(bytes, self.reserve_bytes.saturating_add(others));
         if let Err(Error::DiskFull { .. }) = refused {
             self.refused_bytes.store(bytes.saturating_add(self.reserve_bytes), Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! What every room of a peer uses: the node with its configuration, clock and RPC
+//! What every module of a peer uses: the node with its configuration, clock and RPC
 //! client, and views of the members and the layout.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,8 +1,8 @@
 //! The cluster as one peer sees it: its members, its layout, and the registers that
 //! both the layout and the names of objects are kept in.
 //!
-//! Each room below is a module with one service. A room uses only rooms above it in
-//! this list, which a test holds (`tests/layering.rs`):
+//! Each module has one service, and uses only the modules above it in this list. A
+//! test enforces that (`tests/layering.rs`):
 //!
 //! ```text
 //! common      the node: configuration, clock, RPC client, views of members and layout

@@ -42,7 +42,7 @@ pub struct Membership {
     refusals: Level,
 }
 
-/// Changes that other rooms act on. All others show in the member table.
+/// Changes that other modules act on. All others show in the member table.
 pub enum MembershipEvent {
     /// A peer is linked.
     Linked { peer: PeerId, info: Arc<PeerInfo> },

@@ -1,7 +1,7 @@
 //! The objects of a mesh: their names, their chunks, and what keeps both whole.
 //!
-//! Each room below is a module with one service, on those of `shoal-cluster`. A room
-//! uses only rooms above it in this list, which a test holds (`tests/layering.rs`):
+//! Each module has one service. It uses only those of `shoal-cluster` and the modules
+//! above it in this list. A test enforces that (`tests/layering.rs`):
 //!
 //! ```text
 //! metadata    names, buckets and versions as linearizable records

@@ -4,6 +4,7 @@
 pub(crate) mod anti_entropy;
 pub(crate) mod attributes;
 pub(crate) mod buckets;
+pub mod conditional_write;
 pub(crate) mod delimited_listing;
 pub(crate) mod key_locks;
 pub(crate) mod lifecycle;
@@ -14,7 +15,6 @@ pub(crate) mod names;
 pub(crate) mod read_repair;
 pub mod salvage;
 pub(crate) mod scan_here;
-pub mod terms;
 pub(crate) mod tombstone_gc;
 pub(crate) mod versioned_write;
 pub mod versions;
@@ -27,7 +27,7 @@ use shoal_cluster::common::node::Node;
 use shoal_cluster::consensus::Consensus;
 use shoal_cluster::layout::Layouts;
 
-use crate::metadata::buckets::Buckets;
+use crate::metadata::buckets::BucketCache;
 use crate::metadata::key_locks::KeyLocks;
 use crate::metadata::tombstone_gc::CleanupStatus;
 
@@ -38,7 +38,7 @@ pub struct Metadata {
     consensus: Arc<Consensus>,
     pub(crate) layouts: Arc<Layouts>,
     /// Cached settings of buckets.
-    buckets: Buckets,
+    buckets: BucketCache,
     /// Locks a name while it is written.
     write_locks: KeyLocks,
     /// The layout under which this peer has deleted all registers that it is no
@@ -54,7 +54,7 @@ impl Metadata {
             node: layouts.node.clone(),
             consensus: consensus.clone(),
             layouts: layouts.clone(),
-            buckets: Buckets::default(),
+            buckets: BucketCache::default(),
             write_locks: KeyLocks::default(),
             cleanup_status: CleanupStatus::default(),
             register_trees: PublishedTrees::default(),
@@ -68,4 +68,9 @@ impl Deref for Metadata {
     fn deref(&self) -> &Node {
         &self.node
     }
+}
+
+#[deprecated(note = "use `conditional_write`")]
+pub mod terms {
+    pub use super::conditional_write::{ConditionalWrite as Terms, PutCondition};
 }

@@ -14,7 +14,7 @@ pub mod read;
 pub mod request;
 pub mod staged;
 pub(crate) mod tail_merge;
-pub mod unnamed;
+pub mod unpublished;
 pub(crate) mod upload;
 
 use std::ops::Deref;
@@ -61,4 +61,9 @@ impl Deref for Objects {
     fn deref(&self) -> &Node {
         &self.node
     }
+}
+
+#[deprecated(note = "use `unpublished`")]
+pub mod unnamed {
+    pub use super::unpublished::UnpublishedObject as Unnamed;
 }

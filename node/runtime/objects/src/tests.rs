@@ -29,7 +29,7 @@ use tokio::sync::mpsc;
 use crate::chunks::Chunks;
 use crate::gc::Gc;
 use crate::metadata::Metadata;
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 
 pub(crate) struct Services {
@@ -108,7 +108,8 @@ pub(crate) async fn alone_with(replace: impl FnOnce(Ports) -> Ports) -> Arc<Serv
     let config = config();
     let network = Arc::new(Network::new(config.info.id, mpsc::channel(1).0));
     let services = Services::new(config, replace(ports(network)));
-    let (registers, layouts) = (acceptor::State::new(&services.consensus), manager::State::load(&services.layouts));
+    let (registers, layouts) =
+        (acceptor::AcceptorState::new(&services.consensus), manager::LayoutState::load(&services.layouts));
     services.consensus.actor.set(Actor::spawn(None, AcceptorActor, registers).await.unwrap().0);
     let (manager, _) = Actor::spawn(None, LayoutManager, layouts.await.unwrap()).await.unwrap();
     services.layouts.actor.set(manager.clone());

@@ -14,7 +14,7 @@ use futures::future::{join_all, try_join_all};
 use futures::stream::{self, BoxStream, StreamExt};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::layout::recovery_plan::RecoveryPlan;
-use shoal_objects::metadata::salvage::Salvaged;
+use shoal_objects::metadata::salvage::SalvagedRegisters;
 use shoal_types::{
     ChunkId, Error, Layout, Member, ObjectName, PeerId, RegisterKind, RegisterSpan, Request, Response, Result, Survivor,
 };
@@ -30,7 +30,7 @@ const NAMED_MAX: usize = 100;
 
 /// What a recovery is asked to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Recover {
+pub enum RecoveryCommand {
     /// Changes nothing. Without names, all members that do not answer count as lost.
     Preview { lost: Option<Vec<PeerId>> },
     /// Gives these members up. They must be exactly those that do not answer.
@@ -69,7 +69,7 @@ type Updates = mpsc::Sender<Result<RecoveryUpdate>>;
 
 impl Services {
     /// Dropping the stream ends a preview. A recovery goes on, since the mesh is frozen until its end.
-    pub(crate) fn recover(self: &Arc<Self>, asked: Recover) -> BoxStream<'static, Result<RecoveryUpdate>> {
+    pub(crate) fn recover(self: &Arc<Self>, asked: RecoveryCommand) -> BoxStream<'static, Result<RecoveryUpdate>> {
         let (services, (updates, mut received)) = (self.clone(), mpsc::channel(1));
         self.spawn("recover", async move {
             let report = services.run_recovery(asked, &updates).await;
@@ -79,10 +79,10 @@ impl Services {
         stream::poll_fn(move |context| received.poll_recv(context)).boxed()
     }
 
-    async fn run_recovery(&self, asked: Recover, updates: &Updates) -> Result<RecoveryReport> {
+    async fn run_recovery(&self, asked: RecoveryCommand, updates: &Updates) -> Result<RecoveryReport> {
         let (named, is_confirmed) = match asked {
-            Recover::Preview { lost } => (lost, false),
-            Recover::Confirm { lost } => (Some(lost), true),
+            RecoveryCommand::Preview { lost } => (lost, false),
+            RecoveryCommand::Confirm { lost } => (Some(lost), true),
         };
         self.ports.clock.sleep((self.started + UPTIME_MIN).saturating_sub(self.ports.clock.now())).await;
         let ours = self.require_layout()?;
@@ -184,7 +184,7 @@ impl Services {
         Ok(report)
     }
 
-    async fn count_objects(&self, page: &Salvaged, report: &mut RecoveryReport) -> Result<()> {
+    async fn count_objects(&self, page: &SalvagedRegisters, report: &mut RecoveryReport) -> Result<()> {
         let objects = page.objects();
         let chunks: BTreeSet<ChunkId> = objects.iter().flat_map(|(_, it)| &it.chunks).map(|chunk| chunk.id).collect();
         let missing = self.chunks.unavailable(chunks).await?;

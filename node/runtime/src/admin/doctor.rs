@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use shoal_types::{Error, Examined, PeerId, PeerInfo, Request, Response, Result};
+use shoal_types::{Error, ExamineReply, PeerId, PeerInfo, Request, Response, Result};
 
 use crate::services::Services;
 
@@ -23,7 +23,7 @@ pub struct Examination {
     pub version: String,
     /// Its answer, the time it took, and by how many ms its wall clock is ahead of this
     /// peer's, give or take that time.
-    pub outcome: Result<(Examined, Duration, i64)>,
+    pub outcome: Result<(ExamineReply, Duration, i64)>,
 }
 
 impl Services {
@@ -54,7 +54,7 @@ impl Services {
     }
 
     /// Checks whether a peer can be reached at these addresses.
-    pub(crate) async fn examine_peer(&self, addresses: Vec<String>) -> Result<Examined> {
+    pub(crate) async fn examine_peer(&self, addresses: Vec<String>) -> Result<ExamineReply> {
         if addresses.len() > PeerInfo::ADDRESSES_MAX {
             return Err(Error::BadFrame { what: format!("{} addresses of one peer", addresses.len()) });
         }
@@ -63,6 +63,6 @@ impl Services {
             outcome.err().map(|why| (address, why.to_string()))
         }));
         let unreachable = knocked.await.into_iter().flatten().collect();
-        Ok(Examined { wall_ms: self.ports.clock.wall_ms(), unreachable })
+        Ok(ExamineReply { wall_ms: self.ports.clock.wall_ms(), unreachable })
     }
 }

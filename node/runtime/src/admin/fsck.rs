@@ -53,12 +53,12 @@ pub(super) struct ReplicationReport {
     /// Members that did not report their chunks. They count as unreachable and are not
     /// asked again.
     pub(super) silent: BTreeSet<PeerId>,
-    seen: BTreeMap<ChunkId, Counted>,
+    seen: BTreeMap<ChunkId, ChunkCount>,
 }
 
 /// How a chunk was counted.
 #[derive(Clone, Copy)]
-struct Counted {
+struct ChunkCount {
     copies: ReplicationFactor,
     there: u8,
     missing: u8,
@@ -66,7 +66,7 @@ struct Counted {
 
 /// A chunk, and its number of copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Wanted {
+struct ReferencedChunk {
     chunk: ChunkId,
     bytes: u32,
     copies: ReplicationFactor,
@@ -85,17 +85,17 @@ impl ReplicationReport {
         page: &[ObjectEntry],
         wants: &BTreeMap<BucketName, ReplicationFactor>,
         default: u32,
-    ) -> Vec<Wanted> {
-        let mut listed: BTreeMap<ChunkId, Wanted> = BTreeMap::new();
+    ) -> Vec<ReferencedChunk> {
+        let mut listed: BTreeMap<ChunkId, ReferencedChunk> = BTreeMap::new();
         for entry in page {
             let copies = wants.get(&entry.name.bucket_name()).copied().unwrap_or_default();
             for chunk in &entry.manifest.chunks {
-                let wanted = Wanted { chunk: chunk.id, bytes: chunk.bytes, copies };
+                let wanted = ReferencedChunk { chunk: chunk.id, bytes: chunk.bytes, copies };
                 let listed = listed.entry(chunk.id).or_insert(wanted);
                 listed.copies = listed.copies.or(copies, default);
             }
         }
-        let is_new = |wanted: &Wanted| {
+        let is_new = |wanted: &ReferencedChunk| {
             let before = self.seen.get(&wanted.chunk);
             before.is_none_or(|before| before.copies.or(wanted.copies, default) != before.copies)
         };
@@ -105,8 +105,8 @@ impl ReplicationReport {
     /// Counts a chunk. Each of its `owners` should have a copy; temporary replicas
     /// count, surplus ones do not. If it was counted before with fewer copies, the
     /// difference is added. `default` is the number of copies in the mesh.
-    fn count(&mut self, wanted: Wanted, owners: &[PeerId], holders: &BTreeSet<PeerId>, default: u32) {
-        let Wanted { chunk, bytes, copies } = wanted;
+    fn count(&mut self, wanted: ReferencedChunk, owners: &[PeerId], holders: &BTreeSet<PeerId>, default: u32) {
+        let ReferencedChunk { chunk, bytes, copies } = wanted;
         let before = self.seen.get(&chunk).copied();
         let there = holders.len().min(owners.len());
         let missing = owners.len() - there;
@@ -126,7 +126,7 @@ impl ReplicationReport {
         if before.is_some() || self.seen.len() < SEEN_MAX {
             // There are only a few copies of a chunk.
             let few = |copies| u8::try_from(copies).unwrap_or(u8::MAX);
-            self.seen.insert(chunk, Counted { copies, there: few(there), missing: few(missing.max(told)) });
+            self.seen.insert(chunk, ChunkCount { copies, there: few(there), missing: few(missing.max(told)) });
         }
     }
 
@@ -175,12 +175,17 @@ impl Services {
         Ok(())
     }
 
-    async fn count_chunks(self: &Arc<Self>, layout: &ClusterMap, counts: &mut ReplicationReport, chunks: &[Wanted]) {
+    async fn count_chunks(
+        self: &Arc<Self>,
+        layout: &ClusterMap,
+        counts: &mut ReplicationReport,
+        chunks: &[ReferencedChunk],
+    ) {
         let mut live: BTreeSet<PeerId> =
             self.members.look(|table| table.live().map(|(peer, _)| peer).chain([self.me]).collect());
         live.retain(|peer| !counts.silent.contains(peer));
         let mut asked: BTreeMap<PeerId, Vec<ChunkId>> = BTreeMap::new();
-        for Wanted { chunk, copies, .. } in chunks {
+        for ReferencedChunk { chunk, copies, .. } in chunks {
             let owners = layout.owners_of(*chunk, *copies).all();
             // Temporary replicas of unreachable owners.
             let stand_ins = layout.owners_where(*chunk, layout.number(*copies), |peer| live.contains(&peer));
@@ -210,7 +215,7 @@ impl Services {
 
     /// Tells the holders of incomplete chunks how many copies there should be: the
     /// bucket may want more than at the time of the put. They send the missing ones.
-    async fn tell_wanted_copies(&self, layout: &ClusterMap, holders: &Holders, chunks: &[Wanted]) {
+    async fn tell_wanted_copies(&self, layout: &ClusterMap, holders: &Holders, chunks: &[ReferencedChunk]) {
         let mut told: BTreeMap<PeerId, Vec<(ChunkId, ReplicationFactor)>> = BTreeMap::new();
         for wanted in chunks.iter().filter(|wanted| holders.is_incomplete(layout, wanted)) {
             for holder in holders.of(wanted.chunk) {
@@ -243,7 +248,7 @@ impl Holders {
         self.there.get(&chunk).unwrap_or(&NOBODY)
     }
 
-    fn is_incomplete(&self, layout: &ClusterMap, wanted: &Wanted) -> bool {
+    fn is_incomplete(&self, layout: &ClusterMap, wanted: &ReferencedChunk) -> bool {
         self.of(wanted.chunk).len() < layout.owners_of(wanted.chunk, wanted.copies).current.len()
     }
 
@@ -385,7 +390,7 @@ mod tests {
         let mut counts = ReplicationReport::default();
         let owners = [peer(1), peer(2)];
         let holders = owners.into_iter().collect();
-        let wanted = |copies| Wanted { chunk: ChunkId::of(b"x"), bytes: 10, copies };
+        let wanted = |copies| ReferencedChunk { chunk: ChunkId::of(b"x"), bytes: 10, copies };
         for (copies, beyond) in
             [(ReplicationFactor::from(2), 0), (ReplicationFactor::DEFAULT, 1), (ReplicationFactor::from(5), 3)]
         {

@@ -139,8 +139,8 @@ impl Services {
 
     /// Checks the whole mesh.
     pub(crate) fn checkup(self: &Arc<Self>, is_quick: bool) -> BoxStream<'static, Result<CheckupUpdate>> {
-        let step = if is_quick { Step::Members } else { Step::Names(None) };
-        let look = Look { services: self.clone(), is_quick, counts: ReplicationReport::default() };
+        let step = if is_quick { CheckupStep::Members } else { CheckupStep::Names(None) };
+        let look = CheckupRun { services: self.clone(), is_quick, counts: ReplicationReport::default() };
         stream::unfold(Some((look, step)), |state| async {
             let (look, step) = state?;
             let (update, next) = look.step(step).await;
@@ -150,13 +150,13 @@ impl Services {
     }
 }
 
-struct Look {
+struct CheckupRun {
     services: Arc<Services>,
     is_quick: bool,
     counts: ReplicationReport,
 }
 
-enum Step {
+enum CheckupStep {
     /// The names after this one.
     Names(Option<String>),
     /// Old versions, after this one.
@@ -165,15 +165,15 @@ enum Step {
 }
 
 /// The update of a step, and the next step.
-type Stepped = (Result<CheckupUpdate>, Option<(Look, Step)>);
+type CheckupStepOutcome = (Result<CheckupUpdate>, Option<(CheckupRun, CheckupStep)>);
 
-impl Look {
-    fn step(mut self, step: Step) -> BoxFuture<'static, Stepped> {
+impl CheckupRun {
+    fn step(mut self, step: CheckupStep) -> BoxFuture<'static, CheckupStepOutcome> {
         async move {
             let stepped = match step {
-                Step::Names(after) => self.names(after).await.map(|(update, next)| (update, Some(next))),
-                Step::Versions(after) => self.versions(after).await.map(|(update, next)| (update, Some(next))),
-                Step::Members => self.members().await.map(|report| (report, None)),
+                CheckupStep::Names(after) => self.names(after).await.map(|(update, next)| (update, Some(next))),
+                CheckupStep::Versions(after) => self.versions(after).await.map(|(update, next)| (update, Some(next))),
+                CheckupStep::Members => self.members().await.map(|report| (report, None)),
             };
             match stepped {
                 Ok((update, next)) => (Ok(update), next.map(|next| (self, next))),
@@ -183,20 +183,20 @@ impl Look {
         .boxed()
     }
 
-    async fn names(&mut self, after: Option<String>) -> Result<(CheckupUpdate, Step)> {
+    async fn names(&mut self, after: Option<String>) -> Result<(CheckupUpdate, CheckupStep)> {
         let (page, more) = self.services.metadata.list("", after.as_deref(), PAGE).await?;
         let last = page.last().map(|entry| entry.name.to_string());
         self.services.count_page(&mut self.counts, page, false).await?;
-        let next = last.filter(|_| more).map_or(Step::Versions(None), |last| Step::Names(Some(last)));
+        let next = last.filter(|_| more).map_or(CheckupStep::Versions(None), |last| CheckupStep::Names(Some(last)));
         Ok((self.progress(), next))
     }
 
-    async fn versions(&mut self, after: Option<RegisterPlace>) -> Result<(CheckupUpdate, Step)> {
+    async fn versions(&mut self, after: Option<RegisterPlace>) -> Result<(CheckupUpdate, CheckupStep)> {
         let (page, more) = self.services.metadata.list_versions("", after, PAGE).await?;
         let last = page.last().map(|version| version.place.clone());
         let page = page.into_iter().map(|NoncurrentVersion { name, manifest, .. }| ObjectEntry { name, manifest });
         self.services.count_page(&mut self.counts, page.collect(), true).await?;
-        let next = last.filter(|_| more).map_or(Step::Members, |last| Step::Versions(Some(last)));
+        let next = last.filter(|_| more).map_or(CheckupStep::Members, |last| CheckupStep::Versions(Some(last)));
         Ok((self.progress(), next))
     }
 

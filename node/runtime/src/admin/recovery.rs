@@ -26,8 +26,8 @@ impl Services {
             let in_time = self.ports.clock.sleep(ASKED_FOR);
             let mut answers = std::pin::pin!(asked.buffer_unordered(ASKED_AT_ONCE).take_until(in_time));
             while let Some(answer) = answers.next().await {
-                if let Ok(Response::RecoveryStats(said)) = answer {
-                    mesh = ClusterRecoveryStats { silent: mesh.silent.saturating_sub(1), ..mesh.with(said) };
+                if let Ok(Response::RecoveryStats(stats)) = answer {
+                    mesh = ClusterRecoveryStats { silent: mesh.silent.saturating_sub(1), ..mesh.with(stats) };
                 }
             }
         }

@@ -26,9 +26,9 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_job::{Action, Event, Job, Pinned};
+use shoal_job::{Action, Event, Job, PinnedInputs};
 use shoal_objects::gc::holds::Hold;
-use shoal_objects::objects::unnamed::Unnamed;
+use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::TaskHandle;
 use shoal_types::{
     Error, FragmentId, JobDetails, JobEvent, JobPlan, JobSummary, JobWork, OutputId, PeerId, ProgramReport, Result,
@@ -37,16 +37,16 @@ use shoal_types::{
 
 use self::delivery::Delivery;
 use self::permissions::Permissions;
-use self::recording::Recording;
-use self::run::Outcome;
+use self::recording::RecordState;
+use self::run::AttemptOutcome;
 use crate::jobs::Jobs;
 use crate::jobs::executors::Executor;
-use crate::jobs::follower::{FollowerId, Reply, Seat};
+use crate::jobs::follower::{FollowerHandle, FollowerId, FollowerReply};
 use crate::jobs::program_reports::TaskReports;
-use crate::jobs::record::{Ending, JobRecord, Progress, RecordWriter, Written, title_of};
+use crate::jobs::record::{JobEnding, JobProgress, JobRecord, RecordWriteOutcome, RecordWriter, title_of};
 use crate::jobs::stored_answer::StoredAnswer;
 use crate::jobs::tables::Tables;
-use crate::jobs::takeover::Salvaged;
+use crate::jobs::takeover::SalvageByPeer;
 
 /// The interval at which a coordinator looks at the clock, and the same while its job is queued.
 const TICK: Duration = Duration::from_millis(100);
@@ -57,13 +57,13 @@ pub(crate) enum CoordinatorMsg {
     Admitted,
     Planned(Result<(Arc<JobPlan>, Arc<Tables>)>),
     /// What the workers have of the recorded plan.
-    Salvaged(Result<Salvaged>),
+    Salvaged(Result<SalvageByPeer>),
     /// The members have changed.
     Members,
     Ended {
         output: OutputId,
         peer: PeerId,
-        outcome: Outcome,
+        outcome: AttemptOutcome,
     },
     /// Whether this incarnation of a peer runs programs.
     RunsPrograms {
@@ -71,13 +71,13 @@ pub(crate) enum CoordinatorMsg {
         incarnation: u64,
         answer: Result<bool>,
     },
-    Follow(Seat),
-    Heard(FollowerId, Reply),
+    Follow(FollowerHandle),
+    Heard(FollowerId, FollowerReply),
     /// The answer is stored, or could not be.
     Stored(Result<StoredAnswer>),
     /// A state of the job is recorded, or could not be.
     Recorded {
-        written: Result<Written>,
+        written: Result<RecordWriteOutcome>,
         is_last: bool,
     },
     /// A standby has not taken a note.
@@ -90,19 +90,19 @@ pub(crate) enum CoordinatorMsg {
 }
 
 /// The arguments of a coordinator.
-pub(crate) struct Start {
+pub(crate) struct CoordinatorArgs {
     pub(crate) jobs: Arc<Jobs>,
     /// Of a job that has not ended.
     pub(crate) record: JobRecord,
     /// `None` for a job that never gets a record.
     pub(crate) writer: Option<Arc<RecordWriter>>,
-    pub(crate) origin: Origin,
+    pub(crate) origin: JobOrigin,
     /// The files of programs, which have no names.
-    pub(crate) files: Vec<Unnamed>,
+    pub(crate) files: Vec<UnpublishedObject>,
 }
 
 /// How a job has come to its coordinator.
-pub(crate) enum Origin {
+pub(crate) enum JobOrigin {
     Client,
     /// The planner of a query needs its answer, or a step of a view. Steps are too many to remember.
     Subquery {
@@ -116,34 +116,34 @@ pub(crate) enum Origin {
     },
 }
 
-impl Start {
+impl CoordinatorArgs {
     /// Whether the job may wait in the queue. One with a plan may not: others wait for it, or keep its outputs.
     pub(super) fn may_wait(&self) -> bool {
-        matches!(self.record.progress, Progress::Planning { .. })
-            && !matches!(self.origin, Origin::Takeover { verdict: Some(_), .. })
+        matches!(self.record.progress, JobProgress::Planning { .. })
+            && !matches!(self.origin, JobOrigin::Takeover { verdict: Some(_), .. })
     }
 }
 
-enum Phase {
+enum CoordinatorPhase {
     Queued,
     /// With the error of the last try, if that may pass.
     Planning(Option<Error>),
     Adopting,
     Running,
-    Ended(Arc<Ending>),
+    Ended(Arc<JobEnding>),
 }
 
 pub(crate) struct Coordinator;
 
-pub(crate) struct State {
+pub(crate) struct CoordinatorState {
     jobs: Arc<Jobs>,
     myself: ActorRef<CoordinatorMsg>,
     /// The job as it is recorded, or would be.
     record: JobRecord,
     work: Arc<JobWork>,
-    origin: Origin,
+    origin: JobOrigin,
     title: String,
-    phase: Phase,
+    phase: CoordinatorPhase,
     /// The step that runs beside the actor: planning, adopting, or storing the answer.
     step: Option<TaskHandle>,
     /// Plans that this coordinator has made or adopted.
@@ -153,7 +153,7 @@ pub(crate) struct State {
     /// Per stage, its fragment and the buckets of its outputs.
     stages: Vec<(FragmentId, bytes::Bytes, u32)>,
     /// The pins that the tasks of a stage share, and the fragment that holds them.
-    shared_pins: BTreeMap<StageId, (Arc<Pinned>, FragmentId)>,
+    shared_pins: BTreeMap<StageId, (Arc<PinnedInputs>, FragmentId)>,
     /// The peers that allow the job's programs, if it has any.
     permissions: Option<Permissions>,
     program_reports: TaskReports,
@@ -161,7 +161,7 @@ pub(crate) struct State {
     /// Why and since when the job is to end early.
     interruption: Option<(Error, Duration)>,
     delivery: Delivery,
-    recording: Recording,
+    recording: RecordState,
     started: Duration,
     /// The job's age when this coordinator started.
     age_at_start: Duration,
@@ -178,7 +178,7 @@ pub(crate) struct State {
     involved: BTreeSet<PeerId>,
     /// Keep the chunks that the job reads from being deleted.
     holds: Vec<Hold>,
-    _files: Vec<Unnamed>,
+    _files: Vec<UnpublishedObject>,
     /// Reports changes of the members.
     watch: TaskHandle,
     /// Set once the actor is to stop: it handles no further message.
@@ -187,23 +187,23 @@ pub(crate) struct State {
 
 impl Actor for Coordinator {
     type Msg = CoordinatorMsg;
-    type State = State;
-    type Arguments = (Start, Option<Seat>);
+    type State = CoordinatorState;
+    type Arguments = (CoordinatorArgs, Option<FollowerHandle>);
 
     async fn pre_start(
         &self,
         myself: ActorRef<Self::Msg>,
         (start, submitter): Self::Arguments,
-    ) -> Result<State, ActorProcessingErr> {
-        let Start { jobs, record, writer, origin, files } = start;
+    ) -> Result<CoordinatorState, ActorProcessingErr> {
+        let CoordinatorArgs { jobs, record, writer, origin, files } = start;
         let work = record.work().cloned().ok_or_else(|| Error::bug("a coordinator for a job that has ended"))?;
         let now = jobs.ports.clock.now();
         let age_ms = if record.epoch == 0 { 0 } else { jobs.ports.clock.wall_ms().saturating_sub(record.submitted_ms) };
         let runs_programs =
-            matches!(origin, Origin::Subquery { runs_programs: true, .. }) || jobs.calls_programs(&work);
-        let mut state = State {
+            matches!(origin, JobOrigin::Subquery { runs_programs: true, .. }) || jobs.calls_programs(&work);
+        let mut state = CoordinatorState {
             title: title_of(&work),
-            phase: Phase::Queued,
+            phase: CoordinatorPhase::Queued,
             step: None,
             plans: 0,
             planning_failures: 0,
@@ -215,7 +215,7 @@ impl Actor for Coordinator {
             planning_report: ProgramReport::default(),
             interruption: None,
             delivery: Delivery::new(record.is_durable, now),
-            recording: Recording::new(writer, record.is_durable || record.epoch > 0),
+            recording: RecordState::new(writer, record.is_durable || record.epoch > 0),
             started: now,
             age_at_start: Duration::from_millis(age_ms),
             log: Vec::new(),
@@ -236,7 +236,7 @@ impl Actor for Coordinator {
         };
         state.hold_program_files();
         state.update_standbys();
-        if let Origin::Takeover { predecessor: peer, .. } = state.origin {
+        if let JobOrigin::Takeover { predecessor: peer, .. } = state.origin {
             state.happened(JobEvent::PeerLost { peer, running: Vec::new(), outputs: Vec::new() });
         }
         if let Some(seat) = submitter {
@@ -246,7 +246,7 @@ impl Actor for Coordinator {
         Ok(state)
     }
 
-    async fn post_stop(&self, _: ActorRef<Self::Msg>, state: &mut State) -> Result<(), ActorProcessingErr> {
+    async fn post_stop(&self, _: ActorRef<Self::Msg>, state: &mut CoordinatorState) -> Result<(), ActorProcessingErr> {
         state.watch.abort();
         state.abort_step();
         Ok(())
@@ -256,7 +256,7 @@ impl Actor for Coordinator {
         &self,
         _: ActorRef<Self::Msg>,
         message: Self::Msg,
-        state: &mut State,
+        state: &mut CoordinatorState,
     ) -> Result<(), ActorProcessingErr> {
         if !state.has_quit {
             let actions = state.handle(message);
@@ -266,7 +266,7 @@ impl Actor for Coordinator {
     }
 }
 
-impl State {
+impl CoordinatorState {
     fn handle(&mut self, message: CoordinatorMsg) -> Vec<Action> {
         if let Some(job) = &mut self.job {
             job.set_time(self.jobs.ports.clock.now());
@@ -277,7 +277,7 @@ impl State {
             CoordinatorMsg::Brief(reply) => _ = reply.send(self.summary()),
             CoordinatorMsg::Follow(seat) => self.seat(seat),
             CoordinatorMsg::Recorded { written, is_last } => self.recorded(written, is_last),
-            _ if matches!(self.phase, Phase::Ended(_)) => {}
+            _ if matches!(self.phase, CoordinatorPhase::Ended(_)) => {}
             CoordinatorMsg::NoteLost(peer) => self.recording.note_lost(peer),
             CoordinatorMsg::Admitted => return self.admitted(),
             CoordinatorMsg::Planned(planned) => return self.planned(planned),
@@ -300,7 +300,7 @@ impl State {
 
     fn perform(&mut self, actions: Vec<Action>) {
         for action in actions {
-            if self.has_quit || matches!(self.phase, Phase::Ended(_)) {
+            if self.has_quit || matches!(self.phase, CoordinatorPhase::Ended(_)) {
                 return;
             }
             match action {
@@ -322,7 +322,7 @@ impl State {
     }
 
     fn tick(&mut self) -> Vec<Action> {
-        self.tick_after(if matches!(self.phase, Phase::Queued) { QUEUED_TICK } else { TICK });
+        self.tick_after(if matches!(self.phase, CoordinatorPhase::Queued) { QUEUED_TICK } else { TICK });
         if let Some(ms) = self.record.options.timeout_ms.filter(|ms| self.age() >= Duration::from_millis(*ms)) {
             let what = format!("the job has not ended within its timeout of {:?}", Duration::from_millis(ms));
             let hint = "give it more time: --timeout of shoal sql, --job-timeout of shoal run";

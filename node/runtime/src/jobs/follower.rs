@@ -21,14 +21,14 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_ports::FrameStream;
 use shoal_types::{Error, ErrorClass, InputPin, JobId, Result};
 
-use self::link::Link;
-pub(crate) use self::link::{FollowerId, Note, Reply, Seat};
+use self::link::CoordinatorLink;
+pub(crate) use self::link::{CoordinatorNote, FollowerHandle, FollowerId, FollowerReply};
 use self::resumption::Resumption;
 use crate::jobs::Jobs;
 use crate::jobs::answer::{Answer, AnswerEncoding, Update};
 use crate::jobs::coordinator::CoordinatorMsg;
-use crate::jobs::lookup::Located;
-use crate::jobs::record::Ending;
+use crate::jobs::lookup::JobLocation;
+use crate::jobs::record::JobEnding;
 use crate::jobs::stored_answer::not_kept;
 
 /// How long a follower looks for a coordinator before its client gets the error.
@@ -42,7 +42,7 @@ pub(super) struct Follower {
     job: JobId,
     /// Whether its client has submitted the job. That one gets the answer, and cancels by leaving.
     is_submitter: bool,
-    link: Option<Link>,
+    link: Option<CoordinatorLink>,
     /// The answer, while it is read.
     frames: Option<FrameStream>,
     /// Outputs to read once `frames` has failed.
@@ -50,7 +50,7 @@ pub(super) struct Follower {
     resumption: Resumption,
     runs_programs: bool,
     has_whole_answer: bool,
-    ending: Option<Arc<Ending>>,
+    ending: Option<Arc<JobEnding>>,
 }
 
 impl Follower {
@@ -76,8 +76,13 @@ impl Follower {
     }
 
     /// For a coordinator here that has this follower's seat from its start.
-    pub(super) fn link_to(&mut self, actor: &ActorRef<CoordinatorMsg>, id: FollowerId, notes: UnboundedReceiver<Note>) {
-        self.link = Some(Link::to_actor(actor.clone(), id, notes));
+    pub(super) fn link_to(
+        &mut self,
+        actor: &ActorRef<CoordinatorMsg>,
+        id: FollowerId,
+        notes: UnboundedReceiver<CoordinatorNote>,
+    ) {
+        self.link = Some(CoordinatorLink::to_actor(actor.clone(), id, notes));
     }
 
     /// Events and frames as they come, ending with a summary or an error.
@@ -127,18 +132,18 @@ impl Follower {
         }
     }
 
-    fn take_note(&mut self, note: Option<Note>) -> Result<Option<Update>> {
+    fn take_note(&mut self, note: Option<CoordinatorNote>) -> Result<Option<Update>> {
         match note {
-            Some(Note::Event(at_ms, event)) => return Ok(Some(Update::Event(at_ms, event))),
-            Some(Note::Answer { .. }) if self.has_whole_answer => self.reply(Reply::Read(Ok(()))),
-            Some(Note::Answer { outputs, encoding, runs_programs }) => {
+            Some(CoordinatorNote::Event(at_ms, event)) => return Ok(Some(Update::Event(at_ms, event))),
+            Some(CoordinatorNote::Answer { .. }) if self.has_whole_answer => self.reply(FollowerReply::Read(Ok(()))),
+            Some(CoordinatorNote::Answer { outputs, encoding, runs_programs }) => {
                 (self.outputs, self.runs_programs) = (Some((outputs, encoding)), runs_programs);
             }
-            Some(Note::Displaced) => {
+            Some(CoordinatorNote::Displaced) => {
                 let what = format!("another client has sent the same request, and gets the answer of job {}", self.job);
                 return Err(Error::invalid(what, "give each request an id of its own"));
             }
-            Some(Note::Ended(ending)) => self.end(ending),
+            Some(CoordinatorNote::Ended(ending)) => self.end(ending),
             None => (self.link, self.frames, self.outputs) = (None, None, None),
         }
         Ok(None)
@@ -153,12 +158,12 @@ impl Follower {
         };
         self.frames = None;
         self.outputs.take_if(|_| self.has_whole_answer);
-        self.reply(Reply::Read(outcome));
+        self.reply(FollowerReply::Read(outcome));
         None
     }
 
     /// The rest of the stored answer, then the summary.
-    async fn next_after(&mut self, ending: &Ending) -> Result<Update> {
+    async fn next_after(&mut self, ending: &JobEnding) -> Result<Update> {
         if let Some(failure) = &ending.failure {
             return Err(failure.clone());
         }
@@ -201,12 +206,12 @@ impl Follower {
         Ok(frame.filter(|_| is_new))
     }
 
-    fn end(&mut self, ending: Arc<Ending>) {
+    fn end(&mut self, ending: Arc<JobEnding>) {
         self.runs_programs = ending.details.runs_programs;
         (self.link, self.frames, self.ending) = (None, None, Some(ending));
     }
 
-    fn reply(&self, reply: Reply) {
+    fn reply(&self, reply: FollowerReply) {
         if let Some(link) = &self.link {
             (link.reply)(reply);
         }
@@ -221,11 +226,11 @@ impl Follower {
         }
         let until = *failing_since.get_or_insert(jobs.ports.clock.now()) + SEARCH_FOR;
         let found = match jobs.locate(self.job).await {
-            Ok(Located::Ended(ending)) => {
+            Ok(JobLocation::Ended(ending)) => {
                 self.end(ending);
                 return Ok(());
             }
-            Ok(Located::Running(peer)) => jobs.link_to(peer, self.job, self.is_submitter).await,
+            Ok(JobLocation::Running(peer)) => jobs.link_to(peer, self.job, self.is_submitter).await,
             Err(error) => Err(error),
         };
         match found {
@@ -241,6 +246,10 @@ impl Follower {
 impl Drop for Follower {
     fn drop(&mut self) {
         // A peer that stops drops its clients, and they go on elsewhere.
-        self.reply(if self.is_submitter && !self.jobs.is_stopping() { Reply::Cancel } else { Reply::Left });
+        self.reply(if self.is_submitter && !self.jobs.is_stopping() {
+            FollowerReply::Cancel
+        } else {
+            FollowerReply::Left
+        });
     }
 }

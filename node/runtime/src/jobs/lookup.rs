@@ -16,7 +16,7 @@ use shoal_types::{
 use crate::jobs::Jobs;
 use crate::jobs::answer::Answer;
 use crate::jobs::follower::Follower;
-use crate::jobs::record::{Ending, RECORDS, is_expired, key_of, listed_expiry};
+use crate::jobs::record::{JobEnding, RECORDS, is_expired, key_of, listed_expiry};
 use crate::jobs::stored_answer::not_kept;
 
 /// Records that are read at the same time.
@@ -27,9 +27,9 @@ const CANCEL_TRIES: u32 = 100;
 const CANCEL_PAUSE: Duration = Duration::from_millis(30);
 
 /// Where a job is.
-pub(super) enum Located {
+pub(super) enum JobLocation {
     Running(PeerId),
-    Ended(Arc<Ending>),
+    Ended(Arc<JobEnding>),
 }
 
 impl Jobs {
@@ -128,8 +128,8 @@ impl Jobs {
             let deadline = self.ports.clock.now() + self.config.timing.call;
             for _ in 0..CANCEL_TRIES {
                 outcome = match self.locate(job).await {
-                    Ok(Located::Ended(_)) => return Ok(()),
-                    Ok(Located::Running(peer)) => self.call(peer, Request::JobCancel { job }).await.map(drop),
+                    Ok(JobLocation::Ended(_)) => return Ok(()),
+                    Ok(JobLocation::Running(peer)) => self.call(peer, Request::JobCancel { job }).await.map(drop),
                     Err(error) if error.class() == ErrorClass::Retry => Err(error),
                     Err(error) => return outcome.and(Err(error)),
                 };
@@ -160,18 +160,18 @@ impl Jobs {
     }
 
     /// The coordinator of a job, or its end. If its coordinator is gone, this peer takes it over.
-    pub(super) async fn locate(self: &Arc<Self>, job: JobId) -> Result<Located> {
+    pub(super) async fn locate(self: &Arc<Self>, job: JobId) -> Result<JobLocation> {
         if let Some(ending) = self.ending_of(job) {
-            return Ok(Located::Ended(ending));
+            return Ok(JobLocation::Ended(ending));
         }
         if self.standing(job) == JobStanding::Runs {
-            return Ok(Located::Running(self.me));
+            return Ok(JobLocation::Running(self.me));
         }
         let missing = match self.read_record(job).await {
             Ok(Some((record, etag))) if record.job == job => {
                 return match record.ending() {
-                    Some(ending) => Ok(Located::Ended(ending.clone())),
-                    None => self.ensure_coordinator(record, etag).await.map(Located::Running),
+                    Some(ending) => Ok(JobLocation::Ended(ending.clone())),
+                    None => self.ensure_coordinator(record, etag).await.map(JobLocation::Running),
                 };
             }
             Ok(_) => no_such_job(job),
@@ -179,7 +179,7 @@ impl Jobs {
         };
         let details = self.find_in_memory(job).await.ok_or(missing.clone())?;
         let failure = match &details.summary.state {
-            JobState::Planning | JobState::Running => return Ok(Located::Running(details.summary.coordinator)),
+            JobState::Planning | JobState::Running => return Ok(JobLocation::Running(details.summary.coordinator)),
             // Only its record has the answer.
             JobState::Done if details.has_answer && missing.class() == ErrorClass::Retry => return Err(missing),
             JobState::Done => None,
@@ -187,7 +187,7 @@ impl Jobs {
             JobState::Failed(error) => Some(error.clone()),
         };
         let report = ProgramReport::default();
-        Ok(Located::Ended(Arc::new(Ending { details, report, failure, answer: None, key: None })))
+        Ok(JobLocation::Ended(Arc::new(JobEnding { details, report, failure, answer: None, key: None })))
     }
 
     /// The job as its latest coordinator remembers it.

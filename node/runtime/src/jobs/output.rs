@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use futures::TryStreamExt;
 use shoal_cluster::common::lock;
-use shoal_objects::objects::unnamed::Unnamed;
+use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{ByteStream, LocalFiles};
 use shoal_types::{
     Error, Etag, Format, JobId, Manifest, ObjectName, ProgramOutput, Result, is_remote_url, is_web_url, shown_url,
@@ -19,17 +19,17 @@ const OVER_MAX: usize = 1_024;
 
 /// What tasks have stored here for the output of their jobs, until those are over.
 #[derive(Default)]
-pub(crate) struct StoredOutputs(Mutex<Inner>);
+pub(crate) struct StoredOutputs(Mutex<OutputsByJob>);
 
 #[derive(Default)]
-struct Inner {
-    kept: BTreeMap<JobId, Vec<Kept>>,
+struct OutputsByJob {
+    kept: BTreeMap<JobId, Vec<UnpublishedOutput>>,
     over: VecDeque<JobId>,
 }
 
 /// Dropping one gives up what has no name.
-enum Kept {
-    Chunks { _unnamed: Unnamed },
+enum UnpublishedOutput {
+    Chunks { _unpublished: UnpublishedObject },
     Files { _partial: PartialFiles },
     Remote { _staged: StagedFile },
 }
@@ -48,7 +48,7 @@ impl Drop for PartialFiles {
 }
 
 impl StoredOutputs {
-    fn keep(&self, job: JobId, kept: Kept) {
+    fn keep(&self, job: JobId, kept: UnpublishedOutput) {
         let inner = &mut *lock(&self.0);
         if !inner.over.contains(&job) {
             inner.kept.entry(job).or_default().push(kept);
@@ -56,7 +56,7 @@ impl StoredOutputs {
     }
 
     pub(super) fn keep_staged(&self, job: JobId, staged: StagedFile) {
-        self.keep(job, Kept::Remote { _staged: staged });
+        self.keep(job, UnpublishedOutput::Remote { _staged: staged });
     }
 
     /// The job is over.
@@ -108,9 +108,9 @@ impl Jobs {
         if let Some(files) = self.ports.files.clone() {
             return self.store_file(files, job, folder, name, body).await;
         }
-        let unnamed = self.objects.store_unnamed(&in_folder(&folder, &name)?, body).await?;
-        let manifest = unnamed.content.clone();
-        self.stored.keep(job, Kept::Chunks { _unnamed: unnamed });
+        let unpublished = self.objects.store_unnamed(&in_folder(&folder, &name)?, body).await?;
+        let manifest = unpublished.content.clone();
+        self.stored.keep(job, UnpublishedOutput::Chunks { _unpublished: unpublished });
         Ok(manifest)
     }
 
@@ -123,7 +123,7 @@ impl Jobs {
         mut body: ByteStream,
     ) -> Result<Manifest> {
         let partial = PartialFiles { files: files.clone(), job, folder: folder.clone() };
-        self.stored.keep(job, Kept::Files { _partial: partial });
+        self.stored.keep(job, UnpublishedOutput::Files { _partial: partial });
         let path = name.clone();
         let mut writer = self.blocking(move || files.create(job, &folder, &path)).await?;
         let mut bytes = 0;

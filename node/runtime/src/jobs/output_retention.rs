@@ -15,10 +15,10 @@ const GONE: Duration = Duration::from_secs(10);
 /// away.
 #[derive(Default)]
 pub(super) struct RetainedOutputs {
-    jobs: BTreeMap<JobId, Job>,
+    jobs: BTreeMap<JobId, RetainedJob>,
 }
 
-struct Job {
+struct RetainedJob {
     coordinator: PeerId,
     /// Tasks that a coordinator waits for.
     tasks: u32,
@@ -53,7 +53,7 @@ pub(super) enum RetentionDecision {
 impl RetainedOutputs {
     /// A task of the job was taken.
     pub(super) fn began(&mut self, id: JobId, coordinator: PeerId, now: Duration) {
-        let job = self.jobs.entry(id).or_insert(Job {
+        let job = self.jobs.entry(id).or_insert(RetainedJob {
             coordinator,
             tasks: 0,
             idle_since: now,
@@ -93,7 +93,7 @@ impl RetainedOutputs {
 
     /// The jobs to ask about now, with their coordinators.
     pub(super) fn due(&mut self, now: Duration) -> Vec<(JobId, PeerId)> {
-        let is_due = |job: &Job| job.tasks == 0 && !job.is_asked && now.saturating_sub(job.idle_since) >= IDLE;
+        let is_due = |job: &RetainedJob| job.tasks == 0 && !job.is_asked && now.saturating_sub(job.idle_since) >= IDLE;
         let mut due = Vec::new();
         for (id, job) in self.jobs.iter_mut().filter(|(_, job)| is_due(job)) {
             job.is_asked = true;

@@ -26,11 +26,11 @@ const KEPT_BYTES_MAX: usize = 2 * FRAGMENT_BYTES_MAX as usize;
 /// Plan fragments by id. Each is fetched once, however many tasks need it at once.
 #[derive(Default)]
 pub(super) struct PlanCache {
-    inner: Mutex<Inner>,
+    inner: Mutex<PlanCacheState>,
 }
 
 #[derive(Default)]
-struct Inner {
+struct PlanCacheState {
     kept: BTreeMap<FragmentId, Bytes>,
     /// Those that are kept, the oldest first.
     order: VecDeque<FragmentId>,
@@ -67,13 +67,13 @@ impl PlanCache {
         lock(&self.inner).kept.get(&id).cloned()
     }
 
-    fn want(&self, id: FragmentId) -> Wanting<'_> {
+    fn want(&self, id: FragmentId) -> FragmentInterest<'_> {
         let turns = lock(&self.inner).wanted.entry(id).or_default().clone();
-        Wanting { fragments: self, id, turns }
+        FragmentInterest { fragments: self, id, turns }
     }
 
     fn keep(&self, id: FragmentId, bytes: &Bytes) {
-        let Inner { kept, order, .. } = &mut *lock(&self.inner);
+        let PlanCacheState { kept, order, .. } = &mut *lock(&self.inner);
         if kept.insert(id, bytes.clone()).is_none() {
             order.push_back(id);
             while (order.len() > FRAGMENTS_MAX || kept.values().map(Bytes::len).sum::<usize>() > KEPT_BYTES_MAX)
@@ -86,13 +86,13 @@ impl PlanCache {
 }
 
 /// A task that wants a fragment, for as long as it does.
-struct Wanting<'a> {
+struct FragmentInterest<'a> {
     fragments: &'a PlanCache,
     id: FragmentId,
     turns: Arc<Turns<()>>,
 }
 
-impl Drop for Wanting<'_> {
+impl Drop for FragmentInterest<'_> {
     fn drop(&mut self) {
         let wanted = &mut lock(&self.fragments.inner).wanted;
         // Copies are made under the lock only: with two, this is the last task.
@@ -103,7 +103,7 @@ impl Drop for Wanting<'_> {
 }
 
 /// A peer's answer to a request for a fragment.
-enum Fetched {
+enum FragmentReply {
     Fragment(Bytes),
     Referral(PeerId),
 }
@@ -119,33 +119,33 @@ pub(super) async fn refer(mut writer: Box<dyn FlowWriter>, source: PeerId) -> Re
 impl Jobs {
     async fn fetch_fragment(&self, spec: &TaskSpec) -> Result<Bytes> {
         let source = match self.ask_for_fragment(spec.coordinator, spec).await? {
-            Fetched::Fragment(bytes) => return Ok(bytes),
-            Fetched::Referral(source) => source,
+            FragmentReply::Fragment(bytes) => return Ok(bytes),
+            FragmentReply::Referral(source) => source,
         };
-        if let Ok(Fetched::Fragment(bytes)) = self.ask_for_fragment(source, spec).await {
+        if let Ok(FragmentReply::Fragment(bytes)) = self.ask_for_fragment(source, spec).await {
             return Ok(bytes);
         }
         match self.ask_for_fragment(spec.coordinator, spec).await? {
-            Fetched::Fragment(bytes) => Ok(bytes),
+            FragmentReply::Fragment(bytes) => Ok(bytes),
             // The job was planned again in between.
-            Fetched::Referral(_) => Err(Error::Cancelled),
+            FragmentReply::Referral(_) => Err(Error::Cancelled),
         }
     }
 
-    async fn ask_for_fragment(&self, peer: PeerId, spec: &TaskSpec) -> Result<Fetched> {
+    async fn ask_for_fragment(&self, peer: PeerId, spec: &TaskSpec) -> Result<FragmentReply> {
         let work = async {
             let header = FlowHeader::FragmentGet { job: spec.output.task.job, fragment: spec.fragment };
             let Flow { writer, mut reader } = self.ports.transport.open(peer, wire::encode(&header)?).await?;
             writer.finish().await?;
             let bytes = match rpc::first_frame::<u32>(&mut reader, peer).await? {
-                REFERRAL => return rpc::first_frame(&mut reader, peer).await.map(Fetched::Referral),
+                REFERRAL => return rpc::first_frame(&mut reader, peer).await.map(FragmentReply::Referral),
                 length @ ..=FRAGMENT_BYTES_MAX => rpc::read_exactly(&mut reader, length).await?,
                 length => return Err(Error::BadFrame { what: format!("a plan fragment of {length} bytes") }),
             };
             if FragmentId::of(&bytes) != spec.fragment {
                 return Err(Error::BadFrame { what: "a plan fragment that is not what its name says".into() });
             }
-            Ok(Fetched::Fragment(bytes))
+            Ok(FragmentReply::Fragment(bytes))
         };
         self.timeout("fetching a plan", self.config.timing.chunk, work).await
     }

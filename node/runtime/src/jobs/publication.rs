@@ -14,7 +14,7 @@ use futures::channel::oneshot;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{
     BucketName, Error, ErrorClass, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, ProgramOutput,
     Result, wire,

@@ -15,7 +15,7 @@ use shoal_types::{
     Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
 };
 
-pub(crate) use self::writer::{RecordWriter, Written};
+pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
 use crate::jobs::Jobs;
 use crate::jobs::answer::AnswerEncoding;
 use crate::jobs::stored_answer::StoredAnswer;
@@ -44,7 +44,7 @@ pub(crate) struct JobRecord {
     pub(crate) coordinator: PeerId,
     /// The number of coordinators before this one.
     pub(crate) epoch: u32,
-    pub(crate) progress: Progress,
+    pub(crate) progress: JobProgress,
     /// With the rights that it had then. A key is stored behind the rest: see [`JobRecord::encode`].
     #[serde(skip, default = "owner")]
     pub(crate) caller: Caller,
@@ -55,7 +55,7 @@ fn owner() -> Caller {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Progress {
+pub(crate) enum JobProgress {
     /// `tries` successors have begun to plan it, the last one at `began_ms`.
     Planning {
         work: Arc<JobWork>,
@@ -69,12 +69,12 @@ pub(crate) enum Progress {
         number: u32,
         version: String,
     },
-    Ended(Arc<Ending>),
+    Ended(Arc<JobEnding>),
 }
 
 /// How a job has ended.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Ending {
+pub(crate) struct JobEnding {
     pub(crate) details: JobDetails,
     pub(crate) report: ProgramReport,
     /// The error for its followers; `None` if it is done.
@@ -105,15 +105,15 @@ impl JobRecord {
 
     pub(crate) fn work(&self) -> Option<&Arc<JobWork>> {
         match &self.progress {
-            Progress::Planning { work, .. } | Progress::Running { work, .. } => Some(work),
-            Progress::Ended(_) => None,
+            JobProgress::Planning { work, .. } | JobProgress::Running { work, .. } => Some(work),
+            JobProgress::Ended(_) => None,
         }
     }
 
-    pub(crate) fn ending(&self) -> Option<&Arc<Ending>> {
+    pub(crate) fn ending(&self) -> Option<&Arc<JobEnding>> {
         match &self.progress {
-            Progress::Ended(ending) => Some(ending),
-            Progress::Planning { .. } | Progress::Running { .. } => None,
+            JobProgress::Ended(ending) => Some(ending),
+            JobProgress::Planning { .. } | JobProgress::Running { .. } => None,
         }
     }
 
@@ -124,9 +124,9 @@ impl JobRecord {
     /// The job as far as its record tells: without the progress that only a coordinator knows.
     pub(crate) fn details(&self, now_ms: u64) -> JobDetails {
         let (work, state) = match &self.progress {
-            Progress::Ended(ending) => return ending.details.clone(),
-            Progress::Planning { work, .. } => (work, JobState::Planning),
-            Progress::Running { work, .. } => (work, JobState::Running),
+            JobProgress::Ended(ending) => return ending.details.clone(),
+            JobProgress::Planning { work, .. } => (work, JobState::Planning),
+            JobProgress::Running { work, .. } => (work, JobState::Running),
         };
         let summary = JobSummary {
             id: self.job,

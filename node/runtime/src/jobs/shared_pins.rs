@@ -4,11 +4,11 @@
 //! The order of a task names that one, and has a single input without pins, as no other order has.
 
 use bytes::Bytes;
-use shoal_job::Pinned;
+use shoal_job::PinnedInputs;
 use shoal_types::{FragmentId, Result, TaskSpec, wire};
 
 /// The fragment that holds what the tasks of a stage have in common with `task`.
-pub(super) fn encode(task: &TaskSpec, pins: &Pinned) -> Result<Bytes> {
+pub(super) fn encode(task: &TaskSpec, pins: &PinnedInputs) -> Result<Bytes> {
     wire::encode(&TaskSpec { inputs: pins.clone(), ..task.clone() })
 }
 

@@ -35,21 +35,21 @@ const CHECKED_AT_ONCE: usize = 16;
 
 /// The jobs that this peer stands by for.
 #[derive(Default)]
-pub(super) struct Standbys(Mutex<BTreeMap<JobId, Watched>>);
+pub(super) struct Standbys(Mutex<BTreeMap<JobId, WatchedJob>>);
 
-struct Watched {
+struct WatchedJob {
     coordinator: PeerId,
     incarnation: u64,
-    note: Received,
+    note: ReceivedNote,
     /// The note before it, if that was of an earlier epoch: a successor may ask for it.
-    earlier_note: Option<Received>,
+    earlier_note: Option<ReceivedNote>,
     /// When the coordinator last showed that it has the job.
     confirmed: Duration,
     gone_since: Option<Duration>,
     is_being_checked: bool,
 }
 
-struct Received {
+struct ReceivedNote {
     note: StandbyNote,
     came: Duration,
     /// When its sender was first seen gone.
@@ -68,10 +68,11 @@ impl Standbys {
         let before = watched.remove(&note.job);
         let earlier_note =
             before.and_then(|it| if it.note.note.epoch < note.epoch { Some(it.note) } else { it.earlier_note });
-        let (job, incarnation, note) = (note.job, note.incarnation, Received { note, came: now, sender_gone: None });
+        let (job, incarnation, note) =
+            (note.job, note.incarnation, ReceivedNote { note, came: now, sender_gone: None });
         let (gone_since, is_being_checked) = (None, false);
         let entry =
-            Watched { coordinator, incarnation, note, earlier_note, confirmed: now, gone_since, is_being_checked };
+            WatchedJob { coordinator, incarnation, note, earlier_note, confirmed: now, gone_since, is_being_checked };
         watched.insert(job, entry);
     }
 
@@ -80,7 +81,7 @@ impl Standbys {
         let watched = lock(&self.0);
         let entry = watched.get(&job)?;
         let notes = [Some(&entry.note), entry.earlier_note.as_ref()];
-        let Received { note, came, sender_gone } = notes.into_iter().flatten().find(|it| it.note.epoch < epoch)?;
+        let ReceivedNote { note, came, sender_gone } = notes.into_iter().flatten().find(|it| it.note.epoch < epoch)?;
         Some(note.clone().aged(sender_gone.unwrap_or(now).saturating_sub(*came).as_millis() as u64))
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{ByteStream, FrameStream};
 use shoal_types::{Error, Format, JobId, ObjectName, Result};
 

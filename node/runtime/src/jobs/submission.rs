@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_objects::objects::unnamed::Unnamed;
+use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
     Caller, Error, ErrorClass, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
@@ -13,9 +13,9 @@ use shoal_types::{
 
 use crate::jobs::Jobs;
 use crate::jobs::answer::{Answer, AnswerEncoding};
-use crate::jobs::coordinator::{Origin, Start};
+use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
 use crate::jobs::follower::Follower;
-use crate::jobs::record::{JobRecord, KEY_BYTES, Progress, RecordWriter, Written};
+use crate::jobs::record::{JobProgress, JobRecord, KEY_BYTES, RecordWriteOutcome, RecordWriter};
 use crate::jobs::tables::{PlannedJob, Tables};
 use crate::keys::audit;
 
@@ -26,7 +26,7 @@ impl Jobs {
         caller: Caller,
         work: JobWork,
         mut options: JobOptions,
-        files: Vec<Unnamed>,
+        files: Vec<UnpublishedObject>,
     ) -> ServiceFuture<'_, Result<Answer>> {
         Box::pin(async move {
             if options.is_detached && !self.keeps_records() {
@@ -51,14 +51,20 @@ impl Jobs {
             let writer = self.keeps_records().then(Arc::<RecordWriter>::default);
             let _starting = self.mark_starting(record.job);
             if let Some(writer) = writer.as_ref().filter(|_| record.is_durable) {
-                if writer.write(self, &record).await? != Written::Stored {
+                if writer.write(self, &record).await? != RecordWriteOutcome::Stored {
                     return self.join_earlier(&record).await;
                 }
                 if options.is_detached {
                     self.appoint_standbys(record.job).await;
                 }
             }
-            self.start_followed(Start { jobs: self.clone(), record, writer, origin: Origin::Client, files })
+            self.start_followed(CoordinatorArgs {
+                jobs: self.clone(),
+                record,
+                writer,
+                origin: JobOrigin::Client,
+                files,
+            })
         })
     }
 
@@ -95,14 +101,14 @@ impl Jobs {
             answer_encoding: AnswerEncoding::Compressed,
             coordinator: self.me,
             epoch: 0,
-            progress: Progress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
+            progress: JobProgress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
             caller: whole.caller.clone(),
         };
-        let origin = Origin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
-        self.start_followed(Start { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
+        let origin = JobOrigin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
+        self.start_followed(CoordinatorArgs { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
     }
 
-    fn start_followed(self: &Arc<Self>, start: Start) -> Result<Answer> {
+    fn start_followed(self: &Arc<Self>, start: CoordinatorArgs) -> Result<Answer> {
         let job = start.record.job;
         if start.record.options.is_detached {
             self.start(start, None)?;
@@ -144,7 +150,7 @@ impl Jobs {
             answer_encoding: if is_durable { AnswerEncoding::Compressed } else { self.answer_encoding(&caller) },
             coordinator: self.me,
             epoch: 0,
-            progress: Progress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
+            progress: JobProgress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
             caller,
         })
     }

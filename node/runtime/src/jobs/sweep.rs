@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::select;
 use futures::{StreamExt, stream};
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Error, JobStanding, ObjectEntry, Result};
 
 use crate::jobs::Jobs;

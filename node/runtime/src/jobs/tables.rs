@@ -35,7 +35,7 @@ pub(crate) struct Tables {
     pub(super) planned: PlannedJob,
     /// It holds the chunks of the live names that it has returned.
     live: Option<Arc<dyn LiveStore>>,
-    known: Arc<Mutex<Known>>,
+    known: Arc<Mutex<ResolvedTables>>,
     remote: RemoteFiles,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct PlannedJob {
 
 /// What was found out about the tables so far.
 #[derive(Default)]
-struct Known {
+struct ResolvedTables {
     kept: KeptCopies,
     holds: Vec<Hold>,
     /// What the jobs of subqueries have reported.
@@ -208,7 +208,7 @@ fn named(table: &str, mut files: Vec<TableFile>) -> Vec<TableFile> {
 
 impl Jobs {
     /// Holds the chunks of files, and notes how many copies they have.
-    async fn retain_files(&self, files: &[TableFile], known: &Mutex<Known>) -> Result<()> {
+    async fn retain_files(&self, files: &[TableFile], known: &Mutex<ResolvedTables>) -> Result<()> {
         let chunks = files.iter().filter_map(TableFile::manifest).flat_map(|manifest| &manifest.chunks);
         let hold = self.gc.holds.hold(chunks.map(|chunk| chunk.id).collect());
         lock(known).holds.push(hold);

@@ -7,9 +7,9 @@ use ractor::call;
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{Error, Etag, FlowHeader, JobId, JobStanding, PeerId, Request, Response, Result, Salvage, wire};
 
-use crate::jobs::coordinator::{Origin, Start};
+use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
 use crate::jobs::executors::Executor;
-use crate::jobs::record::{JobRecord, Progress, RecordWriter, Written};
+use crate::jobs::record::{JobProgress, JobRecord, RecordWriteOutcome, RecordWriter};
 use crate::jobs::worker::WorkerMsg;
 use crate::jobs::{Jobs, messages};
 
@@ -25,7 +25,7 @@ const FATAL_PLANNING_MS: u64 = 5_000;
 const SUPERSEDED: &str = "another coordinator has taken it over";
 
 /// What the workers have of a job, by peer.
-pub(crate) type Salvaged = Vec<(PeerId, Executor, Vec<Salvage>)>;
+pub(crate) type SalvageByPeer = Vec<(PeerId, Executor, Vec<Salvage>)>;
 
 /// A worker's answer to a coordinator of an earlier epoch.
 pub(super) fn superseded(job: JobId) -> Error {
@@ -70,22 +70,25 @@ impl Jobs {
         let starting = self.mark_starting(record.job).filter(|_| !self.is_stopping());
         let _starting = starting.ok_or_else(|| self.not_ready("it is taking the job over already, or stopping"))?;
         let verdict = verdict.or_else(|| self.verdict(&record));
-        if let Progress::Running { work, version, .. } = &record.progress
+        if let JobProgress::Running { work, version, .. } = &record.progress
             && *version != self.info().version
             && verdict.is_none()
         {
-            record.progress = Progress::Planning { work: work.clone(), tries: 0, began_ms: 0 };
+            record.progress = JobProgress::Planning { work: work.clone(), tries: 0, began_ms: 0 };
         }
         let predecessor = std::mem::replace(&mut record.coordinator, self.me);
         record.epoch += 1;
         let writer = Arc::new(RecordWriter::after(etag));
-        if writer.write(self, &record).await? != Written::Stored {
+        if writer.write(self, &record).await? != RecordWriteOutcome::Stored {
             return Err(self.not_ready("another peer has taken the job over"));
         }
         tracing::info!(job = %record.job, from = %predecessor.short(), epoch = record.epoch, "took a job over");
-        let origin = Origin::Takeover { predecessor, verdict };
-        self.start(Start { jobs: self.clone(), record, writer: Some(writer), origin, files: Vec::new() }, None)
-            .map(drop)
+        let origin = JobOrigin::Takeover { predecessor, verdict };
+        self.start(
+            CoordinatorArgs { jobs: self.clone(), record, writer: Some(writer), origin, files: Vec::new() },
+            None,
+        )
+        .map(drop)
     }
 
     /// Why a job must not go on.
@@ -95,19 +98,19 @@ impl Jobs {
             _ if record.epoch >= TAKEOVERS_MAX => {
                 Some(Error::invalid(format!("the job has lost {TAKEOVERS_MAX} coordinators"), "see: shoal doctor"))
             }
-            Progress::Planning { tries, began_ms, .. }
+            JobProgress::Planning { tries, began_ms, .. }
                 if *tries >= PLANNING_TRIES_MAX || *tries > 0 && since(*began_ms) < FATAL_PLANNING_MS =>
             {
                 Some(Error::invalid("the statement takes down the peers that plan it", "their logs tell why"))
             }
             // Another plan of a write could repeat what this one has committed.
-            Progress::Running { version, .. } if record.is_durable && *version != self.info().version => {
+            JobProgress::Running { version, .. } if record.is_durable && *version != self.info().version => {
                 Some(Error::invalid(
                     format!("the job was planned by version {version}, and no such peer has taken it over"),
                     "if it writes, look whether it has; then submit it again",
                 ))
             }
-            Progress::Planning { .. } | Progress::Running { .. } | Progress::Ended(_) => None,
+            JobProgress::Planning { .. } | JobProgress::Running { .. } | JobProgress::Ended(_) => None,
         }
     }
 
@@ -116,7 +119,13 @@ impl Jobs {
     ///
     /// # Errors
     /// If a worker knows a later epoch.
-    pub(super) async fn salvage(&self, job: JobId, epoch: u32, plan: u32, runs_programs: bool) -> Result<Salvaged> {
+    pub(super) async fn salvage(
+        &self,
+        job: JobId,
+        epoch: u32,
+        plan: u32,
+        runs_programs: bool,
+    ) -> Result<SalvageByPeer> {
         let ask = |(peer, executor): (PeerId, Executor)| async move {
             let asked = async {
                 if runs_programs {

@@ -20,8 +20,8 @@ use shoal_types::{
 };
 
 use crate::jobs::output_retention::{CoordinatorReply, RetainedOutputs, RetentionDecision};
-use crate::jobs::worker::adoption::History;
-use crate::jobs::worker::io::Io;
+use crate::jobs::worker::adoption::JobHistory;
+use crate::jobs::worker::io::WorkerIo;
 use crate::jobs::worker::slots::Slots;
 use crate::jobs::{Jobs, shared_pins};
 
@@ -40,7 +40,7 @@ pub(crate) enum WorkerMsg {
     Await {
         output: OutputId,
         epoch: u32,
-        report: Report,
+        report: ResultSender,
     },
     /// The coordinator has stopped waiting for a task.
     Abandoned {
@@ -75,11 +75,11 @@ pub(crate) struct Assignment {
     pub(crate) terms: TaskTerms,
     /// `None` if it is to be fetched from the coordinator.
     pub(crate) fragment: Option<Bytes>,
-    pub(crate) report: Report,
+    pub(crate) report: ResultSender,
 }
 
 /// Where the result of a task goes.
-pub(crate) type Report = oneshot::Sender<Result<TaskResult>>;
+pub(crate) type ResultSender = oneshot::Sender<Result<TaskResult>>;
 
 /// What a finished task tells its coordinator.
 #[derive(Clone)]
@@ -95,16 +95,16 @@ struct RunningTask {
     /// Dropping it stops the task. The slot stays taken until the task has ended.
     cancel: Option<oneshot::Sender<()>>,
     /// `None` while no coordinator waits for it.
-    report: Option<Report>,
+    report: Option<ResultSender>,
 }
 
 pub(crate) struct Worker;
 
-pub(crate) struct State {
+pub(crate) struct WorkerState {
     jobs: Arc<Jobs>,
     slots: Slots<Assignment>,
     running: BTreeMap<OutputId, RunningTask>,
-    histories: BTreeMap<JobId, History>,
+    histories: BTreeMap<JobId, JobHistory>,
     released: VecDeque<JobId>,
     kept: RetainedOutputs,
     /// Whether the next `Look` is scheduled.
@@ -113,10 +113,10 @@ pub(crate) struct State {
 
 impl Actor for Worker {
     type Msg = WorkerMsg;
-    type State = State;
-    type Arguments = State;
+    type State = WorkerState;
+    type Arguments = WorkerState;
 
-    async fn pre_start(&self, _: ActorRef<Self::Msg>, state: State) -> Result<State, ActorProcessingErr> {
+    async fn pre_start(&self, _: ActorRef<Self::Msg>, state: WorkerState) -> Result<WorkerState, ActorProcessingErr> {
         Ok(state)
     }
 
@@ -124,7 +124,7 @@ impl Actor for Worker {
         &self,
         myself: ActorRef<Self::Msg>,
         message: Self::Msg,
-        state: &mut State,
+        state: &mut WorkerState,
     ) -> Result<(), ActorProcessingErr> {
         // A reply fails if its asker has gone, and then nobody needs it.
         match message {
@@ -159,7 +159,7 @@ impl Actor for Worker {
     }
 }
 
-impl State {
+impl WorkerState {
     pub(crate) fn new(jobs: &Arc<Jobs>) -> Self {
         Self {
             jobs: jobs.clone(),
@@ -233,7 +233,7 @@ impl State {
     }
 
     /// Ends a coordinator's wait for a task.
-    fn answer(&mut self, job: JobId, report: Report, result: Result<TaskResult>) {
+    fn answer(&mut self, job: JobId, report: ResultSender, result: Result<TaskResult>) {
         self.kept.ended(job, self.jobs.ports.clock.now());
         // The coordinator may have gone this moment.
         let _ = report.send(result);
@@ -324,7 +324,7 @@ impl Jobs {
         };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
-        let io = Arc::new(Io::new(self.clone()));
+        let io = Arc::new(WorkerIo::new(self.clone()));
         let result = self.ports.compute.run(spec, fragment, io.clone()).await;
         if let Err(error) = &result {
             tracing::info!(%output, job = %output.task.job, %error, "a task failed");

@@ -7,7 +7,7 @@ use bytes::BytesMut;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Error, Etag, Format, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
 
 use super::{AGE_MAX, Keys};

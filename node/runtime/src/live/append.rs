@@ -23,12 +23,12 @@ const LONG_APPENDS_MAX: usize = 4;
 const SHORT_BYTES_MAX: usize = 512 << 10;
 
 /// Lets appends in, first come, first served.
-pub(super) struct Admission {
+pub(super) struct AppendAdmission {
     all: Arc<Semaphore>,
     long: Arc<Semaphore>,
 }
 
-impl Default for Admission {
+impl Default for AppendAdmission {
     fn default() -> Self {
         Self { all: Arc::new(Semaphore::new(APPENDS_MAX)), long: Arc::new(Semaphore::new(LONG_APPENDS_MAX)) }
     }

@@ -7,7 +7,7 @@ use shoal_ports::{Merge, Rows};
 use shoal_types::{Error, Live, ObjectName, Result, Segment};
 
 use crate::live::Streams;
-use crate::live::step::Workspace;
+use crate::live::step::StepContext;
 
 impl Streams {
     /// Compacts until nothing is due, or another peer was faster.
@@ -46,7 +46,7 @@ impl Streams {
     async fn merge(self: &Arc<Self>, name: &ObjectName, view: &Arc<Live>) -> Result<Option<Arc<Live>>> {
         let Some(runs) = shoal_stream::next_merge(view) else { return Ok(None) };
         let inputs = self.read_inputs(name, view).await?;
-        let workspace = Workspace::new(self, name, view, &inputs);
+        let workspace = StepContext::new(self, name, view, &inputs);
         let merge = Merge { name: name.clone(), view: view.clone(), inputs, runs: runs.to_vec() };
         let run = self.engine()?.merge(merge, workspace.clone()).await?;
         let stored = workspace.take_stored();

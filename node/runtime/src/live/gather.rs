@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use futures::channel::oneshot;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
-use shoal_objects::metadata::live::{Changed, Occupant};
+use shoal_objects::metadata::live::{LiveChangeOutcome, Occupant};
 use shoal_ports::{Intake, Rows};
 use shoal_stream::{Append, append_of};
 use shoal_types::{AppendReceipt, Error, Live, ObjectName, RequestId, Result};
@@ -19,9 +19,9 @@ const GATHERED_BYTES_MAX: usize = 8 << 20;
 
 /// The requests that wait, by source. A source has an entry while a task commits for it.
 #[derive(Default)]
-pub(super) struct Queues(Mutex<BTreeMap<(ObjectName, u64), VecDeque<Waiting>>>);
+pub(super) struct AppendQueues(Mutex<BTreeMap<(ObjectName, u64), VecDeque<QueuedAppend>>>);
 
-struct Waiting {
+struct QueuedAppend {
     id: Option<RequestId>,
     intake: Intake,
     answer: oneshot::Sender<Result<AppendReceipt>>,
@@ -42,7 +42,7 @@ impl Streams {
         let is_first = {
             let mut queues = lock(&self.queues.0);
             let is_first = !queues.contains_key(&key);
-            queues.entry(key.clone()).or_default().push_back(Waiting { id, intake, answer, _permits: permits });
+            queues.entry(key.clone()).or_default().push_back(QueuedAppend { id, intake, answer, _permits: permits });
             is_first
         };
         if is_first {
@@ -57,7 +57,7 @@ impl Streams {
         answered.await.map_err(|_| Error::Timeout { what: format!("an append to '{name}'"), ms: 0 })?
     }
 
-    async fn commit_group(self: &Arc<Self>, name: &ObjectName, source_id: u64, mut group: Vec<Waiting>) {
+    async fn commit_group(self: &Arc<Self>, name: &ObjectName, source_id: u64, mut group: Vec<QueuedAppend>) {
         while !group.is_empty() {
             let (source, is_written) = match self.try_group(name, source_id, &group).await {
                 Ok(tried) => tried,
@@ -82,7 +82,7 @@ impl Streams {
     }
 
     /// Returns the source, and whether the group was added to it.
-    async fn try_group(&self, name: &ObjectName, source_id: u64, group: &[Waiting]) -> Result<(Arc<Live>, bool)> {
+    async fn try_group(&self, name: &ObjectName, source_id: u64, group: &[QueuedAppend]) -> Result<(Arc<Live>, bool)> {
         let rows = self.concat(group.iter().map(|it| it.intake.rows.clone()).collect()).await?;
         let (block, unlisted) = self.store_rows(name, rows).await?;
         let latest_us = group.iter().filter_map(|it| it.intake.latest_us).max();
@@ -99,7 +99,8 @@ impl Streams {
             }
             _ => Err(gone(name)),
         };
-        let Changed { is_written, value } = self.objects.change_live(name, &[unlisted], None, &mut add).await?;
+        let LiveChangeOutcome { is_written, value } =
+            self.objects.change_live(name, &[unlisted], None, &mut add).await?;
         Ok((Arc::new(value.into_live().ok_or_else(|| gone(name))?), is_written))
     }
 
@@ -127,9 +128,9 @@ impl Streams {
     }
 }
 
-impl Queues {
+impl AppendQueues {
     /// The next requests for a source, no two with the same id. If there are none, its entry goes.
-    fn next_group(&self, key: &(ObjectName, u64)) -> Option<Vec<Waiting>> {
+    fn next_group(&self, key: &(ObjectName, u64)) -> Option<Vec<QueuedAppend>> {
         let mut queues = lock(&self.0);
         let Some(queue) = queues.get_mut(key).filter(|queue| !queue.is_empty()) else {
             queues.remove(key);

@@ -11,13 +11,13 @@ use futures::channel::oneshot;
 use futures::future::select;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
-use shoal_objects::metadata::terms::PutCondition;
-use shoal_stream::{Append, PATIENCE, Turn};
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_stream::{Append, KeeperFailover, PATIENCE};
 use shoal_types::{Error, ErrorClass, Etag, Live, LiveKind, ObjectName, Result, ViewMode};
 
 use crate::live::Streams;
 use crate::live::hints::POLL;
-use crate::live::registry::{Kept, Task, marker_of};
+use crate::live::registry::{KeeperHandle, TaskGuard, marker_of};
 use crate::live::retention::Retention;
 
 /// The least time between two looks, unless output is awaited: hints come with every append.
@@ -36,7 +36,7 @@ pub(super) const STOPPED: &str = "it has stopped: ";
 pub(super) struct Keeper {
     streams: Arc<Streams>,
     name: ObjectName,
-    kept: Arc<Kept>,
+    kept: Arc<KeeperHandle>,
     duties: Option<Duties>,
     /// While only the marker is there: since when, and which version of it.
     abandoned: Option<(Duration, Etag)>,
@@ -47,21 +47,21 @@ pub(super) struct Keeper {
 #[derive(Default)]
 struct Duties {
     id: u64,
-    turn: Turn,
+    failover: KeeperFailover,
     /// The last append, and when it was first seen.
     quiet: Option<(u64, Duration)>,
     /// When a move was first seen.
     moving_since: Option<Duration>,
     retention: Retention,
     /// It runs beside the steps, and drops the sender when it is done.
-    compaction: Option<(Task, oneshot::Receiver<()>)>,
-    _connector: Option<Task>,
+    compaction: Option<(TaskGuard, oneshot::Receiver<()>)>,
+    _connector: Option<TaskGuard>,
     /// For [`InjectedBug::StepsFromMemory`] alone.
     remembered: Option<Arc<Live>>,
 }
 
 /// When a keeper looks again.
-enum Next {
+enum NextCheck {
     Now,
     /// At a hint, but no sooner than this.
     AtHint(Duration),
@@ -69,7 +69,7 @@ enum Next {
 }
 
 impl Keeper {
-    pub(super) fn new(streams: Arc<Streams>, name: ObjectName, kept: Arc<Kept>) -> Self {
+    pub(super) fn new(streams: Arc<Streams>, name: ObjectName, kept: Arc<KeeperHandle>) -> Self {
         Self { streams, name, kept, duties: None, abandoned: None, failures: 0 }
     }
 
@@ -81,9 +81,9 @@ impl Keeper {
             let next = self.look(rank, hints).await;
             self.failures = if next.is_ok() { 0 } else { self.failures.saturating_add(1) };
             match next {
-                Ok(Next::Now) => {}
-                Ok(Next::Never) => return,
-                Ok(Next::AtHint(pace)) => {
+                Ok(NextCheck::Now) => {}
+                Ok(NextCheck::Never) => return,
+                Ok(NextCheck::AtHint(pace)) => {
                     if !pace.is_zero() {
                         streams.ports.clock.sleep(pace).await;
                     }
@@ -99,7 +99,7 @@ impl Keeper {
         }
     }
 
-    async fn look(&mut self, rank: usize, hints: u64) -> Result<Next> {
+    async fn look(&mut self, rank: usize, hints: u64) -> Result<NextCheck> {
         let (streams, name) = (self.streams.clone(), self.name.clone());
         let live = streams.read(&name).await?;
         let (version, is_unhinted) =
@@ -138,9 +138,9 @@ impl Keeper {
     }
 
     /// Removes the marker of a name that has been absent for longer than a creation takes.
-    async fn clear_marker(&mut self) -> Result<Next> {
+    async fn clear_marker(&mut self) -> Result<NextCheck> {
         let (streams, marker) = (&self.streams, marker_of(&self.name)?);
-        let Some(found) = streams.metadata.read(&marker).await? else { return Ok(Next::Never) };
+        let Some(found) = streams.metadata.read(&marker).await? else { return Ok(NextCheck::Never) };
         let now = streams.ports.clock.now();
         match &self.abandoned {
             Some((since, etag)) if *etag == found.etag && now >= *since + streams.config.timing.name * 6 => {
@@ -152,7 +152,7 @@ impl Keeper {
             Some((_, etag)) if *etag == found.etag => {}
             _ => self.abandoned = Some((now, found.etag)),
         }
-        Ok(Next::AtHint(PACE))
+        Ok(NextCheck::AtHint(PACE))
     }
 }
 
@@ -163,7 +163,7 @@ impl Duties {
         name: &ObjectName,
         live: &Arc<Live>,
         rank: usize,
-    ) -> Result<Next> {
+    ) -> Result<NextCheck> {
         // What is due by the clock, a peer does the later the lower it is in rank.
         let (now, delay) = (streams.ports.clock.now(), PATIENCE * rank as u32);
         self.moving_since = live.moving_to.is_some().then(|| self.moving_since.unwrap_or(now));
@@ -171,7 +171,7 @@ impl Duties {
             if now >= since + PATIENCE + delay {
                 streams.finish_move(name, live).await?;
             }
-            return Ok(Next::AtHint(PACE));
+            return Ok(NextCheck::AtHint(PACE));
         }
         self.retention.apply(streams, name, live, delay).await?;
         if rank == 0 {
@@ -182,7 +182,7 @@ impl Duties {
             (LiveKind::Sink, _) | (_, None | Some(ViewMode::Recomputed)) => {}
             (LiveKind::View, Some(_)) => return self.maintain(streams, name, live, rank).await,
         }
-        Ok(Next::AtHint(PACE))
+        Ok(NextCheck::AtHint(PACE))
     }
 
     /// Makes a step of a view, if one is due and it is this peer's turn.
@@ -192,29 +192,29 @@ impl Duties {
         name: &ObjectName,
         view: &Arc<Live>,
         rank: usize,
-    ) -> Result<Next> {
+    ) -> Result<NextCheck> {
         let inputs = streams.read_inputs(name, view).await?;
         let has_work = inputs.iter().zip(&view.read).any(|(input, read)| input.log.end.append > read.append);
         let now = streams.ports.clock.now();
-        if !self.turn.is_mine(rank, progress(view), has_work, now) {
+        if !self.failover.is_mine(rank, progress(view), has_work, now) {
             if streams.has_injected(InjectedBug::StepsFromMemory) {
                 self.remembered.get_or_insert_with(|| view.clone());
             }
-            return Ok(Next::AtHint(PACE));
+            return Ok(NextCheck::AtHint(PACE));
         }
         self.compact(streams, name, view);
-        let is_due = shoal_stream::is_step_due(view, inputs.iter().map(|input| &input.log), self.turn.waited(now));
+        let is_due = shoal_stream::is_step_due(view, inputs.iter().map(|input| &input.log), self.failover.waited(now));
         if (is_due || view.definition.follows_tables)
             && let Some(stepped) =
                 streams.step(name, &self.remembered.take().unwrap_or_else(|| view.clone()), inputs).await?
         {
-            self.turn.moved(progress(&stepped));
-            return Ok(Next::Now);
+            self.failover.moved(progress(&stepped));
+            return Ok(NextCheck::Now);
         }
         if !has_work {
             streams.report(name, view, None).await;
         }
-        Ok(Next::AtHint(if view.definition.is_append_only() { Duration::ZERO } else { PACE }))
+        Ok(NextCheck::AtHint(if view.definition.is_append_only() { Duration::ZERO } else { PACE }))
     }
 
     /// Starts to join segments and merge runs, if that is due and not under way.
@@ -234,7 +234,7 @@ impl Duties {
             }
             drop(running);
         });
-        self.compaction = Some((Task(task), done));
+        self.compaction = Some((TaskGuard(task), done));
     }
 
     /// Moves the time of a source on when nothing has come for long. A connector does that itself:

@@ -6,7 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `spec` | reads and checks the options |
-//! | `turn` | finds the keeper that works |
+//! | `owner` | finds the keeper that works |
 //! | `feed`, `files` | append what a broker or a folder has |
 //! | `errors` | sets bad records aside |
 //! | `deliver` | sends rows to a broker, a web hook or a table |
@@ -15,23 +15,23 @@ mod deliver;
 mod errors;
 mod feed;
 mod files;
+mod owner;
 mod spec;
-mod turn;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{Either, select};
-use shoal_objects::objects::live::Unlisted;
+use shoal_objects::objects::live::UnlistedBlock;
 use shoal_ports::{Connector, Intake};
 use shoal_stream::Append;
 use shoal_types::{Error, Live, ObjectName, Position, Result};
 
-use self::spec::Spec;
-use self::turn::Turn;
+use self::owner::ConnectorOwner;
+use self::spec::PipeSpec;
 use crate::live::Streams;
-use crate::live::registry::Task;
+use crate::live::registry::TaskGuard;
 
 /// The pause after a first failure. It doubles with each further one.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -47,12 +47,12 @@ const STEADY: Duration = Duration::from_secs(2);
 const REFRESH_EVERY: Duration = Duration::from_secs(2);
 
 /// Starts the pipe of a name that has a connector.
-pub(super) fn start(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) -> Option<Task> {
+pub(super) fn start(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) -> Option<TaskGuard> {
     live.definition.connector()?;
     let now = streams.ports.clock.now();
     let (name, live) = (name.clone(), live.clone());
     let pipe = Pipe { streams: streams.clone(), name, live, failures: 0, began: now, read_at: now, appended_at: now };
-    Some(Task(streams.spawn("pipe", pipe.run())))
+    Some(TaskGuard(streams.spawn("pipe", pipe.run())))
 }
 
 struct Pipe {
@@ -69,13 +69,13 @@ struct Pipe {
 }
 
 /// Why an attempt has ended.
-enum Stop {
+enum PipeStop {
     /// Another peer has moved the position, or the name is gone.
     Overtaken,
     Failed(Error),
 }
 
-impl From<Error> for Stop {
+impl From<Error> for PipeStop {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
@@ -85,21 +85,21 @@ impl Pipe {
     async fn run(mut self) {
         let (streams, name, first) = (self.streams.clone(), self.name.clone(), self.live.clone());
         loop {
-            let stop = match streams.turn(&name, &first.definition).await {
-                Turn::Others => {
+            let stop = match streams.connector_owner(&name, &first.definition).await {
+                ConnectorOwner::OtherPeer => {
                     streams.until_ranks_may_change().await;
                     continue;
                 }
-                Turn::Nobodys(error) => Stop::Failed(error),
-                Turn::Mine => {
-                    let passed = streams.until_turn_passes(&name, &first.definition).boxed();
+                ConnectorOwner::Nobody(error) => PipeStop::Failed(error),
+                ConnectorOwner::ThisPeer => {
+                    let passed = streams.until_owner_changes(&name, &first.definition).boxed();
                     match select(self.attempt().boxed(), passed).await {
                         Either::Left((Err(stop), _)) => stop,
-                        _ => Stop::Overtaken,
+                        _ => PipeStop::Overtaken,
                     }
                 }
             };
-            if let Stop::Failed(error) = stop {
+            if let PipeStop::Failed(error) = stop {
                 self.fail(&error).await;
             }
             let pause = (RETRY_PAUSE_MIN * (1 << self.failures.saturating_sub(1).min(8))).min(RETRY_PAUSE_MAX);
@@ -108,15 +108,15 @@ impl Pipe {
     }
 
     /// Works for as long as nothing stops it.
-    async fn attempt(&mut self) -> Result<(), Stop> {
-        self.live = self.read().await?.ok_or(Stop::Overtaken)?;
+    async fn attempt(&mut self) -> Result<(), PipeStop> {
+        self.live = self.read().await?.ok_or(PipeStop::Overtaken)?;
         let now = self.now();
         (self.began, self.read_at, self.appended_at) = (now, now, now);
-        match Spec::of(self.live.definition.kind, &self.live.definition.options, self.live.id)? {
-            Spec::Broker { endpoint, format } => self.feed(&endpoint, format).await,
-            Spec::Files { folder, format, interval } => self.feed_files(&folder, format, interval).await,
-            Spec::Outlet(endpoint) => self.deliver(&endpoint).await,
-            Spec::Table { folder, interval } => self.deliver_to_table(&folder, interval).await,
+        match PipeSpec::of(self.live.definition.kind, &self.live.definition.options, self.live.id)? {
+            PipeSpec::Broker { endpoint, format } => self.feed(&endpoint, format).await,
+            PipeSpec::Files { folder, format, interval } => self.feed_files(&folder, format, interval).await,
+            PipeSpec::Outlet(endpoint) => self.deliver(&endpoint).await,
+            PipeSpec::Table { folder, interval } => self.deliver_to_table(&folder, interval).await,
         }
     }
 
@@ -133,11 +133,11 @@ impl Pipe {
     }
 
     /// Follows each round that went well: notices what others have changed, and clears the error.
-    async fn went_well(&mut self) -> Result<(), Stop> {
+    async fn went_well(&mut self) -> Result<(), PipeStop> {
         let now = self.now();
         if now >= self.read_at + REFRESH_EVERY {
             let found = self.read().await?.filter(|found| is_in_place(found, &self.live));
-            (self.live, self.read_at) = (found.ok_or(Stop::Overtaken)?, now);
+            (self.live, self.read_at) = (found.ok_or(PipeStop::Overtaken)?, now);
         }
         if now >= self.began + STEADY {
             self.failures = 0;
@@ -158,8 +158,8 @@ impl Pipe {
         intakes: Vec<Intake>,
         mut append: Append,
         to: Position,
-        memo: Option<Unlisted>,
-    ) -> Result<(), Stop> {
+        memo: Option<UnlistedBlock>,
+    ) -> Result<(), PipeStop> {
         let (streams, name) = (self.streams.clone(), self.name.clone());
         append.latest_us = intakes.iter().filter_map(|intake| intake.latest_us).max();
         let rows: Vec<_> = intakes.into_iter().map(|intake| intake.rows).filter(|rows| rows.count > 0).collect();
@@ -195,15 +195,15 @@ impl Pipe {
     /// Changes the value, unless another peer has moved it on since this pipe saw it.
     async fn commit(
         &mut self,
-        unlisted: &[Unlisted],
+        unlisted: &[UnlistedBlock],
         change: impl Fn(&mut Live) -> Result<()> + Send + Sync,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), PipeStop> {
         let before = &self.live;
         let if_in_place = |found: &mut Live| -> Result<bool> {
             if is_in_place(found, before) { change(found).map(|()| true) } else { Ok(false) }
         };
         let written = self.streams.update(&self.name, before.id, unlisted, if_in_place).await?;
-        (self.live, self.read_at) = (written.ok_or(Stop::Overtaken)?, self.now());
+        (self.live, self.read_at) = (written.ok_or(PipeStop::Overtaken)?, self.now());
         Ok(())
     }
 

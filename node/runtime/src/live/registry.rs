@@ -14,8 +14,8 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::lock;
 use shoal_cluster::common::member_table::MemberEntry;
 use shoal_cluster::common::watch::Watch;
-use shoal_objects::metadata::terms::PutCondition;
-use shoal_objects::objects::request::Said;
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::TaskHandle;
 use shoal_types::{
     BucketName, Error, Format, NameValue, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterSpan, Result, wire,
@@ -35,15 +35,15 @@ const SCAN_EVERY: Duration = Duration::from_secs(30);
 
 /// The names that this peer keeps; `None` unless the peer runs.
 #[derive(Default)]
-pub(super) struct Registry(Mutex<Option<BTreeMap<ObjectName, Entry>>>);
+pub(super) struct KeeperRegistry(Mutex<Option<BTreeMap<ObjectName, Entry>>>);
 
 struct Entry {
-    kept: Arc<Kept>,
-    _task: Task,
+    kept: Arc<KeeperHandle>,
+    _task: TaskGuard,
 }
 
 /// What the keeper of a name shares with the rest of its peer.
-pub(super) struct Kept {
+pub(super) struct KeeperHandle {
     /// The latest version that is known here. Each hint counts as a change.
     pub(super) version: Watch<u64>,
     /// What `status` says about the name, if it has an error.
@@ -51,18 +51,18 @@ pub(super) struct Kept {
 }
 
 /// A task that ends when this is dropped.
-pub(super) struct Task(pub(super) TaskHandle);
+pub(super) struct TaskGuard(pub(super) TaskHandle);
 
-impl Drop for Task {
+impl Drop for TaskGuard {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
 /// Ends all keepers when it is dropped.
-struct Running<'a>(&'a Registry);
+struct KeepersGuard<'a>(&'a KeeperRegistry);
 
-impl Drop for Running<'_> {
+impl Drop for KeepersGuard<'_> {
     fn drop(&mut self) {
         let entries = lock(&self.0.0).take();
         drop(entries);
@@ -76,7 +76,7 @@ impl Streams {
             return;
         }
         *lock(&self.registry.0) = Some(BTreeMap::new());
-        let _running = Running(&self.registry);
+        let _running = KeepersGuard(&self.registry);
         loop {
             let seen = self.layout.version();
             match self.marked_here().await {
@@ -88,18 +88,18 @@ impl Streams {
     }
 
     /// Starts the keeper of a name unless it runs. `None` if this peer is not in rank for it.
-    pub(super) fn keep(self: &Arc<Self>, name: &ObjectName) -> Option<Arc<Kept>> {
+    pub(super) fn keep(self: &Arc<Self>, name: &ObjectName) -> Option<Arc<KeeperHandle>> {
         self.rank(name)?;
         let mut entries = lock(&self.registry.0);
         let entry = entries.as_mut()?.entry(name.clone()).or_insert_with(|| {
-            let kept = Arc::new(Kept { version: Watch::new(0), notice: Mutex::default() });
+            let kept = Arc::new(KeeperHandle { version: Watch::new(0), notice: Mutex::default() });
             let (streams, name, shared) = (self.clone(), name.clone(), kept.clone());
             let task = self.spawn("keeper", async move {
                 Keeper::new(streams.clone(), name.clone(), shared).run().await;
                 let ended = lock(&streams.registry.0).as_mut().and_then(|entries| entries.remove(&name));
                 drop(ended);
             });
-            Entry { kept, _task: Task(task) }
+            Entry { kept, _task: TaskGuard(task) }
         });
         Some(entry.kept.clone())
     }
@@ -131,8 +131,13 @@ impl Streams {
     /// keeper that removes an earlier marker cannot take this one.
     pub(super) async fn mark(&self, name: &ObjectName) -> Result<()> {
         let body = stream::iter([Ok(Bytes::from(self.random().to_string()))]).boxed();
-        let put =
-            self.objects.put(marker_of(name)?, Said::from(Format::Bytes), None, PutCondition::Always.into(), body);
+        let put = self.objects.put(
+            marker_of(name)?,
+            ContentOptions::from(Format::Bytes),
+            None,
+            PutCondition::Always.into(),
+            body,
+        );
         put.await.map(drop)
     }
 

@@ -7,8 +7,8 @@ use futures::future::try_join_all;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
-use shoal_objects::objects::live::Unlisted;
-use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, Stepped};
+use shoal_objects::objects::live::UnlistedBlock;
+use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, StepOutput};
 use shoal_stream::StepResult;
 use shoal_types::{Block, JobPlan, Live, ObjectName, Result};
 
@@ -19,11 +19,11 @@ use crate::live::Streams;
 const STEP_BYTES_MAX: u64 = 32 << 20;
 
 /// What the engine may ask during one step or merge. It plans with the rights of the view's creator.
-pub(super) struct Workspace {
+pub(super) struct StepContext {
     streams: Arc<Streams>,
     name: ObjectName,
     tables: Arc<Tables>,
-    stored: Arc<Mutex<Vec<Unlisted>>>,
+    stored: Arc<Mutex<Vec<UnlistedBlock>>>,
     _read: Hold,
 }
 
@@ -40,7 +40,7 @@ impl Streams {
         view: &Arc<Live>,
         inputs: Vec<Arc<Live>>,
     ) -> Result<Option<Arc<Live>>> {
-        let workspace = Workspace::new(self, name, view, &inputs);
+        let workspace = StepContext::new(self, name, view, &inputs);
         let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read))
             .map(|(live, from)| {
                 let to = shoal_stream::read_until(&live.log, from.append, STEP_BYTES_MAX);
@@ -52,7 +52,7 @@ impl Streams {
         let read = inputs.iter().map(|input| input.to).collect();
         let step = Step { name: name.clone(), view: view.clone(), inputs };
         let Some(stepped) = self.engine()?.step(step, workspace.clone()).await? else { return Ok(None) };
-        let Stepped { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
+        let StepOutput { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
         let result = StepResult { read, run, replaces_runs, output, watermark_us, late_rows, memo };
         let committed = self.commit_step(name, view, &result, &workspace.take_stored()).await?;
         if let Some(view) = &committed {
@@ -66,7 +66,7 @@ impl Streams {
         name: &ObjectName,
         before: &Live,
         result: &StepResult,
-        stored: &[Unlisted],
+        stored: &[UnlistedBlock],
     ) -> Result<Option<Arc<Live>>> {
         let is_split = self.has_injected(InjectedBug::StepsInTwoWrites);
         let commit = |view: &mut Live| -> Result<bool> {
@@ -88,7 +88,7 @@ impl Streams {
     }
 }
 
-impl Workspace {
+impl StepContext {
     pub(super) fn new(streams: &Arc<Streams>, name: &ObjectName, view: &Live, inputs: &[Arc<Live>]) -> Arc<Self> {
         let mut blocks: Vec<_> = view.runs.iter().flat_map(|run| &run.blocks).collect();
         for (input, read) in inputs.iter().zip(&view.read) {
@@ -105,12 +105,12 @@ impl Workspace {
     }
 
     /// All that the engine has stored.
-    pub(super) fn take_stored(&self) -> Vec<Unlisted> {
+    pub(super) fn take_stored(&self) -> Vec<UnlistedBlock> {
         std::mem::take(&mut lock(&self.stored))
     }
 }
 
-impl StepIo for Workspace {
+impl StepIo for StepContext {
     fn planning(&self) -> Arc<dyn Planning> {
         self.tables.clone()
     }

@@ -13,19 +13,19 @@ use crate::live::hints::POLL;
 /// How far the tables of a query were at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LiveVersion {
-    names: BTreeMap<ObjectName, Seen>,
+    names: BTreeMap<ObjectName, SeenVersion>,
     /// Whether it reads anything of whose changes no hint tells.
     has_tables: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Seen {
+struct SeenVersion {
     id: u64,
     version: u64,
     appends: u64,
 }
 
-impl Seen {
+impl SeenVersion {
     fn of(live: &Live) -> Self {
         Self { id: live.id, version: live.version, appends: live.log.end.append }
     }
@@ -54,7 +54,7 @@ impl Streams {
             let rereads = !definition.tables.is_empty() && definition.mode != Some(ViewMode::Appended);
             version.has_tables |= definition.follows_tables || rereads;
             open.extend(definition.inputs.iter().map(|input| input.name.to_string()));
-            version.names.insert(name, Seen::of(&live));
+            version.names.insert(name, SeenVersion::of(&live));
         }
         Ok(version)
     }
@@ -69,10 +69,10 @@ impl Streams {
         select_all(changes).await.0
     }
 
-    async fn change_of(&self, name: &ObjectName, mut seen: Seen) -> Result<()> {
+    async fn change_of(&self, name: &ObjectName, mut seen: SeenVersion) -> Result<()> {
         loop {
             self.wait(name, seen.version).await;
-            match self.read(name).await?.as_deref().map(Seen::of) {
+            match self.read(name).await?.as_deref().map(SeenVersion::of) {
                 Some(now) if (now.id, now.appends) == (seen.id, seen.appends) => seen = now,
                 _ => return Ok(()),
             }

@@ -2,8 +2,8 @@
 
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_objects::metadata::terms::PutCondition;
-use shoal_objects::objects::request::Said;
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::objects::request::ContentOptions;
 use shoal_types::{Error, ObjectName, Result, SecretText};
 
 use crate::services::Services;
@@ -16,7 +16,7 @@ impl Services {
         let (None, Some(proposal)) = (&stored, proposal) else { return Ok(stored) };
         let body = stream::iter([Ok(Bytes::copy_from_slice(proposal.reveal().as_bytes()))]).boxed();
         let name = ObjectName::system(KEY)?;
-        match self.objects.put(name, Said::default(), None, PutCondition::IfAbsent.into(), body).await {
+        match self.objects.put(name, ContentOptions::default(), None, PutCondition::IfAbsent.into(), body).await {
             Ok(_) | Err(Error::Conflict { .. }) => self.read_authority().await,
             Err(error) => Err(error),
         }

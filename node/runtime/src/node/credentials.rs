@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::BytesMut;
 use futures::future::{BoxFuture, FutureExt};
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_objects::metadata::terms::PutCondition;
-use shoal_objects::objects::request::Said;
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::CredentialSource;
 use shoal_types::{Credential, Error, ErrorClass, ObjectName, Result, wire};
 use tokio::sync::Mutex;
@@ -72,7 +72,11 @@ impl Services {
             let (mut all, unchanged) = self.read_credentials().await?;
             change(&mut all)?;
             let body = stream::iter([wire::encode(&all)]).boxed();
-            match self.objects.put(ObjectName::system(KEY)?, Said::default(), None, unchanged.into(), body).await {
+            match self
+                .objects
+                .put(ObjectName::system(KEY)?, ContentOptions::default(), None, unchanged.into(), body)
+                .await
+            {
                 Ok(_) => {
                     self.ports.clock.sleep(AGE_MAX).await;
                     return Ok(());
@@ -90,10 +94,10 @@ impl Services {
 pub(crate) struct MeshCredentials {
     /// Weak, because the services hold the remote stores.
     services: Weak<Services>,
-    known: Arc<Mutex<Option<Known>>>,
+    known: Arc<Mutex<Option<CredentialCache>>>,
 }
 
-struct Known {
+struct CredentialCache {
     read_at: Duration,
     credentials: Vec<Credential>,
 }
@@ -121,7 +125,7 @@ impl MeshCredentials {
             }
             (Err(error), _) => return Err(error),
         };
-        *known = Some(Known { read_at, credentials: credentials.clone() });
+        *known = Some(CredentialCache { read_at, credentials: credentials.clone() });
         Ok(credentials)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_cluster::common::shutdown::Stopped;
+use shoal_cluster::common::shutdown::StopReason;
 use shoal_types::DiskState;
 
 use crate::services::Services;
@@ -22,7 +22,7 @@ impl Services {
             let store = self.ports.store.clone();
             let state = self.blocking(move || Ok(store.disk())).await;
             if let Ok(DiskState::Gone { why }) = state {
-                self.shutdown.notify(Stopped::Failed(format!("its data directory is gone: {why}")));
+                self.shutdown.notify(StopReason::Failed(format!("its data directory is gone: {why}")));
                 return;
             }
         }

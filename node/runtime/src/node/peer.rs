@@ -16,14 +16,14 @@ use std::sync::Arc;
 
 use ractor::{ActorRef, call};
 use shoal_cluster::common::config::PeerConfig;
-use shoal_cluster::common::shutdown::Stopped;
+use shoal_cluster::common::shutdown::StopReason;
 use shoal_cluster::membership::members::MembersMsg;
 use shoal_ports::{Inbound, Ports};
 use shoal_types::{Caller, ChunkId, Layout, PeerId, Result, Secrets};
 use tokio::sync::{mpsc, watch};
 
 use crate::node::credentials::MeshCredentials;
-use crate::node::supervisor::{Start, Stop, Supervisor};
+use crate::node::supervisor::{Stop, Supervisor, SupervisorArgs};
 use crate::services::Services;
 
 /// A handle on a running peer, for one [`Caller`]. Cheap to clone.
@@ -36,7 +36,7 @@ pub struct Peer {
     pub(crate) services: Arc<Services>,
     caller: Caller,
     supervisor: ActorRef<Stop>,
-    stopped: watch::Receiver<Option<Stopped>>,
+    stopped: watch::Receiver<Option<StopReason>>,
 }
 
 impl Peer {
@@ -45,7 +45,7 @@ impl Peer {
         let services = Services::new(config, ports);
         MeshCredentials::connect(&services);
         let (stop, stopped) = watch::channel(None);
-        let start = Start { services: services.clone(), inbound, stopped: stop };
+        let start = SupervisorArgs { services: services.clone(), inbound, stopped: stop };
         let supervisor = Supervisor::start(start).await?;
         Ok(Peer { services, caller: Caller::Owner, supervisor, stopped })
     }
@@ -71,18 +71,18 @@ impl Peer {
             // One that does not answer has stopped already.
             let _ = call!(members, MembersMsg::Leave);
         }
-        let _ = self.supervisor.cast(Stop(Stopped::Asked));
+        let _ = self.supervisor.cast(Stop(StopReason::Asked));
         self.stopped().await;
     }
 
     /// Waits until the peer has stopped; returns why.
-    pub async fn stopped(&self) -> Stopped {
+    pub async fn stopped(&self) -> StopReason {
         let mut stopped = self.stopped.clone();
         let reason = match stopped.wait_for(Option::is_some).await {
             Ok(reason) => reason.clone(),
             Err(_) => None,
         };
-        reason.unwrap_or_else(|| Stopped::Failed("its supervisor has failed".into()))
+        reason.unwrap_or_else(|| StopReason::Failed("its supervisor has failed".into()))
     }
 
     /// Ends every actor at once and without goodbye, like a crash. The caller must

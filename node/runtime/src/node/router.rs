@@ -14,36 +14,45 @@ use tokio::sync::mpsc;
 use crate::services::Services;
 
 /// The transport has closed.
-pub(crate) struct Closed;
+pub(crate) struct TransportClosed;
 
 /// Forwards the transport's events. Each call and flow is served by its own task; the
 /// transport bounds how many there are.
 pub(crate) struct Router;
 
-pub(crate) struct State {
+pub(crate) struct RouterState {
     pub(crate) services: Arc<Services>,
     pub(crate) inbound: Option<mpsc::Receiver<Inbound>>,
 }
 
 impl Actor for Router {
-    type Msg = Closed;
-    type State = State;
-    type Arguments = State;
+    type Msg = TransportClosed;
+    type State = RouterState;
+    type Arguments = RouterState;
 
-    async fn pre_start(&self, myself: ActorRef<Closed>, mut state: State) -> Result<State, ActorProcessingErr> {
+    async fn pre_start(
+        &self,
+        myself: ActorRef<TransportClosed>,
+        mut state: RouterState,
+    ) -> Result<RouterState, ActorProcessingErr> {
         if let Some(mut inbound) = state.inbound.take() {
             let services = state.services.clone();
             state.services.spawn("router", async move {
                 while let Some(event) = inbound.recv().await {
                     services.route(event);
                 }
-                let _ = myself.cast(Closed);
+                let _ = myself.cast(TransportClosed);
             });
         }
         Ok(state)
     }
 
-    async fn handle(&self, myself: ActorRef<Closed>, _: Closed, _: &mut State) -> Result<(), ActorProcessingErr> {
+    async fn handle(
+        &self,
+        myself: ActorRef<TransportClosed>,
+        _: TransportClosed,
+        _: &mut RouterState,
+    ) -> Result<(), ActorProcessingErr> {
         myself.stop(Some("the transport has closed".into()));
         Ok(())
     }

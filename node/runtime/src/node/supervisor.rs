@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, ActorRuntime, SupervisionEvent, call};
 use shoal_cluster::common::ServiceFuture;
-use shoal_cluster::common::shutdown::Stopped;
+use shoal_cluster::common::shutdown::StopReason;
 use shoal_cluster::consensus::acceptor::{self, AcceptorActor};
 use shoal_cluster::layout::manager::{self, LayoutManager, LayoutMsg};
 use shoal_cluster::layout::merge::ClusterInfo;
@@ -19,32 +19,32 @@ use crate::node::router::{self, Router};
 use crate::services::Services;
 
 /// Stops the peer for this reason.
-pub(crate) struct Stop(pub(crate) Stopped);
+pub(crate) struct Stop(pub(crate) StopReason);
 
 /// Starts the core actors in the order in which they need each other, and stops them in
 /// the opposite one. If one of them fails, the peer stops and says why: there is no
 /// half-dead peer. A job's coordinator that fails ends that job only.
 pub(crate) struct Supervisor;
 
-pub(crate) struct Start {
+pub(crate) struct SupervisorArgs {
     pub(crate) services: Arc<Services>,
     pub(crate) inbound: mpsc::Receiver<Inbound>,
-    pub(crate) stopped: watch::Sender<Option<Stopped>>,
+    pub(crate) stopped: watch::Sender<Option<StopReason>>,
 }
 
-pub(crate) struct State {
+pub(crate) struct SupervisorState {
     services: Arc<Services>,
-    stopped: watch::Sender<Option<Stopped>>,
+    stopped: watch::Sender<Option<StopReason>>,
     /// In the order in which they were started.
     children: Vec<(&'static str, ActorCell)>,
     /// The maintenance tasks.
     background: Vec<TaskHandle>,
-    reason: Stopped,
+    reason: StopReason,
 }
 
 impl Supervisor {
     /// Starts the supervisor, and with it the other actors.
-    pub(crate) fn start(start: Start) -> ServiceFuture<'static, Result<ActorRef<Stop>, Error>> {
+    pub(crate) fn start(start: SupervisorArgs) -> ServiceFuture<'static, Result<ActorRef<Stop>, Error>> {
         Box::pin(async move {
             let services = start.services.clone();
             match Actor::spawn(None, Supervisor, start).await {
@@ -57,20 +57,24 @@ impl Supervisor {
 
 impl Actor for Supervisor {
     type Msg = Stop;
-    type State = State;
-    type Arguments = Start;
+    type State = SupervisorState;
+    type Arguments = SupervisorArgs;
 
-    async fn pre_start(&self, myself: ActorRef<Stop>, start: Start) -> Result<State, ActorProcessingErr> {
-        let Start { services, inbound, stopped } = start;
+    async fn pre_start(
+        &self,
+        myself: ActorRef<Stop>,
+        start: SupervisorArgs,
+    ) -> Result<SupervisorState, ActorProcessingErr> {
+        let SupervisorArgs { services, inbound, stopped } = start;
         let supervisor = myself.get_cell();
         let link = || supervisor.clone();
         services.jobs.set_supervisor(supervisor.clone());
         services.node.shutdown.connect(move |reason| _ = myself.cast(Stop(reason)));
         connect_membership(&services);
-        let members = members::State::load(&services.membership).await?;
-        let layouts = manager::State::load(&services.layouts).await?;
-        let registers = acceptor::State::new(&services.consensus);
-        let worker = worker::State::new(&services.jobs);
+        let members = members::MembersState::load(&services.membership).await?;
+        let layouts = manager::LayoutState::load(&services.layouts).await?;
+        let registers = acceptor::AcceptorState::new(&services.consensus);
+        let worker = worker::WorkerState::new(&services.jobs);
         let (registers, _) = Actor::spawn_linked(None, AcceptorActor, registers, link()).await?;
         let (worker, _) = Actor::spawn_linked(None, Worker, worker, link()).await?;
         // Members and layouts send each other messages: both are known before they start.
@@ -83,7 +87,7 @@ impl Actor for Supervisor {
         members_started.await??;
         layouts_started.await??;
         call!(layouts, LayoutMsg::Start)??;
-        let state = router::State { services: services.clone(), inbound: Some(inbound) };
+        let state = router::RouterState { services: services.clone(), inbound: Some(inbound) };
         let (router, _) = Actor::spawn_linked(None, Router, state, link()).await?;
         let children = vec![
             ("registers", registers.get_cell()),
@@ -108,25 +112,27 @@ impl Actor for Supervisor {
             services.spawn("keepers", services.streams.clone().run_keepers()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];
-        Ok(State { services, stopped, children, background, reason: Stopped::Asked })
+        Ok(SupervisorState { services, stopped, children, background, reason: StopReason::Asked })
     }
 
     async fn handle(
         &self,
         myself: ActorRef<Stop>,
         Stop(reason): Stop,
-        state: &mut State,
+        state: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
         match &reason {
-            Stopped::Asked | Stopped::Left => {}
-            Stopped::Refused(why) => tracing::error!(%why, "this peer cannot join the mesh, stopping"),
-            Stopped::Failed(why) => tracing::error!(%why, "the peer stops"),
+            StopReason::Asked | StopReason::Left => {}
+            StopReason::Refused(why) => tracing::error!(%why, "this peer cannot join the mesh, stopping"),
+            StopReason::Failed(why) => tracing::error!(%why, "the peer stops"),
         }
-        if let (Stopped::Left | Stopped::Refused(_), Some(members)) = (&reason, state.services.membership.actor.get()) {
+        if let (StopReason::Left | StopReason::Refused(_), Some(members)) =
+            (&reason, state.services.membership.actor.get())
+        {
             // One that does not answer has stopped already.
             let _ = call!(members, MembersMsg::Leave);
         }
-        if reason != Stopped::Asked {
+        if reason != StopReason::Asked {
             state.reason = reason;
         }
         myself.stop(None);
@@ -137,7 +143,7 @@ impl Actor for Supervisor {
         &self,
         myself: ActorRef<Stop>,
         event: SupervisionEvent,
-        state: &mut State,
+        state: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
         let (who, why) = match event {
             SupervisionEvent::ActorFailed(who, error) => (who, error.to_string()),
@@ -147,7 +153,7 @@ impl Actor for Supervisor {
         match state.children.iter().find(|(_, cell)| cell.get_id() == who.get_id()) {
             Some((name, _)) => {
                 tracing::error!(actor = name, %why, "an actor failed, the peer stops");
-                state.reason = Stopped::Failed(format!("its {name} actor failed: {why}"));
+                state.reason = StopReason::Failed(format!("its {name} actor failed: {why}"));
                 myself.stop(None);
             }
             None => {
@@ -159,7 +165,7 @@ impl Actor for Supervisor {
         Ok(())
     }
 
-    async fn post_stop(&self, _: ActorRef<Stop>, state: &mut State) -> Result<(), ActorProcessingErr> {
+    async fn post_stop(&self, _: ActorRef<Stop>, state: &mut SupervisorState) -> Result<(), ActorProcessingErr> {
         state.services.jobs.begin_to_stop();
         state.background.iter().for_each(TaskHandle::abort);
         // Ractor would stop them too, but in a random order.

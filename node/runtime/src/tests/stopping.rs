@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_mocks::{Network, Store, Tasks, ports};
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{Ports, Store as _};
 use shoal_types::{Format, ObjectName, RegisterKey};
 use tokio::sync::mpsc;

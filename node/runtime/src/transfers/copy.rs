@@ -5,16 +5,16 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use futures::{StreamExt, TryStreamExt};
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_objects::metadata::terms::PutCondition;
-use shoal_objects::objects::request::{ContentMd5, Said};
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::objects::request::{ContentMd5, ContentOptions};
 use shoal_ports::ByteStream;
-use shoal_types::{Error, Location, Result, Transfer, Transferred, shown_url};
+use shoal_types::{Error, Location, Result, Transfer, TransferOutcome, shown_url};
 
 use crate::transfers::Transfers;
 
 impl Transfers {
     /// Copies the current version of a file, and counts its bytes in `read`.
-    pub(super) async fn copy(&self, transfer: &Transfer, read: &Arc<AtomicU64>) -> Result<Transferred> {
+    pub(super) async fn copy(&self, transfer: &Transfer, read: &Arc<AtomicU64>) -> Result<TransferOutcome> {
         let _slot = self.slots.acquire().await.map_err(|_| Error::Cancelled)?;
         let _request = ClientRequest::begin(&self.node);
         let (from_version, content) = self.open(&transfer.from).await?;
@@ -23,8 +23,9 @@ impl Transfers {
         let content = content.inspect_ok(move |piece| _ = read.fetch_add(piece.len() as u64, Relaxed)).boxed();
         let (bytes, to_version) = match &transfer.to {
             Location::Object(name) => {
-                let said = Said { format: None, md5: ContentMd5::Left };
-                let stored = self.objects.put(name.clone(), said, None, PutCondition::Always.into(), content).await?;
+                let options = ContentOptions { format: None, md5: ContentMd5::Left };
+                let stored =
+                    self.objects.put(name.clone(), options, None, PutCondition::Always.into(), content).await?;
                 (stored.manifest.bytes, stored.manifest.etag.0)
             }
             Location::Url(url) => {
@@ -32,7 +33,7 @@ impl Transfers {
                 upload.await.map(|file| (file.bytes, file.version))?
             }
         };
-        Ok(Transferred { peer: self.me, bytes, from_version, to_version })
+        Ok(TransferOutcome { peer: self.me, bytes, from_version, to_version })
     }
 
     /// The current version of a file, and the bytes of exactly that version.

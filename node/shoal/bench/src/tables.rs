@@ -16,7 +16,7 @@ use shoal_cli::units::bytes;
 use shoal_gateway::Client;
 use shoal_host::cores;
 
-use self::writing::Writing;
+use self::writing::WriteBenchmark;
 use crate::generate::parse_scale;
 use crate::processes::peak_bytes;
 use crate::versus::query_on_mesh;
@@ -97,7 +97,7 @@ impl TablesArgs {
             .map_err(|error| Failure::request(format!("cannot make a temporary directory: {error}"), ""))?;
         let data = self.data.as_deref().unwrap_or(scratch.path()).join(format!("tpch-sf{}", self.sf));
         let lineitem = tpch::generate("lineitem", self.sf, &data).await?;
-        let mut writing = Writing::start(&self.python, lineitem, scratch.path()).await?;
+        let mut writing = WriteBenchmark::start(&self.python, lineitem, scratch.path()).await?;
         let options = MeshOptions { peers: self.peers, ..MeshOptions::default() };
         let mut peak = 0;
         // A new mesh for each run: a peer would keep the decoded columns, which the others decode each time.

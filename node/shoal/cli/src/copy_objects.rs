@@ -209,7 +209,7 @@ async fn execute(
     version: &CopyVersion,
     condition: &PutCondition,
 ) -> Result<u64, Failure> {
-    let terms = condition.clone().asked_as(random::request_id()?);
+    let conditional = condition.clone().asked_as(random::request_id()?);
     // Pin the version to move, because a retried copy could meet a newer one.
     let is_any = effect == CopyMode::Move && *version == CopyVersion::Now;
     let this = match is_any {
@@ -228,19 +228,20 @@ async fn execute(
         false => None,
     };
     let version = this.as_ref().unwrap_or(version);
-    let copied = match transfer::retry_until_known(async || client.copy(from, to, version, terms.clone()).await).await {
-        Ok(copied) => copied,
-        Err(error @ ClientError::Shoal(Error::NotFound { .. })) => {
-            return Err(hint_if_local_file(error.into(), from.as_str()));
-        }
-        Err(ClientError::Shoal(Error::Conflict { name, .. })) if is_any && name == from.as_str() => {
-            return Err(Failure::request(
-                format!("'{from}' was changed while it was moved and is left so"),
-                "move it again to have the newer version there",
-            ));
-        }
-        Err(error) => return Err(error.into()),
-    };
+    let copied =
+        match transfer::retry_until_known(async || client.copy(from, to, version, conditional.clone()).await).await {
+            Ok(copied) => copied,
+            Err(error @ ClientError::Shoal(Error::NotFound { .. })) => {
+                return Err(hint_if_local_file(error.into(), from.as_str()));
+            }
+            Err(ClientError::Shoal(Error::Conflict { name, .. })) if is_any && name == from.as_str() => {
+                return Err(Failure::request(
+                    format!("'{from}' was changed while it was moved and is left so"),
+                    "move it again to have the newer version there",
+                ));
+            }
+            Err(error) => return Err(error.into()),
+        };
     if effect == CopyMode::Copy {
         return Ok(copied.bytes);
     }

@@ -10,13 +10,13 @@ use crate::failure::Failure;
 pub(crate) const DEPTH_MAX: usize = 64;
 
 /// A file and its length, or why it cannot be read.
-pub(crate) type Found = Result<(PathBuf, u64), Failure>;
+pub(crate) type WalkEntry = Result<(PathBuf, u64), Failure>;
 
 /// Lists the files below `root`, in no order. It stops once it has more than `most`.
 ///
 /// # Errors
 /// Fails if `root` itself cannot be read.
-pub(crate) fn files_below(root: &Path, most: usize) -> Result<Vec<Found>, Failure> {
+pub(crate) fn files_below(root: &Path, most: usize) -> Result<Vec<WalkEntry>, Failure> {
     let meta = std::fs::metadata(root).map_err(|error| Failure::file("read", root, &error))?;
     let mut found = Vec::new();
     // Each directory comes with the identities of its ancestors and itself, outermost first.

@@ -25,9 +25,9 @@ pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// A client that can go on at another peer. Clones go on together.
 #[derive(Clone)]
-pub struct Failover(Arc<Shared>);
+pub struct Failover(Arc<FailoverState>);
 
-struct Shared {
+struct FailoverState {
     client: Mutex<Client>,
     /// The peers of a login. They are known even if the first of them never answers.
     remembered: Vec<String>,
@@ -50,7 +50,7 @@ impl Failover {
         let remembered = client.addresses();
         // A job must know each time that it moves.
         let client = client.only_at(client.address()).unwrap_or(client);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(FailoverState {
             client: client.into(),
             remembered,
             known: watch::Sender::new(None),
@@ -122,7 +122,7 @@ impl Failover {
     }
 }
 
-impl Shared {
+impl FailoverState {
     fn learn(&self, status: Option<StatusView>) {
         let client = lock(&self.client).clone();
         self.known.send_modify(|known| {
@@ -135,7 +135,7 @@ impl Shared {
     }
 }
 
-async fn refresh(shared: Weak<Shared>) {
+async fn refresh(shared: Weak<FailoverState>) {
     while let Some(shared) = shared.upgrade() {
         let client = lock(&shared.client).clone();
         shared.learn(probe(&client).await);

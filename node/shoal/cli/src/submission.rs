@@ -13,7 +13,7 @@ use shoal_types::{Error, JobOptions};
 use tokio::time::{Instant, sleep};
 
 pub use self::flags::{JobFlags, parse_duration_ms};
-use self::received::Received;
+use self::received::ReceivedBytes;
 pub use self::request::{Files, JobRequest};
 use crate::failover::{Failover, RECOVERY_TIME_MAX, RETRY_AFTER};
 use crate::failure::Failure;
@@ -23,13 +23,13 @@ use crate::random;
 const LOSSES_MAX: usize = 2;
 
 /// A job's error: from the mesh, or from this process.
-pub enum Trouble {
+pub enum SubmissionError {
     Peer(ClientError),
     Here(Failure),
 }
 
 /// The next thing that happens to a submission.
-pub enum Arrival {
+pub enum SubmissionUpdate {
     Update(SqlUpdate),
     /// Another peer answers from now on. Frames go on where they were, unless the caller
     /// [rewinds](Submission::rewind); events may come again.
@@ -40,18 +40,22 @@ pub enum Arrival {
 pub struct Submission {
     sender: Sender,
     rows: Rows,
-    received: Received,
+    received: ReceivedBytes,
 }
 
 impl Submission {
     /// Sends the request. It gets a request id unless `options` has one.
-    pub async fn start(failover: Failover, request: JobRequest, mut options: JobOptions) -> Result<Self, Trouble> {
+    pub async fn start(
+        failover: Failover,
+        request: JobRequest,
+        mut options: JobOptions,
+    ) -> Result<Self, SubmissionError> {
         let needs_options = options != JobOptions::default();
         options.request_id = Some(options.request_id.map_or_else(random::request_id, Ok)?);
         let mut sender =
             Sender { failover, request, options, needs_options, is_unnamed: false, job: None, losses: Vec::new() };
         let rows = sender.connect().await?;
-        Ok(Self { sender, rows, received: Received::default() })
+        Ok(Self { sender, rows, received: ReceivedBytes::default() })
     }
 
     /// The job's id. It changes if a short query begins anew at another peer.
@@ -60,7 +64,7 @@ impl Submission {
     }
 
     /// Waits for what happens next; `None` after the summary, and for a detached job.
-    pub async fn next(&mut self) -> Result<Option<Arrival>, Trouble> {
+    pub async fn next(&mut self) -> Result<Option<SubmissionUpdate>, SubmissionError> {
         loop {
             let update = match self.rows.next().await {
                 Ok(Some(SqlUpdate::Frame(frame))) => match self.received.skip_repeated(frame)? {
@@ -80,17 +84,17 @@ impl Submission {
                     self.sender.move_on(error, true).await?;
                     self.rows = self.sender.connect().await?;
                     self.received.expect_repeat();
-                    return Ok(Some(Arrival::Moved));
+                    return Ok(Some(SubmissionUpdate::Moved));
                 }
                 Err(error) => return Err(error.into()),
             };
-            return Ok(Some(Arrival::Update(update)));
+            return Ok(Some(SubmissionUpdate::Update(update)));
         }
     }
 
-    /// Passes the answer on from its first byte, after [`Arrival::Moved`].
+    /// Passes the answer on from its first byte, after [`SubmissionUpdate::Moved`].
     pub fn rewind(&mut self) {
-        self.received = Received::default();
+        self.received = ReceivedBytes::default();
     }
 
     /// Whether a part of the answer was passed on.
@@ -114,7 +118,7 @@ struct Sender {
 }
 
 impl Sender {
-    async fn connect(&mut self) -> Result<Rows, Trouble> {
+    async fn connect(&mut self) -> Result<Rows, SubmissionError> {
         let deadline = Instant::now() + RECOVERY_TIME_MAX;
         loop {
             let error = match self.send(&self.failover.client()).await {
@@ -165,7 +169,7 @@ impl Sender {
     }
 
     /// Turns to another peer, unless the request must not or cannot be sent again.
-    async fn move_on(&mut self, error: ClientError, may_have_arrived: bool) -> Result<(), Trouble> {
+    async fn move_on(&mut self, error: ClientError, may_have_arrived: bool) -> Result<(), SubmissionError> {
         if may_have_arrived {
             self.options.is_resent = true;
             if self.is_unnamed && self.is_write() {
@@ -197,7 +201,7 @@ impl Sender {
         !matches!(self.failover.client().job(job).await, Err(ClientError::Shoal(Error::NotFound { .. })))
     }
 
-    fn give_up(&self, error: ClientError) -> Trouble {
+    fn give_up(&self, error: ClientError) -> SubmissionError {
         let is_open = (self.options.is_resent && (error.may_pass() || error.is_peer_lost())) || error.is_in_doubt();
         match &self.job {
             _ if is_open && self.is_write() && !self.is_unnamed => Failure::from(error).hinting(self.remedy()).into(),
@@ -221,29 +225,35 @@ impl Sender {
     }
 }
 
-impl From<ClientError> for Trouble {
+impl From<ClientError> for SubmissionError {
     fn from(error: ClientError) -> Self {
         Self::Peer(error)
     }
 }
 
-impl From<Error> for Trouble {
+impl From<Error> for SubmissionError {
     fn from(error: Error) -> Self {
         Self::Peer(error.into())
     }
 }
 
-impl From<Failure> for Trouble {
+impl From<Failure> for SubmissionError {
     fn from(failure: Failure) -> Self {
         Self::Here(failure)
     }
 }
 
-impl From<Trouble> for Failure {
-    fn from(trouble: Trouble) -> Self {
+impl From<SubmissionError> for Failure {
+    fn from(trouble: SubmissionError) -> Self {
         match trouble {
-            Trouble::Peer(error) => error.into(),
-            Trouble::Here(failure) => failure,
+            SubmissionError::Peer(error) => error.into(),
+            SubmissionError::Here(failure) => failure,
         }
     }
 }
+
+#[deprecated(note = "use `SubmissionUpdate`")]
+pub type Arrival = SubmissionUpdate;
+
+#[deprecated(note = "use `SubmissionError`")]
+pub type Trouble = SubmissionError;

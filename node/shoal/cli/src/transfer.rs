@@ -87,8 +87,8 @@ pub async fn remove(
     condition: PutCondition,
     id: RequestId,
 ) -> Result<(), ClientError> {
-    let terms = condition.asked_as(id);
-    retry_until_known(async || client.remove(name, terms.clone()).await).await
+    let conditional = condition.asked_as(id);
+    retry_until_known(async || client.remove(name, conditional.clone()).await).await
 }
 
 /// A progress bar of bytes on stderr, if that is a terminal. Without a total it is a counter.

@@ -89,11 +89,11 @@ impl BenchArgs {
         let text = String::from_utf8_lossy(&output.stdout);
         let verdict = text.lines().last().and_then(|line| serde_json::from_str::<Value>(line).ok());
         verdict.filter(|verdict| verdict["kind"] == "verdict").ok_or_else(|| {
-            let said = String::from_utf8_lossy(&output.stderr);
+            let message = String::from_utf8_lossy(&output.stderr);
             match output.status.code() {
                 // Exit code 2 is a usage error, such as an unknown scenario.
-                Some(2) => Failure::usage(said.trim().trim_start_matches("error: "), ""),
-                _ => failed(said.trim().to_owned()),
+                Some(2) => Failure::usage(message.trim().trim_start_matches("error: "), ""),
+                _ => failed(message.trim().to_owned()),
             }
         })
     }

@@ -12,7 +12,7 @@ use futures::StreamExt;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
-use shoal_cli::submission::{JobFlags, JobRequest, Submission, Trouble, parse_duration_ms};
+use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError, parse_duration_ms};
 use shoal_cli::target::Target;
 use shoal_cli::units;
 use shoal_gateway::ClientError;
@@ -211,14 +211,14 @@ impl RunArgs {
         let outcome = async {
             let mut submission = Submission::start(failover.clone(), request, self.job_options()).await?;
             if self.job.detach {
-                return print_detached(submission.job(), self.json).map_err(Trouble::from);
+                return print_detached(submission.job(), self.json).map_err(SubmissionError::from);
             }
             let mut output = Output::default();
             let received = Source::Peer(&mut submission).receive(&mut output).await;
             self.conclude(received, &EndedJob::Mesh(failover, submission.job()), &output).await
         };
         match outcome.await {
-            Err(Trouble::Peer(error @ ClientError::Shoal(Error::NotFound { .. }))) => {
+            Err(SubmissionError::Peer(error @ ClientError::Shoal(Error::NotFound { .. }))) => {
                 let peer = Some(failover.client().address().to_owned());
                 Err(Origin { tables: self.input.clone(), peer, has_mesh: true }.hinted(error.into(), None).await)
             }
@@ -250,12 +250,12 @@ impl RunArgs {
     /// Tells what the programs wrote to their standard error and reported, and what was written.
     async fn conclude(
         &self,
-        received: Result<JobView, Trouble>,
+        received: Result<JobView, SubmissionError>,
         ended: &EndedJob<'_>,
         output: &Output,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), SubmissionError> {
         let job = match ended.tell_logs_of_failure(received).await {
-            Err(Trouble::Peer(ClientError::Shoal(error))) => return Err(self.with_better_hint(error).into()),
+            Err(SubmissionError::Peer(ClientError::Shoal(error))) => return Err(self.with_better_hint(error).into()),
             received => received?,
         };
         let report = ended.tell_report(self.keep_going).await?;

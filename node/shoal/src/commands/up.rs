@@ -23,11 +23,11 @@ use shoal_cli::units::parse_bytes;
 use shoal_engine::EngineConfig;
 use shoal_gateway::{Gateway, LocalAccess};
 use shoal_host::{
-    Network, Parts, Running, Writing, cores, end_programs, end_with_parent, engine_config, host_name, leave_session,
-    memory_bytes, open_disk, open_store, programs, slots, this_machine,
+    DiskOptions, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config, host_name,
+    leave_session, memory_bytes, open_disk, open_store, programs, slots, this_machine,
 };
 use shoal_remote::{Allowed, RemoteConfig};
-use shoal_runtime::{Peer, Stopped, ready_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{Peer, StopReason, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -234,7 +234,7 @@ impl UpArgs {
         if self.unsynced {
             say("warning: nothing is synced to disk: a power cut takes what was acknowledged");
         }
-        let disk = open_disk(home.dir(), Writing { synced: !self.unsynced, direct: self.direct_io })?;
+        let disk = open_disk(home.dir(), DiskOptions { synced: !self.unsynced, direct: self.direct_io })?;
         let identity = home.identity()?;
         let peer = shoal_net::peer_id(&identity);
         let store = open_store(disk, peer, memory)?;
@@ -278,7 +278,7 @@ impl UpArgs {
         let mut remote = RemoteConfig::new(allowed);
         remote.instance_role |= self.instance_role;
         let running = tokio::select! {
-            running = Running::start_with_remote(parts, remote) => running.inspect_err(|_| {
+            running = RunningPeer::start_with_remote(parts, remote) => running.inspect_err(|_| {
                 // A secret generated for a failed start would keep the peer from joining a mesh later.
                 if is_drawn {
                     home.forget_secret();
@@ -317,7 +317,7 @@ impl UpArgs {
             signal = interrupts.next() => {
                 say("stopping; once more to end at once");
                 interrupts.end_at_next(signal);
-                if self.drain { drain(&running.peer).await } else { Stopped::Asked }
+                if self.drain { drain(&running.peer).await } else { StopReason::Asked }
             }
         };
         home.remove_peer_file();
@@ -334,13 +334,13 @@ impl UpArgs {
             end_programs(&home.programs());
         }
         match reason {
-            Stopped::Asked => Ok(()),
-            Stopped::Left => {
+            StopReason::Asked => Ok(()),
+            StopReason::Left => {
                 say("left the mesh: others keep the data");
                 Ok(())
             }
-            Stopped::Refused(why) => Err(why.into()),
-            Stopped::Failed(why) => Err(Failure::mesh(format!("the peer stopped: {why}"), "")),
+            StopReason::Refused(why) => Err(why.into()),
+            StopReason::Failed(why) => Err(Failure::mesh(format!("the peer stopped: {why}"), "")),
         }
     }
 }
@@ -416,7 +416,7 @@ fn without_invite(arguments: Vec<OsString>, invite: &str) -> Vec<OsString> {
 
 /// Leaves the mesh and waits until other peers hold the data. A peer that cannot leave stops and
 /// keeps its data.
-async fn drain(peer: &Peer) -> Stopped {
+async fn drain(peer: &Peer) -> StopReason {
     let leave = RoleChange { leaves: Some(true), ..RoleChange::default() };
     match peer.change_role(peer.id(), leave).await {
         Ok(()) => {
@@ -425,7 +425,7 @@ async fn drain(peer: &Peer) -> Stopped {
         }
         Err(error) => {
             say(format!("warning: it does not leave the mesh, its data stays here: {error}"));
-            Stopped::Asked
+            StopReason::Asked
         }
     }
 }

@@ -19,7 +19,7 @@ const NUMBERED_ATTEMPTS_MAX: u32 = 100;
 
 /// How long a job bears failures that may pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Patience {
+pub enum FailureTolerance {
     /// A task is tried again at once, so a small query fails at once.
     None,
     /// Attempts are seconds apart: enough for a death to become known.
@@ -30,7 +30,7 @@ pub enum Patience {
 
 impl Job {
     /// Sets how the next failures are borne.
-    pub fn set_patience(&mut self, patience: Patience) {
+    pub fn set_patience(&mut self, patience: FailureTolerance) {
         self.patience = patience;
     }
 
@@ -43,7 +43,9 @@ impl Job {
         let cause = task.first_cause.get_or_insert(error.clone()).clone();
         let waits = match error {
             Error::Busy { retry_after_ms, .. } => Some(Duration::from_millis(retry_after_ms).min(WAITING_PAUSE)),
-            Error::ChunkLost { .. } | Error::NoQuorum { .. } if patience == Patience::Endless => Some(WAITING_PAUSE),
+            Error::ChunkLost { .. } | Error::NoQuorum { .. } if patience == FailureTolerance::Endless => {
+                Some(WAITING_PAUSE)
+            }
             _ => None,
         };
         let (pause, is_exhausted) = match (&error, waits.filter(|_| has_time)) {
@@ -59,7 +61,7 @@ impl Job {
                 (Duration::ZERO, task.losses > config.losses_max)
             }
             (_, None) => {
-                let pause = if patience == Patience::None { Duration::ZERO } else { FIRST_PAUSE };
+                let pause = if patience == FailureTolerance::None { Duration::ZERO } else { FIRST_PAUSE };
                 let pause = pause * (1 << task.failures.min(4));
                 task.failures += 1;
                 (pause, error.class() != ErrorClass::Retry || task.failures >= config.attempts_max)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::task_placement::Reach;
+use super::task_placement::EligiblePeers;
 use super::{Action, Job, Phase, Worker};
 use crate::task::{Attempt, TaskState};
 
@@ -41,7 +41,9 @@ impl Job {
             slow.sort_by_key(|(_, attempt)| attempt.since);
             for (partition, attempt) in slow {
                 let choose = |reach| self.choose_peer(at, partition, reach, Some(attempt.peer));
-                let Some(peer) = choose(Reach::Preferred).or_else(|| choose(Reach::Anyone)) else { continue };
+                let Some(peer) = choose(EligiblePeers::Preferred).or_else(|| choose(EligiblePeers::Anyone)) else {
+                    continue;
+                };
                 let rival = Some(self.start((at, partition), peer, actions));
                 self.stages[at].tasks[partition].races += 1;
                 self.set_state((at, partition), TaskState::Running { attempt, rival });

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shoal_types::StageId;
 
-use super::{Job, Pinned};
+use super::{Job, PinnedInputs};
 
 /// A task with up to so many pins carries them itself, which saves its peer a request.
 const OWN_PINS_MAX: usize = 32;
@@ -18,12 +18,12 @@ impl Job {
 
     /// What the latest task of a stage was started with, if its action left that out. It is the same `Arc` for as
     /// long as no input is made again.
-    pub fn shared_pins(&self, stage: StageId) -> Option<&Arc<Pinned>> {
+    pub fn shared_pins(&self, stage: StageId) -> Option<&Arc<PinnedInputs>> {
         self.stages.get(stage.0 as usize)?.shared_pins.as_ref().map(|(_, pins)| pins)
     }
 
     /// The pins that the action of a stage's next task carries.
-    pub(super) fn pin_inputs(&mut self, at: usize) -> Pinned {
+    pub(super) fn pin_inputs(&mut self, at: usize) -> PinnedInputs {
         let stage = &self.stages[at];
         let inputs = || stage.inputs.iter().map(|input| input.stage().0 as usize);
         let pins = || inputs().map(|input| self.pins(input)).collect();
@@ -35,6 +35,6 @@ impl Job {
         if stage.shared_pins.as_ref().is_none_or(|(then, _)| *then != accepted) {
             self.stages[at].shared_pins = Some((accepted, Arc::new(pins())));
         }
-        Pinned::new()
+        PinnedInputs::new()
     }
 }

@@ -8,7 +8,7 @@ use super::{Job, Worker};
 
 /// The peers that may get a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum EligiblePeers {
     /// The first of its preferred peers: it is the same for every query, so it
     /// may still have what the last one decoded.
     First,
@@ -18,14 +18,14 @@ pub(super) enum Reach {
 
 impl Job {
     /// The first pending task of a stage that a peer within `reach` has a free slot for, and that peer.
-    pub(super) fn next_task(&self, at: usize, reach: Reach) -> Option<(usize, PeerId)> {
+    pub(super) fn next_task(&self, at: usize, reach: EligiblePeers) -> Option<(usize, PeerId)> {
         let stage = &self.stages[at];
         let first_of_all = *stage.pending.first()?;
         let mut free = self.workers.iter().filter(|(_, worker)| worker.is_free()).map(|(peer, _)| peer);
         let partition = match reach {
-            Reach::First => *free.filter_map(|peer| stage.pending_by_first.get(peer)?.first()).min()?,
-            Reach::Preferred => *free.filter_map(|peer| stage.pending_by_preferred.get(peer)?.first()).min()?,
-            Reach::Anyone => free.next().map(|_| first_of_all)?,
+            EligiblePeers::First => *free.filter_map(|peer| stage.pending_by_first.get(peer)?.first()).min()?,
+            EligiblePeers::Preferred => *free.filter_map(|peer| stage.pending_by_preferred.get(peer)?.first()).min()?,
+            EligiblePeers::Anyone => free.next().map(|_| first_of_all)?,
         };
         Some((partition, self.choose_peer(at, partition, reach, None)?))
     }
@@ -36,19 +36,19 @@ impl Job {
         &self,
         at: usize,
         partition: usize,
-        reach: Reach,
+        reach: EligiblePeers,
         except: Option<PeerId>,
     ) -> Option<PeerId> {
         let preferred = &self.stages[at].preferred[partition];
         let known = |peer: &PeerId| self.workers.get(peer).map(|worker| (*peer, worker));
         let candidates: Vec<(PeerId, &Worker)> = match reach {
-            Reach::First => preferred.first().and_then(known).into_iter().collect(),
-            Reach::Preferred => preferred.iter().filter_map(known).collect(),
-            Reach::Anyone => self.workers.iter().map(|(peer, worker)| (*peer, worker)).collect(),
+            EligiblePeers::First => preferred.first().and_then(known).into_iter().collect(),
+            EligiblePeers::Preferred => preferred.iter().filter_map(known).collect(),
+            EligiblePeers::Anyone => self.workers.iter().map(|(peer, worker)| (*peer, worker)).collect(),
         };
         let count = candidates.len();
         // The last stage is best where the answer is wanted: an order of its own.
-        let turn = if reach == Reach::Anyone { partition } else { 0 };
+        let turn = if reach == EligiblePeers::Anyone { partition } else { 0 };
         candidates
             .into_iter()
             .enumerate()

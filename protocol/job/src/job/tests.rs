@@ -30,7 +30,7 @@ fn job(preferred: impl Fn(usize, usize) -> Vec<PeerId>) -> Job {
     Job::new(JobId::from_bytes([1; 10]), &plan(), JobConfig::default(), preferred).unwrap()
 }
 
-type Running = Vec<(OutputId, PeerId, Pinned)>;
+type Running = Vec<(OutputId, PeerId, PinnedInputs)>;
 
 /// Takes the runs out of the actions, and gives the rest.
 fn apply(running: &mut Running, actions: Vec<Action>) -> Vec<Action> {

@@ -23,7 +23,7 @@ pub struct Checker {
     /// When they are over, and which.
     ends: BTreeSet<(u64, usize)>,
     /// Every way in which it may stand now.
-    states: BTreeSet<State>,
+    states: BTreeSet<PossibleState>,
     verdict: Verdict,
 }
 
@@ -41,13 +41,13 @@ pub enum Verdict {
 
 /// One way in which the register may stand.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
-struct State {
+struct PossibleState {
     value: Value,
     /// Operations that have taken effect and are not over, sorted.
     done: Vec<usize>,
 }
 
-impl State {
+impl PossibleState {
     fn has(&self, op: usize) -> bool {
         self.done.binary_search(&op).is_ok()
     }
@@ -69,7 +69,7 @@ impl Default for Checker {
             unknown: BTreeMap::new(),
             makers: BTreeMap::new(),
             ends: BTreeSet::new(),
-            states: BTreeSet::from([State::default()]),
+            states: BTreeSet::from([PossibleState::default()]),
             verdict: Verdict::Holds,
         }
     }
@@ -123,11 +123,12 @@ impl Checker {
     fn end(&mut self, op: usize) {
         let mut visited = BTreeSet::new();
         let mut kept = BTreeSet::new();
-        let mut left: Vec<State> = std::mem::take(&mut self.states).into_iter().map(|state| self.look(state)).collect();
+        let mut left: Vec<PossibleState> =
+            std::mem::take(&mut self.states).into_iter().map(|state| self.look(state)).collect();
         while let Some(state) = left.pop() {
             if state.has(op) {
                 let done = state.done.iter().copied().filter(|other| *other != op).collect();
-                kept.insert(State { done, ..state });
+                kept.insert(PossibleState { done, ..state });
                 continue;
             }
             if visited.len() > STATES_MAX {
@@ -154,7 +155,7 @@ impl Checker {
 
     /// Has everything look that sees what it saw: it changes nothing, so it
     /// may as well be now.
-    fn look(&self, state: State) -> State {
+    fn look(&self, state: PossibleState) -> PossibleState {
         let looks = self.open.iter().filter(|(number, kind)| {
             kind.makes().is_none() && kind.apply(state.value).is_some() && !state.has(**number)
         });
@@ -164,7 +165,7 @@ impl Checker {
 
     /// How an operation can take effect: the value after it, and which of
     /// those of unknown end must have done so just before, beside `used`.
-    fn ways(&self, state: &State, kind: Kind, used: &[usize]) -> Vec<(Value, Vec<usize>)> {
+    fn ways(&self, state: &PossibleState, kind: Kind, used: &[usize]) -> Vec<(Value, Vec<usize>)> {
         if let Some(value) = kind.apply(state.value) {
             return vec![(value, Vec::new())];
         }

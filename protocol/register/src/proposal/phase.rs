@@ -12,29 +12,29 @@ pub(super) enum Phase {
     /// Until the next retry.
     Waiting,
     Reading(QuorumRead),
-    Preparing(Preparing),
-    Accepting(Accepting),
+    Preparing(PreparePhase),
+    Accepting(AcceptPhase),
     Over,
 }
 
 #[derive(Default)]
-pub(super) struct Preparing {
+pub(super) struct PreparePhase {
     /// Acceptors that promised, and the ballot of what each has accepted.
     pub(super) promised: BTreeMap<PeerId, Ballot>,
     pub(super) newest: Option<(Ballot, Option<Bytes>)>,
-    pub(super) missing: Missing,
+    pub(super) missing: MissingAcceptors,
 }
 
-pub(super) struct Accepting {
+pub(super) struct AcceptPhase {
     /// The result once a quorum has accepted.
     pub(super) outcome: Outcome,
     pub(super) accepted: BTreeSet<PeerId>,
-    pub(super) missing: Missing,
+    pub(super) missing: MissingAcceptors,
 }
 
 /// Acceptors that do not count for a quorum in this phase.
 #[derive(Default)]
-pub(super) struct Missing {
+pub(super) struct MissingAcceptors {
     pub(super) refused: BTreeSet<PeerId>,
     pub(super) lost: BTreeSet<PeerId>,
 }
@@ -51,7 +51,7 @@ impl Phase {
     }
 }
 
-impl Missing {
+impl MissingAcceptors {
     pub(super) fn has(&self, peer: &PeerId) -> bool {
         self.refused.contains(peer) || self.lost.contains(peer)
     }

@@ -8,7 +8,7 @@ use shoal_types::{Ballot, RegisterOp};
 use super::Proposal;
 use super::attempt::{Attempt, AttemptOutcome, Attempts};
 use super::outcome::{Action, Decision, Ending, Failure, Outcome};
-use super::phase::{Accepting, Missing, Phase, Preparing};
+use super::phase::{AcceptPhase, MissingAcceptors, Phase, PreparePhase};
 
 impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     pub(super) fn prepare(&mut self) -> Vec<Action> {
@@ -20,7 +20,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
             return self.end(Action::Failed(failure));
         }
         self.ballot = Ballot { counter, proposer: self.me };
-        self.phase = Phase::Preparing(Preparing::default());
+        self.phase = Phase::Preparing(PreparePhase::default());
         let sends = self.send(&RegisterOp::Prepare { ballot: self.ballot });
         if sends.is_empty() { self.check_round() } else { sends }
     }
@@ -70,7 +70,8 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
 
     fn accept(&mut self, value: Option<Bytes>, outcome: Outcome) -> Vec<Action> {
         let sends = self.send(&RegisterOp::Accept { ballot: self.ballot, value });
-        self.phase = Phase::Accepting(Accepting { outcome, accepted: BTreeSet::new(), missing: Missing::default() });
+        self.phase =
+            Phase::Accepting(AcceptPhase { outcome, accepted: BTreeSet::new(), missing: MissingAcceptors::default() });
         sends
     }
 

@@ -1,4 +1,4 @@
-use shoal_runtime::Stopped;
+use shoal_runtime::StopReason;
 use shoal_types::{Error, RoleChange};
 
 use super::*;
@@ -319,7 +319,7 @@ fn one_that_leaves_hands_its_data_over_first_and_comes_back_as_a_newcomer() {
         let staying: usize = [0, 1, 2, 4].into_iter().map(|host| trial.copies(host)).sum();
         assert!(staying >= 48, "{staying}");
         let (stopped, _) = trial.ask(async move { peer.stopped().await }).await;
-        assert_eq!(stopped, Stopped::Left);
+        assert_eq!(stopped, StopReason::Left);
         trial.seconds(10).await;
         assert!(trial.is_up(3) && trial.holds_alive(0, 3) && trial.members(0).contains(&id));
         assert!(!trial.peer(3).layout().unwrap().is_joint());

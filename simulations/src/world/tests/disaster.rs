@@ -1,7 +1,7 @@
 //! The survivors of a disaster go on when they are told to, and the lost members stay out.
 
 use futures::StreamExt;
-use shoal_runtime::{PutCondition, Recover, RecoveryReport, RecoveryUpdate, Stopped};
+use shoal_runtime::{PutCondition, RecoveryCommand, RecoveryReport, RecoveryUpdate, StopReason};
 use shoal_types::{ChunkId, Error, PeerId, Result};
 
 use super::asking::{CHUNKS, GRACE, Mesh, SECOND, content, mesh_of, mesh_with, piece};
@@ -9,7 +9,7 @@ use super::*;
 use crate::host::Death;
 use crate::network::{HostSet, Rule};
 
-async fn recover(mesh: &Mesh, host: u32, asked: Recover) -> Result<RecoveryReport> {
+async fn recover(mesh: &Mesh, host: u32, asked: RecoveryCommand) -> Result<RecoveryReport> {
     let updates = mesh.peer(host).recover(asked);
     match mesh.ask(updates.collect::<Vec<_>>()).await.pop().unwrap()? {
         RecoveryUpdate::Report(report) => Ok(*report),
@@ -48,17 +48,17 @@ fn cut(mesh: &Mesh, some: &[u32], others: &[u32]) -> impl FnOnce() + use<> {
 fn one_of_two_goes_on_alone_and_the_other_is_turned_away_until_it_is_empty() {
     mesh_of(2, 1, |mesh| async move {
         mesh.put(1, "b/x", 1).await;
-        let refusal = recover(&mesh, 0, Recover::Preview { lost: None }).await.unwrap_err();
+        let refusal = recover(&mesh, 0, RecoveryCommand::Preview { lost: None }).await.unwrap_err();
         assert!(refusal.to_string().contains("has its quorum"), "{refusal}");
         kill(&mesh, &[1]).await;
-        let preview = recover(&mesh, 0, Recover::Preview { lost: None }).await.unwrap();
+        let preview = recover(&mesh, 0, RecoveryCommand::Preview { lost: None }).await.unwrap();
         assert_eq!(
             (preview.names_lost_ppm, preview.names_outdated_ppm, preview.objects, preview.damaged),
             (0, 0, 1, 0)
         );
         assert!(matches!(mesh.get(0, "b/x").await, Err(Error::NoQuorum { .. })), "a preview changes nothing");
 
-        assert!(recover(&mesh, 0, Recover::Confirm { lost: ids(&mesh, &[1]) }).await.unwrap().is_done);
+        assert!(recover(&mesh, 0, RecoveryCommand::Confirm { lost: ids(&mesh, &[1]) }).await.unwrap().is_done);
         assert_eq!(mesh.get(0, "b/x").await.unwrap(), content(1));
         mesh.put(0, "b/x", 2).await;
         kill(&mesh, &[0]).await;
@@ -66,7 +66,9 @@ fn one_of_two_goes_on_alone_and_the_other_is_turned_away_until_it_is_empty() {
         mesh.pass(SECOND).await;
         let lost = mesh.peer(1);
         start(&mesh, &[0]).await;
-        let Stopped::Refused(why) = mesh.ask(async move { lost.stopped().await }).await else { panic!("not refused") };
+        let StopReason::Refused(why) = mesh.ask(async move { lost.stopped().await }).await else {
+            panic!("not refused")
+        };
         assert!(why.to_string().contains("given up") && why.hint().contains("empty"), "{why}");
         mesh.pass(GRACE).await;
         assert_eq!(members(&mesh, 0), 1);
@@ -100,9 +102,10 @@ fn two_of_five_go_on_with_the_latest_that_either_knew_whatever_the_old_majority_
         start(&mesh, &[1]).await;
         mesh.pass(20 * SECOND).await;
 
-        let refusal = recover(&mesh, 0, Recover::Confirm { lost: ids(&mesh, &[1, 2, 3, 4]) }).await.unwrap_err();
+        let refusal =
+            recover(&mesh, 0, RecoveryCommand::Confirm { lost: ids(&mesh, &[1, 2, 3, 4]) }).await.unwrap_err();
         assert!(refusal.to_string().contains("is alive"), "{refusal}");
-        let report = recover(&mesh, 0, Recover::Confirm { lost: ids(&mesh, &[2, 3, 4]) }).await.unwrap();
+        let report = recover(&mesh, 0, RecoveryCommand::Confirm { lost: ids(&mesh, &[2, 3, 4]) }).await.unwrap();
         assert_eq!((report.names_outdated_ppm, report.objects, report.damaged), (1_000_000, 3, 1));
         assert_eq!(report.damaged_names[0].as_str(), "thin/x");
         mesh.put(1, "b/new", 4).await;
@@ -118,7 +121,7 @@ fn two_of_five_go_on_with_the_latest_that_either_knew_whatever_the_old_majority_
         start(&mesh, &[0, 1, 3]).await;
         // Garbage collection has its turns.
         mesh.pass(3 * GRACE).await;
-        assert!(matches!(mesh.ask(async move { lost.stopped().await }).await, Stopped::Refused(_)));
+        assert!(matches!(mesh.ask(async move { lost.stopped().await }).await, StopReason::Refused(_)));
         for host in [0, 1] {
             assert_eq!(members(&mesh, host), 2);
             for (name, byte) in [("b/replaced", 2), ("b/unheard", 1), ("b/new", 4)] {
@@ -147,7 +150,7 @@ fn names_survive_where_their_only_acceptor_has_and_are_written_again_where_not()
                 put(n, PutCondition::Always).await.unwrap();
             }
             kill(&mesh, &[3]).await;
-            let report = recover(&mesh, 1, Recover::Confirm { lost: ids(&mesh, &[3]) }).await.unwrap();
+            let report = recover(&mesh, 1, RecoveryCommand::Confirm { lost: ids(&mesh, &[3]) }).await.unwrap();
             assert!((230_000..270_000).contains(&report.names_lost_ppm), "{report:?}");
             let mut found = 0;
             for n in 0..20 {
@@ -172,7 +175,8 @@ fn a_recovery_is_run_again_whenever_a_survivor_has_lost_its_power() {
             mesh.put_bytes(1, "b/x", vec![1].into(), PutCondition::Always).await.unwrap();
             kill(&mesh, &[2, 3, 4]).await;
             start(&mesh, &[0]).await;
-            let (confirm, victim) = (Recover::Confirm { lost: ids(&mesh, &[2, 3, 4]) }, HostId(step as u32 % 2));
+            let (confirm, victim) =
+                (RecoveryCommand::Confirm { lost: ids(&mesh, &[2, 3, 4]) }, HostId(step as u32 % 2));
             drop(mesh.peer(0).recover(confirm.clone()));
             mesh.pass(Duration::from_millis(after_ms)).await;
             mesh.world.crash(victim, Death::Power);

@@ -1,6 +1,6 @@
 //! How many copies there are of each chunk is the mesh's, whoever joins it.
 
-use shoal_runtime::Stopped;
+use shoal_runtime::StopReason;
 use shoal_types::{ChunkId, Error};
 
 use super::asking::{Mesh, SECOND, content, mesh_in};
@@ -66,7 +66,7 @@ fn a_peer_that_was_started_with_another_number_stops_and_is_never_a_member() {
             let peer = mesh.peer(3);
             let stopped = mesh.ask(async move { peer.stopped().await }).await;
             let why = Error::OtherReplicas { mesh: layout.mesh, theirs: 2, wanted: 5 };
-            assert_eq!(stopped, Stopped::Refused(why));
+            assert_eq!(stopped, StopReason::Refused(why));
             mesh.pass(20 * SECOND).await;
             assert_eq!(mesh.peer(0).layout().unwrap(), layout);
             // With the number that the mesh has it is welcome.

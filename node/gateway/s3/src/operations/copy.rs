@@ -14,7 +14,7 @@ use crate::attributes::attributes_in;
 use crate::checksum::{Algorithm, Checksum, with_checksum};
 use crate::conditions::{self, ReadConditions, WriteConditions};
 use crate::error::{OrS3, to_s3};
-use crate::verification::Verifier;
+use crate::verification::BodyVerifier;
 use crate::{copy_source, header, history, names};
 
 /// The source of either request, if its conditions hold.
@@ -88,7 +88,7 @@ pub(super) async fn upload_part_copy(
     let range =
         input.copy_source_range.as_deref().map(|range| parse_range(range, source.manifest.bytes)).transpose()?;
     let body = peer.read_object(&source, range).or_s3()?.map_err(to_s3).boxed();
-    let verifier = Verifier::of_copy(multipart::algorithm_of(&upload));
+    let verifier = BodyVerifier::of_copy(multipart::algorithm_of(&upload));
     let part = multipart::store_part(peer, &upload, input.part_number, verifier, body, None).await?;
     let result = CopyPartResult {
         e_tag: Some(ETag::Strong(part.md5().into())),

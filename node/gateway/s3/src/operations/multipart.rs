@@ -16,7 +16,7 @@ use crate::attributes::attributes_in;
 use crate::checksum::{Algorithm, Checksum, checksum_in, with_checksum};
 use crate::error::OrS3;
 use crate::names;
-use crate::verification::{self, Body, Verifier};
+use crate::verification::{self, Body, BodyVerifier};
 
 pub(super) async fn create_multipart_upload(
     peer: &Peer,
@@ -58,7 +58,7 @@ pub(super) async fn upload_part(peer: &Peer, mut request: S3Request<UploadPartIn
     let (md5, bytes) = (verification::content_md5(&request.headers)?, put::length(&request, input.content_length)?);
     let upload = require_upload(peer, &input.bucket, &input.key, &input.upload_id).await?;
     let wanted = algorithm_of(&upload).or(Algorithm::wanted(input.checksum_algorithm.as_ref())?);
-    let verifier = Verifier::of_upload(&request, bytes, checksum_in!(input), wanted)?;
+    let verifier = BodyVerifier::of_upload(&request, bytes, checksum_in!(input), wanted)?;
     let part = store_part(peer, &upload, input.part_number, verifier, body, md5).await?;
     let answer = UploadPartOutput { e_tag: Some(ETag::Strong(part.md5().into())), ..Default::default() };
     Ok(with_checksum!(answer, Checksum::of_stored(part.checksum.as_ref()).as_ref()))
@@ -78,7 +78,7 @@ pub(super) async fn store_part(
     peer: &Peer,
     upload: &Upload,
     number: i32,
-    verifier: Verifier,
+    verifier: BodyVerifier,
     body: Body,
     md5: Option<[u8; 16]>,
 ) -> S3Result<Part> {

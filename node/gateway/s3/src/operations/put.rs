@@ -6,14 +6,14 @@ use futures::stream::StreamExt;
 use http::Method;
 use s3s::dto::{PutObjectInput, PutObjectOutput, StreamingBlob};
 use s3s::{S3Request, S3Result, s3_error};
-use shoal_runtime::{ContentMd5, Peer, Said};
+use shoal_runtime::{ContentMd5, ContentOptions, Peer};
 use shoal_types::{Attributes, Manifest};
 
 use crate::attributes::attributes_in;
 use crate::checksum::{Algorithm, Checksum, checksum_in, with_checksum};
 use crate::conditions::{self, WriteConditions};
 use crate::limits::OBJECT_BYTES_MAX;
-use crate::verification::{self, Body, Verifier};
+use crate::verification::{self, Body, BodyVerifier};
 use crate::{header, history, names, unsupported};
 
 pub(super) async fn put_object(peer: &Peer, mut request: S3Request<PutObjectInput>) -> S3Result<PutObjectOutput> {
@@ -27,13 +27,13 @@ pub(super) async fn put_object(peer: &Peer, mut request: S3Request<PutObjectInpu
     let given = attributes_in!(request)?;
     let (bytes, wanted) =
         (length(&request, input.content_length)?, Algorithm::wanted(input.checksum_algorithm.as_ref())?);
-    let (body, verdict) = Verifier::of_upload(&request, bytes, checksum_in!(input), wanted)?.verify(body);
+    let (body, verdict) = BodyVerifier::of_upload(&request, bytes, checksum_in!(input), wanted)?.verify(body);
     let name = names::target(peer, &input.bucket, &input.key).await?;
     let conditions = WriteConditions { if_match: input.if_match.clone(), if_none_match: input.if_none_match.clone() };
     let condition = conditions.resolve(peer, &name).await?;
 
     let (staged, checksum) =
-        verdict.conclude(peer.stage(name, Said { format: None, md5: ContentMd5::Kept }, body).await)?;
+        verdict.conclude(peer.stage(name, ContentOptions { format: None, md5: ContentMd5::Kept }, body).await)?;
     check_md5(md5, staged.manifest())?;
     let given = Attributes { checksum: checksum.as_ref().map(Checksum::to_stored), ..given };
     let object =

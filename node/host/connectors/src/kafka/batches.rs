@@ -22,13 +22,13 @@ const HEADER_BYTES: usize = 61;
 
 /// A transaction that was aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Aborted {
+pub(super) struct AbortedTransaction {
     pub(super) first_offset: i64,
     pub(super) producer: i64,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Committed {
+pub(super) struct CommittedRecords {
     pub(super) records: Vec<Record>,
     /// The offset behind the last batch that was read.
     pub(super) next: u64,
@@ -42,10 +42,10 @@ pub(super) struct Committed {
 pub(super) fn read(
     mut bytes: Bytes,
     from: u64,
-    mut aborted: Vec<Aborted>,
+    mut aborted: Vec<AbortedTransaction>,
     budget: &mut usize,
-) -> io::Result<Committed> {
-    let mut committed = Committed { next: from, ..Committed::default() };
+) -> io::Result<CommittedRecords> {
+    let mut committed = CommittedRecords { next: from, ..CommittedRecords::default() };
     aborted.sort_unstable();
     let mut aborted = aborted.into_iter().peekable();
     let mut aborting = BTreeSet::new();

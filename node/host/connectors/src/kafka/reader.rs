@@ -9,11 +9,11 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, ListOffsetsRequest, TopicName};
-use shoal_ports::{Fetched, Offsets, PartitionRecords, RecordReader};
+use shoal_ports::{FetchedRecords, Offsets, PartitionRecords, RecordReader};
 use shoal_types::{Error, Result};
 use tokio::task::JoinSet;
 
-use super::batches::{self, Aborted};
+use super::batches::{self, AbortedTransaction};
 use super::cluster::Cluster;
 use super::connection::Connection;
 use crate::brokers::{FETCH_BYTES, FETCH_WAIT};
@@ -33,12 +33,12 @@ const PLAIN_BYTES_MAX: usize = 2 * FETCH_BYTES;
 /// A partition whose leader is silent for this long may have records, and so does not count as idle.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-pub(super) struct Reader {
+pub(super) struct KafkaReader {
     cluster: Cluster,
     /// By the partition's number.
     partitions: Vec<Partition>,
     /// A leader that waits for records does not hold up one that has some.
-    fetches: JoinSet<Result<Answer>>,
+    fetches: JoinSet<Result<FetchAnswer>>,
     /// The leaders that a request is under way to.
     asked: BTreeSet<String>,
     rounds: usize,
@@ -51,12 +51,12 @@ struct Partition {
     asked_at: Option<Instant>,
 }
 
-struct Answer {
+struct FetchAnswer {
     connection: Connection,
     partitions: Vec<(usize, PartitionRecords)>,
 }
 
-impl Reader {
+impl KafkaReader {
     pub(super) async fn open(cluster: Cluster, from: Offsets, starts_at_latest: bool) -> Result<Self> {
         let (partitions, fetches, asked) = Default::default();
         let mut reader = Self { cluster, partitions, fetches, asked, rounds: 0 };
@@ -82,11 +82,11 @@ impl Reader {
         Ok(())
     }
 
-    async fn fetch_some(&mut self) -> Result<Fetched> {
+    async fn fetch_some(&mut self) -> Result<FetchedRecords> {
         self.cluster.refresh().await?;
         self.add_partitions(&Offsets::new(), EARLIEST).await?;
         self.ask_idle_leaders();
-        let mut fetched: Fetched = (self.partitions.iter().enumerate())
+        let mut fetched: FetchedRecords = (self.partitions.iter().enumerate())
             .map(|(number, partition)| {
                 let is_silent = partition.asked_at.is_some_and(|since| since.elapsed() > SILENCE_MAX);
                 unchanged(number, partition.next, partition.behind.max(is_silent.into()))
@@ -94,7 +94,8 @@ impl Reader {
             .collect();
         let mut done = self.fetches.join_next().await;
         while let Some(answer) = done {
-            let Answer { connection, partitions } = answer.map_err(|_| Error::bug("a fetch from Kafka panicked"))??;
+            let FetchAnswer { connection, partitions } =
+                answer.map_err(|_| Error::bug("a fetch from Kafka panicked"))??;
             self.asked.remove(&connection.broker.url);
             self.cluster.keep(connection);
             for (number, found) in partitions {
@@ -116,7 +117,7 @@ impl Reader {
         }
         self.rounds = self.rounds.wrapping_add(1);
         for (leader, mut offsets) in wanted {
-            // A broker fills its answer in the order of the request, so the first place goes round.
+            // Rotates the partitions, because a broker fills its response in request order.
             let first = self.rounds % offsets.len();
             offsets.rotate_left(first);
             let (connection, topic) = (self.cluster.take(&leader), self.cluster.topic.clone());
@@ -126,8 +127,8 @@ impl Reader {
     }
 }
 
-impl RecordReader for Reader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>> {
+impl RecordReader for KafkaReader {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
         self.fetch_some().boxed()
     }
 }
@@ -140,7 +141,7 @@ fn about(topic: &TopicName, number: usize) -> String {
     format!("partition {number} of the topic '{}'", topic.0)
 }
 
-async fn fetch_from(mut connection: Connection, topic: TopicName, offsets: Vec<(usize, u64)>) -> Result<Answer> {
+async fn fetch_from(mut connection: Connection, topic: TopicName, offsets: Vec<(usize, u64)>) -> Result<FetchAnswer> {
     let share = (FETCH_BYTES / offsets.len()).max(PARTITION_BYTES_MIN) as i32;
     let wanted = offsets.iter().map(|(number, next)| {
         let partition = FetchPartition::default().with_partition(*number as i32);
@@ -173,13 +174,14 @@ async fn fetch_from(mut connection: Connection, topic: TopicName, offsets: Vec<(
         };
         partitions.push((number, found));
     }
-    Ok(Answer { connection, partitions })
+    Ok(FetchAnswer { connection, partitions })
 }
 
 fn committed(data: PartitionData, number: usize, from: u64, budget: &mut usize) -> std::io::Result<PartitionRecords> {
     let aborted = data.aborted_transactions.iter().flatten();
-    let aborted = aborted.map(|it| Aborted { first_offset: it.first_offset, producer: it.producer_id.0 }).collect();
-    let batches::Committed { records, next, lost } =
+    let aborted =
+        aborted.map(|it| AbortedTransaction { first_offset: it.first_offset, producer: it.producer_id.0 }).collect();
+    let batches::CommittedRecords { records, next, lost } =
         batches::read(data.records.unwrap_or_default(), from, aborted, budget)?;
     // Records of an open transaction count too: they may yet be committed.
     let behind = u64::try_from(data.high_watermark).unwrap_or(0).saturating_sub(next);

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::COMPRESSIONS;
-use super::batches::{self, Aborted, Committed};
+use super::batches::{self, AbortedTransaction, CommittedRecords};
 use super::compression::decompress;
 use super::sasl::Scram;
 use super::writer::murmur2;
@@ -48,8 +48,9 @@ fn log(batches: &[&[Record]], compression: Compression) -> Bytes {
 
 /// The offsets of the records that are shown, and where to read on.
 fn read(log: &Bytes, from: u64, aborted: &[(i64, i64)], mut budget: usize) -> (Vec<u64>, u64) {
-    let aborted = aborted.iter().map(|&(producer, first_offset)| Aborted { producer, first_offset }).collect();
-    let Committed { records, next, lost } = batches::read(log.clone(), from, aborted, &mut budget).unwrap();
+    let aborted =
+        aborted.iter().map(|&(producer, first_offset)| AbortedTransaction { producer, first_offset }).collect();
+    let CommittedRecords { records, next, lost } = batches::read(log.clone(), from, aborted, &mut budget).unwrap();
     assert_eq!(lost, None);
     assert!(records.iter().all(|record| record.payload == record.offset.to_string()));
     (records.iter().map(|record| record.offset).collect(), next)

@@ -28,14 +28,14 @@ const BATCH_BYTES_MAX: usize = 900 << 10;
 /// Every replica that is in sync must have a batch.
 const ACKS_ALL: i16 = -1;
 
-pub(super) struct Writer {
+pub(super) struct KafkaWriter {
     pub(super) cluster: Cluster,
     pub(super) id: String,
     pub(super) key: Option<String>,
     pub(super) compression: Compression,
 }
 
-impl Writer {
+impl KafkaWriter {
     async fn produce(&mut self, stream: Bytes) -> Result<()> {
         self.cluster.refresh().await?;
         let mut by_partition = BTreeMap::<usize, Vec<Row>>::new();
@@ -90,7 +90,7 @@ impl Writer {
     }
 }
 
-impl RowWriter for Writer {
+impl RowWriter for KafkaWriter {
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
         self.produce(rows).boxed()
     }

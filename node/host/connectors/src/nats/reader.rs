@@ -7,7 +7,7 @@ use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, PullConsumer, pu
 use async_nats::jetstream::{self, stream::Stream};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Fetched, Offsets, PartitionRecords, Record, RecordReader};
+use shoal_ports::{FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
 use shoal_types::Result;
 
 use super::Nats;
@@ -18,7 +18,7 @@ const FETCH_MESSAGES_MAX: usize = 10_000;
 /// The server removes a consumer that nobody has used for this long.
 const INACTIVE_TIME_MAX: Duration = Duration::from_secs(60);
 
-pub(super) struct Reader {
+pub(super) struct NatsReader {
     nats: Nats,
     broker: Broker,
     stream: Stream,
@@ -33,7 +33,7 @@ pub(super) struct Reader {
     lost: Option<String>,
 }
 
-impl Reader {
+impl NatsReader {
     pub(super) async fn open(nats: Nats, broker: Broker, client: Client, from: &Offsets) -> Result<Self> {
         let bytes_max = FETCH_BYTES.max(2 * client.max_payload());
         let refused = |error: String| {
@@ -67,7 +67,7 @@ impl Reader {
         Ok(Self { nats, broker, stream, consumer, bytes_max, next, received: 0, lost })
     }
 
-    async fn fetch_some(&mut self) -> Result<Fetched> {
+    async fn fetch_some(&mut self) -> Result<FetchedRecords> {
         let from = self.next;
         let mut found = PartitionRecords { partition: self.nats.stream.clone(), ..PartitionRecords::default() };
         let request = self.consumer.fetch().max_messages(FETCH_MESSAGES_MAX).max_bytes(self.bytes_max);
@@ -113,8 +113,8 @@ impl Reader {
     }
 }
 
-impl RecordReader for Reader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched>> {
+impl RecordReader for NatsReader {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
         self.fetch_some().boxed()
     }
 }

@@ -10,17 +10,17 @@ use libp2p::Stream;
 use shoal_types::{PeerId, PeerInfo};
 
 use super::messages::{BadHello, HEAD_BYTES, HELLO_BYTES, Hello, Message, Side, Transcript};
-use super::{Refusal, Refused};
+use super::{Refusal, RefusalReport};
 use crate::Secret;
 use crate::link::{Link, Role};
-use crate::shared::Shared;
+use crate::shared::NetState;
 
 /// How long the connection stays after a refusal, for the other side to read it.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 
 /// What a connection's admission is about.
-pub(crate) struct Terms {
-    pub(crate) shared: Arc<Shared>,
+pub(crate) struct HandshakeContext {
+    pub(crate) shared: Arc<NetState>,
     pub(crate) peer: PeerId,
     /// Set once the other side has proved that it knows the secret: from
     /// then on its streams are accepted.
@@ -30,14 +30,20 @@ pub(crate) struct Terms {
 }
 
 /// The dialer's side. `role` is what the connection is for.
-pub(crate) async fn dial(mut stream: Stream, role: Role, terms: Terms) -> Result<Arc<Link>, Rejected> {
-    let Terms { shared, peer, accepting, link } = terms;
+pub(crate) async fn dial(
+    mut stream: Stream,
+    role: Role,
+    handshake: HandshakeContext,
+) -> Result<Arc<Link>, HandshakeFailure> {
+    let HandshakeContext { shared, peer, accepting, link } = handshake;
     let ours = Hello { version: shared.protocol, role, nonce: rand::random() };
     send_hello(&mut stream, &ours).await?;
     let theirs = match read_hello(&mut stream, shared.protocol).await? {
         Ok(theirs) if theirs.role == role => theirs,
         Ok(_) | Err(BadHello::Malformed) => return Err(refuse(stream, Refusal::Malformed).await),
-        Err(BadHello::Version(theirs)) => return Err(Refused::OtherVersion { theirs, ours: shared.protocol }.into()),
+        Err(BadHello::Version(theirs)) => {
+            return Err(RefusalReport::OtherVersion { theirs, ours: shared.protocol }.into());
+        }
     };
     let transcript = Transcript {
         version: shared.protocol,
@@ -56,7 +62,7 @@ pub(crate) async fn dial(mut stream: Stream, role: Role, terms: Terms) -> Result
             }
             info
         }
-        Some(Message::Refuse(refusal)) => return Err(Refused::There(refusal).into()),
+        Some(Message::Refuse(refusal)) => return Err(RefusalReport::There(refusal).into()),
         _ => return Err(refuse(stream, Refusal::Malformed).await),
     };
     if info.id != peer {
@@ -71,17 +77,17 @@ pub(crate) async fn dial(mut stream: Stream, role: Role, terms: Terms) -> Result
     send(&mut stream, &Message::Info(Box::new(shared.info()))).await?;
     match read(&mut stream).await? {
         Some(Message::Done) => {}
-        Some(Message::Refuse(refusal)) => return Err(Refused::There(refusal).into()),
+        Some(Message::Refuse(refusal)) => return Err(RefusalReport::There(refusal).into()),
         _ => return Err(refuse(stream, Refusal::Malformed).await),
     }
     let registered = shared.register(link(role, *info));
     drop(claim);
-    registered.map_err(|refusal| Refused::Here(refusal).into())
+    registered.map_err(|refusal| RefusalReport::Here(refusal).into())
 }
 
 /// The listener's side.
-pub(crate) async fn listen(mut stream: Stream, terms: Terms) -> Result<Arc<Link>, Rejected> {
-    let Terms { shared, peer, accepting, link } = terms;
+pub(crate) async fn listen(mut stream: Stream, handshake: HandshakeContext) -> Result<Arc<Link>, HandshakeFailure> {
+    let HandshakeContext { shared, peer, accepting, link } = handshake;
     let theirs = read_hello(&mut stream, shared.protocol).await?;
     let role = theirs.map_or(Role::Control, |hello| hello.role);
     let ours = Hello { version: shared.protocol, role, nonce: rand::random() };
@@ -90,8 +96,8 @@ pub(crate) async fn listen(mut stream: Stream, terms: Terms) -> Result<Arc<Link>
         Ok(theirs) => theirs,
         Err(BadHello::Malformed) => return Err(refuse(stream, Refusal::Malformed).await),
         Err(BadHello::Version(theirs)) => {
-            let refused = Refused::OtherVersion { theirs, ours: shared.protocol };
-            return Err(Rejected { refused, stream: Some(stream) });
+            let refused = RefusalReport::OtherVersion { theirs, ours: shared.protocol };
+            return Err(HandshakeFailure { refused, stream: Some(stream) });
         }
     };
     let transcript = Transcript {
@@ -104,7 +110,7 @@ pub(crate) async fn listen(mut stream: Stream, terms: Terms) -> Result<Arc<Link>
     };
     let proofs = match read(&mut stream).await? {
         Some(Message::Proof(proofs)) => proofs,
-        Some(Message::Refuse(refusal)) => return Err(Refused::There(refusal).into()),
+        Some(Message::Refuse(refusal)) => return Err(RefusalReport::There(refusal).into()),
         _ => return Err(refuse(stream, Refusal::Malformed).await),
     };
     let secrets = shared.secrets();
@@ -119,7 +125,7 @@ pub(crate) async fn listen(mut stream: Stream, terms: Terms) -> Result<Arc<Link>
     send(&mut stream, &Message::Welcome(proof, Box::new(shared.info()))).await?;
     let info = match read(&mut stream).await? {
         Some(Message::Info(info)) if info.id == peer => info,
-        Some(Message::Refuse(refusal)) => return Err(Refused::There(refusal).into()),
+        Some(Message::Refuse(refusal)) => return Err(RefusalReport::There(refusal).into()),
         _ => return Err(refuse(stream, Refusal::Malformed).await),
     };
     // The dialer opens streams as soon as it reads that it is done.
@@ -135,28 +141,28 @@ pub(crate) async fn listen(mut stream: Stream, terms: Terms) -> Result<Arc<Link>
     Ok(link)
 }
 
-async fn send_hello(stream: &mut Stream, hello: &Hello) -> Result<(), Refused> {
+async fn send_hello(stream: &mut Stream, hello: &Hello) -> Result<(), RefusalReport> {
     write(stream, &hello.encode()).await
 }
 
-async fn read_hello(stream: &mut Stream, ours: u16) -> Result<Result<Hello, BadHello>, Refused> {
+async fn read_hello(stream: &mut Stream, ours: u16) -> Result<Result<Hello, BadHello>, RefusalReport> {
     let mut bytes = [0; HELLO_BYTES];
     stream.read_exact(&mut bytes).await.map_err(lost)?;
     Ok(Hello::decode(&bytes, ours))
 }
 
-async fn send(stream: &mut Stream, message: &Message) -> Result<(), Refused> {
-    let bytes = message.encode().ok_or_else(|| Refused::Lost("this peer says too much of itself".into()))?;
+async fn send(stream: &mut Stream, message: &Message) -> Result<(), RefusalReport> {
+    let bytes = message.encode().ok_or_else(|| RefusalReport::Lost("this peer says too much of itself".into()))?;
     write(stream, &bytes).await
 }
 
-async fn write(stream: &mut Stream, bytes: &[u8]) -> Result<(), Refused> {
+async fn write(stream: &mut Stream, bytes: &[u8]) -> Result<(), RefusalReport> {
     stream.write_all(bytes).await.map_err(lost)?;
     stream.flush().await.map_err(lost)
 }
 
 /// The next message; `None` when it is none.
-async fn read(stream: &mut Stream) -> Result<Option<Message>, Refused> {
+async fn read(stream: &mut Stream) -> Result<Option<Message>, RefusalReport> {
     let mut head = [0; HEAD_BYTES];
     stream.read_exact(&mut head).await.map_err(lost)?;
     let Some(bytes) = Message::body_bytes(head) else {
@@ -167,33 +173,33 @@ async fn read(stream: &mut Stream) -> Result<Option<Message>, Refused> {
     Ok(Message::decode(head[0], &body))
 }
 
-fn lost(error: io::Error) -> Refused {
-    Refused::Lost(match error.kind() {
+fn lost(error: io::Error) -> RefusalReport {
+    RefusalReport::Lost(match error.kind() {
         io::ErrorKind::UnexpectedEof | io::ErrorKind::WriteZero => "the other side closed it".into(),
         _ => error.to_string(),
     })
 }
 
 /// Tells the other side.
-async fn refuse(mut stream: Stream, refusal: Refusal) -> Rejected {
+async fn refuse(mut stream: Stream, refusal: Refusal) -> HandshakeFailure {
     let told = send(&mut stream, &Message::Refuse(refusal)).await.is_ok();
-    Rejected { refused: Refused::Here(refusal), stream: told.then_some(stream) }
+    HandshakeFailure { refused: RefusalReport::Here(refusal), stream: told.then_some(stream) }
 }
 
 /// An admission that failed.
-pub(crate) struct Rejected {
-    pub(crate) refused: Refused,
+pub(crate) struct HandshakeFailure {
+    pub(crate) refused: RefusalReport,
     /// Where the other side was told why, and may still be reading.
     stream: Option<Stream>,
 }
 
-impl From<Refused> for Rejected {
-    fn from(refused: Refused) -> Self {
+impl From<RefusalReport> for HandshakeFailure {
+    fn from(refused: RefusalReport) -> Self {
         Self { refused, stream: None }
     }
 }
 
-impl Rejected {
+impl HandshakeFailure {
     /// Ready when the other side has read why, or has had the time.
     pub(crate) async fn told(self) {
         if let Some(mut stream) = self.stream {

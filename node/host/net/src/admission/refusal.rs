@@ -44,7 +44,7 @@ impl Refusal {
 
 /// How admission ended without a link, in words for people.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Refused {
+pub(crate) enum RefusalReport {
     /// This end refused.
     Here(Refusal),
     /// The other end refused.
@@ -60,7 +60,7 @@ pub(crate) enum Refused {
     Lost(String),
 }
 
-impl Refused {
+impl RefusalReport {
     /// Whether people should hear of it. What merely resolves two dials at
     /// once, or a peer that stops, is nobody's concern.
     pub(crate) const fn is_news(&self) -> bool {
@@ -73,7 +73,7 @@ impl Refused {
     }
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for RefusalReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Here(Refusal::WrongSecret) => f.write_str("the secret is not this mesh's"),

@@ -13,8 +13,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::{ANSWER_HEAD_BYTES, REQUEST_HEAD_BYTES, Status, decode_request_head};
 use crate::frame::{FrameSink, length, read_payload};
-use crate::link::{Busy, Link};
-use crate::shared::Shared;
+use crate::link::{BusyGuard, Link};
+use crate::shared::NetState;
 
 /// Refusals not yet written. Past it, requests are not read: whoever sends
 /// them does not read either.
@@ -27,12 +27,12 @@ struct Answer {
     status: Status,
     payload: Bytes,
     room: OwnedSemaphorePermit,
-    busy: Option<Busy>,
+    busy: Option<BusyGuard>,
 }
 
 /// Hands the requests of a stream to the runtime and writes the answers, in
 /// the order in which they come.
-pub(crate) async fn serve(shared: Arc<Shared>, link: Arc<Link>, stream: Stream) {
+pub(crate) async fn serve(shared: Arc<NetState>, link: Arc<Link>, stream: Stream) {
     let (read, write) = stream.split();
     // Unbounded, but every answer holds a permit of one of two semaphores.
     let (answers, written) = mpsc::unbounded_channel();
@@ -45,7 +45,7 @@ pub(crate) async fn serve(shared: Arc<Shared>, link: Arc<Link>, stream: Stream) 
 }
 
 async fn read_requests(
-    shared: &Shared,
+    shared: &NetState,
     link: &Arc<Link>,
     mut read: ReadHalf<Stream>,
     answers: mpsc::UnboundedSender<Answer>,
@@ -73,7 +73,7 @@ async fn read_requests(
 struct Slot {
     id: u64,
     answers: mpsc::UnboundedSender<Answer>,
-    held: Option<(OwnedSemaphorePermit, Busy)>,
+    held: Option<(OwnedSemaphorePermit, BusyGuard)>,
 }
 
 impl Slot {

@@ -11,7 +11,7 @@ use shoal_ports::{FlowReader, FlowWriter};
 use shoal_types::wire::FRAME_BYTES_MAX;
 use shoal_types::{Error, Result};
 
-use super::Held;
+use super::FlowPermit;
 use crate::calls::too_long;
 use crate::frame::{FrameSink, bounded, length};
 use crate::link::Link;
@@ -19,15 +19,15 @@ use crate::link::Link;
 /// In place of a length: the sender has sent everything.
 const END: [u8; 4] = [0xff; 4];
 
-pub(super) struct Writer {
+pub(super) struct FlowWriteHalf {
     link: Arc<Link>,
     /// Gone once it broke, or a frame was given up halfway.
     sink: Option<FrameSink<Stream>>,
-    _held: Arc<Held>,
+    _held: Arc<FlowPermit>,
 }
 
-impl Writer {
-    pub(super) fn new(link: Arc<Link>, stream: Stream, held: Arc<Held>) -> Self {
+impl FlowWriteHalf {
+    pub(super) fn new(link: Arc<Link>, stream: Stream, held: Arc<FlowPermit>) -> Self {
         Self { link, sink: Some(FrameSink::new(stream)), _held: held }
     }
 
@@ -63,7 +63,7 @@ impl Writer {
     }
 }
 
-impl FlowWriter for Writer {
+impl FlowWriter for FlowWriteHalf {
     fn send(&mut self, frame: Bytes) -> BoxFuture<'_, Result<()>> {
         self.write(frame).boxed()
     }
@@ -73,27 +73,27 @@ impl FlowWriter for Writer {
     }
 }
 
-pub(super) struct Reader {
+pub(super) struct FlowReadHalf {
     link: Arc<Link>,
     stream: Option<Stream>,
     ended: bool,
-    frame: Partial,
-    _held: Arc<Held>,
+    frame: PartialFrame,
+    _held: Arc<FlowPermit>,
 }
 
 /// What has been read of the next frame. Kept between calls, so that a read
 /// given up halfway loses nothing.
 #[derive(Default)]
-pub(crate) struct Partial {
+pub(crate) struct PartialFrame {
     head: [u8; 4],
     head_read: usize,
     payload: Option<Vec<u8>>,
     payload_read: usize,
 }
 
-impl Reader {
-    pub(super) fn new(link: Arc<Link>, stream: Stream, held: Arc<Held>) -> Self {
-        Self { link, stream: Some(stream), ended: false, frame: Partial::default(), _held: held }
+impl FlowReadHalf {
+    pub(super) fn new(link: Arc<Link>, stream: Stream, held: Arc<FlowPermit>) -> Self {
+        Self { link, stream: Some(stream), ended: false, frame: PartialFrame::default(), _held: held }
     }
 
     async fn read(&mut self) -> Result<Option<Bytes>> {
@@ -117,7 +117,7 @@ impl Reader {
     }
 }
 
-impl Partial {
+impl PartialFrame {
     /// The next frame; `None` at the end.
     pub(crate) async fn read(&mut self, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Bytes>> {
         while self.head_read < self.head.len() {
@@ -144,7 +144,7 @@ fn some(bytes: usize) -> io::Result<usize> {
     if bytes == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(bytes) }
 }
 
-impl FlowReader for Reader {
+impl FlowReader for FlowReadHalf {
     fn next(&mut self) -> BoxFuture<'_, Result<Option<Bytes>, Error>> {
         self.read().boxed()
     }

@@ -151,18 +151,20 @@ fn a_bulk_link_needs_a_control_link_and_goes_with_it() {
 fn a_peer_that_cannot_be_dialed_is_left_alone_for_longer_and_longer() {
     let mut bench = Bench::new(SMALL);
     let mut now = Instant::now();
-    assert!(matches!(bench.links.want(LARGE, Role::Control, now), Want::No(why) if why.contains("no address")));
+    assert!(
+        matches!(bench.links.want(LARGE, Role::Control, now), LinkAvailability::No(why) if why.contains("no address"))
+    );
     bench.links.learn(LARGE, &["10.0.0.9:7000".to_string(), "not an address".to_string()]);
     let mut rests = Vec::new();
     for _ in 0..8 {
-        assert!(matches!(bench.links.want(LARGE, Role::Control, now), Want::Wait(_)));
+        assert!(matches!(bench.links.want(LARGE, Role::Control, now), LinkAvailability::Wait(_)));
         let due = bench.links.due(now);
         assert_eq!(due.len(), 1);
         assert_eq!(due[0].addresses, ["10.0.0.9:7000"]);
         assert!(bench.links.due(now).is_empty(), "it is being dialed");
         bench.links.dialed(LARGE, Role::Control, Err("nobody there".into()), now);
         let failed = now;
-        while let Want::No(why) = bench.links.want(LARGE, Role::Control, now) {
+        while let LinkAvailability::No(why) = bench.links.want(LARGE, Role::Control, now) {
             assert_eq!(why, "nobody there");
             now += Duration::from_millis(10);
         }
@@ -183,7 +185,7 @@ fn whoever_dialed_the_control_link_keeps_a_bulk_link_beside_it() {
     let mut bench = Bench::new(SMALL);
     let control = bench.link(LARGE, Role::Control, false, 1);
     bench.links.register(&control).unwrap();
-    assert!(matches!(bench.links.want(LARGE, Role::Bulk, now), Want::Wait(_)));
+    assert!(matches!(bench.links.want(LARGE, Role::Bulk, now), LinkAvailability::Wait(_)));
     assert!(bench.links.due(now).is_empty());
 }
 
@@ -196,7 +198,7 @@ fn addresses_are_bounded_and_the_one_that_worked_stays_first() {
         bench.links.learn(LARGE, &[format!("10.0.0.1:{port}")]);
     }
     bench.links.lost(LARGE, control.id);
-    assert!(matches!(bench.links.want(LARGE, Role::Control, Instant::now()), Want::Wait(_)));
+    assert!(matches!(bench.links.want(LARGE, Role::Control, Instant::now()), LinkAvailability::Wait(_)));
     let due = bench.links.due(Instant::now());
     assert_eq!(due[0].addresses.len(), Limits::default().addresses_per_peer);
     assert_eq!(due[0].addresses[0], "10.0.0.9:7000");

@@ -13,7 +13,7 @@ use object_store::client::{
 use reqwest::{Method, StatusCode};
 
 use crate::fault::{Fault, Refusal, element};
-use crate::http::{Http, Reading};
+use crate::http::{BodyMode, Http};
 
 #[derive(Debug, Clone)]
 pub(super) struct Connector(pub(super) Arc<Http>);
@@ -37,7 +37,7 @@ impl Connector {
         let mut query = request.uri().query().unwrap_or_default().split('&');
         let is_listing = query.any(|pair| matches!(pair, "list-type=2" | "comp=list"));
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD) && !is_listing;
-        let response = self.0.send(request, if is_read { Reading::Streamed } else { Reading::Buffered }).await?;
+        let response = self.0.send(request, if is_read { BodyMode::Streamed } else { BodyMode::Buffered }).await?;
         let status = response.status();
         if status.is_success() && !is_listing {
             let header = |name: &str| response.headers().get(name).map(|value| value.as_bytes());

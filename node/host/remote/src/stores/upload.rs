@@ -30,11 +30,11 @@ const PARTS_IN_FLIGHT: usize = 4;
 
 impl Stores {
     pub(crate) async fn upload(self: Arc<Self>, location: Location, content: ByteStream) -> Result<RemoteFile> {
-        let mut parts = Parts { content: content.fuse().boxed(), rest: Bytes::new(), count: 0, bytes: 0 };
+        let mut parts = PartSplitter { content: content.fuse().boxed(), rest: Bytes::new(), count: 0, bytes: 0 };
         let first = parts.next().await?;
-        let writer = Writer { stores: self, location: Arc::new(location) };
+        let writer = ObjectWriter { stores: self, location: Arc::new(location) };
         let put = if first.content_length() < PART_BYTES {
-            let Writer { stores, location } = writer.clone();
+            let ObjectWriter { stores, location } = writer.clone();
             start(async move { stores.replace(&location, first).await }).await?
         } else {
             writer.write_parts(first, &mut parts).await?
@@ -50,19 +50,19 @@ impl Stores {
 }
 
 #[derive(Clone)]
-struct Writer {
+struct ObjectWriter {
     stores: Arc<Stores>,
     location: Arc<Location>,
 }
 
-impl Writer {
-    async fn write_parts(&self, first: PutPayload, parts: &mut Parts) -> Result<PutResult> {
+impl ObjectWriter {
+    async fn write_parts(&self, first: PutPayload, parts: &mut PartSplitter) -> Result<PutResult> {
         let Self { stores, location } = self.clone();
         // This task outlives a caller that is dropped, so that an upload that it begins is aborted.
         let begin = runtime()?.spawn(async move {
             let begun =
                 stores.with("write", &location, |store, path| async move { Ok(store.put_multipart(&path).await?) });
-            begun.await.map(|upload| Unfinished(Some(upload)))
+            begun.await.map(|upload| UploadGuard(Some(upload)))
         });
         let mut upload = begin.await.map_err(|_| Error::bug("the client of a remote store panicked"))??;
         let sent = self.send_parts(&mut upload, first, parts).await;
@@ -81,7 +81,7 @@ impl Writer {
         .await
     }
 
-    async fn send_parts(&self, upload: &mut Unfinished, mut part: PutPayload, parts: &mut Parts) -> Result<()> {
+    async fn send_parts(&self, upload: &mut UploadGuard, mut part: PutPayload, parts: &mut PartSplitter) -> Result<()> {
         let mut in_flight = VecDeque::new();
         while let Some(open) = upload.0.as_mut().filter(|_| part.content_length() > 0) {
             if parts.count > PARTS_MAX {
@@ -121,9 +121,9 @@ impl Writer {
 }
 
 /// An upload that is aborted when it is dropped, since its parts would be stored and billed for ever.
-struct Unfinished(Option<Box<dyn MultipartUpload>>);
+struct UploadGuard(Option<Box<dyn MultipartUpload>>);
 
-impl Drop for Unfinished {
+impl Drop for UploadGuard {
     fn drop(&mut self) {
         if let (Some(upload), Ok(runtime)) = (self.0.take(), runtime()) {
             runtime.spawn(abort(upload));
@@ -138,7 +138,7 @@ async fn abort(mut upload: Box<dyn MultipartUpload>) {
 }
 
 /// Cuts a stream into parts without copying it.
-struct Parts {
+struct PartSplitter {
     content: ByteStream,
     /// What the last part left of the last piece.
     rest: Bytes,
@@ -146,7 +146,7 @@ struct Parts {
     bytes: u64,
 }
 
-impl Parts {
+impl PartSplitter {
     /// The next part. It is short or empty only at the end.
     async fn next(&mut self) -> Result<PutPayload> {
         let (mut pieces, mut lacking) = (Vec::new(), PART_BYTES << (self.count / PARTS_OF_ONE_SIZE));

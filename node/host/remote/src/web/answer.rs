@@ -11,13 +11,13 @@ use shoal_types::{RemoteFile, shown_url};
 use crate::fault::Fault;
 use crate::reader::Body;
 
-pub(super) struct Answer {
+pub(super) struct WebResponse {
     /// The URL that was asked for, before any redirect.
     pub(super) url: String,
     pub(super) response: HttpResponse,
 }
 
-impl Answer {
+impl WebResponse {
     pub(super) fn status(&self) -> StatusCode {
         self.response.status()
     }

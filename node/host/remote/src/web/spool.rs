@@ -18,7 +18,7 @@ use tokio::sync::OnceCell;
 use tokio::task::block_in_place;
 use tokio_util::io::StreamReader;
 
-use super::answer::Answer;
+use super::answer::WebResponse;
 use crate::fault::Fault;
 use crate::reader::Body;
 
@@ -74,7 +74,7 @@ pub(super) struct Download {
 
 impl Download {
     /// Stores and decodes a whole answer. One that breaks off is [`Fault::Unreachable`].
-    pub(super) async fn of(answer: Answer, dir: &Path) -> Result<Self, Fault> {
+    pub(super) async fn of(answer: WebResponse, dir: &Path) -> Result<Self, Fault> {
         let no_room = |error: io::Error| {
             let what = format!("cannot keep a download in '{}': {error}", dir.display());
             Fault::from(Error::invalid(what, "make room there, or serve the file from a server that sends ranges"))

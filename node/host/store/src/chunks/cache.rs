@@ -10,11 +10,11 @@ use super::lock;
 /// of bytes; the one that was asked for longest ago goes first.
 pub(super) struct Cache {
     bytes_max: u64,
-    state: Mutex<State>,
+    state: Mutex<CacheState>,
 }
 
 #[derive(Default)]
-struct State {
+struct CacheState {
     chunks: BTreeMap<ChunkId, (u64, Bytes)>,
     /// When each was asked for last, as a count of questions.
     by_use: BTreeMap<u64, ChunkId>,
@@ -55,7 +55,7 @@ impl Cache {
     }
 }
 
-impl State {
+impl CacheState {
     fn take(&mut self, id: ChunkId) -> Option<Bytes> {
         let (used, bytes) = self.chunks.remove(&id)?;
         self.by_use.remove(&used);

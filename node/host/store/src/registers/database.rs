@@ -30,7 +30,7 @@ const META_FORMAT: &str = "format";
 /// The generation of the last log of which every row is here.
 const CHECKPOINTED: TableDefinition<'_, (), u64> = TableDefinition::new("settled");
 
-type Rowed = TableDefinition<'static, &'static [u8], &'static [u8]>;
+type RowTable = TableDefinition<'static, &'static [u8], &'static [u8]>;
 
 /// The tables of the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +48,7 @@ pub(super) enum Table {
 impl Table {
     const ALL: [Self; 4] = [Self::Registers, Self::Notes, Self::Promises, Self::Horizon];
 
-    const fn definition(self) -> Rowed {
+    const fn definition(self) -> RowTable {
         match self {
             Self::Registers => TableDefinition::new("registers"),
             Self::Notes => TableDefinition::new("notes"),

@@ -15,7 +15,7 @@ pub type FoundLog = (u64, Vec<(u8, Vec<u8>, Option<Bytes>)>);
 /// What is in a log's file; an error where that is damaged.
 pub fn read_log(file: Vec<u8>) -> io::Result<Option<FoundLog>> {
     let found = log::read(&Memory(Arc::new(Mutex::new(file))), 0)?;
-    let rows = |found: log::Found| {
+    let rows = |found: log::RecoveredLog| {
         let rows = found.rows.into_iter().map(|((table, key), value)| (table.number(), key, value));
         (found.generation, rows.collect())
     };

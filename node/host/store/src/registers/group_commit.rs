@@ -17,12 +17,12 @@ pub(super) type Rows = BTreeMap<(Table, Vec<u8>), Option<Bytes>>;
 /// there are blocking threads.
 pub(super) struct GroupCommit {
     journal: Arc<Journal>,
-    state: Mutex<State>,
+    state: Mutex<CommitState>,
     committed: Condvar,
 }
 
 #[derive(Default)]
-struct State {
+struct CommitState {
     gathering: Arc<Batch>,
     rows: Rows,
     committing: bool,

@@ -17,7 +17,7 @@ use shoal_types::Result;
 
 use super::database::{self, Database, Table, damaged};
 use super::group_commit::Rows;
-use super::log::{self, Found, Log};
+use super::log::{self, Log, RecoveredLog};
 use crate::health::Health;
 
 const FILES: [&str; 2] = ["registers.0.log", "registers.1.log"];
@@ -32,14 +32,14 @@ pub(super) struct Journal {
     salt: [u8; 32],
     /// A log is checkpointed when it is longer than this.
     log_bytes: u64,
-    writer: Mutex<Writer>,
-    fresh: RwLock<Fresh>,
+    writer: Mutex<LogWriter>,
+    fresh: RwLock<UnflushedRows>,
     /// Held during a checkpoint.
     checkpointer: Mutex<()>,
     is_due: AtomicBool,
 }
 
-struct Writer {
+struct LogWriter {
     log: Log,
     /// The file of the log that is not written.
     spare: Box<dyn DiskFile>,
@@ -47,7 +47,7 @@ struct Writer {
 
 /// Rows that are not in the database yet.
 #[derive(Default)]
-struct Fresh {
+struct UnflushedRows {
     /// Those in the log that is written.
     rows: Rows,
     /// Those of the log that is being checkpointed, of that generation.
@@ -68,7 +68,7 @@ impl Journal {
         let mut generation = database.checkpointed()?;
         let open = |name| disk.open(name, true).map_err(complain);
         let (first, spare) = (open(FILES[0])?, open(FILES[1])?);
-        let mut found: Vec<Found> = Vec::new();
+        let mut found: Vec<RecoveredLog> = Vec::new();
         for (name, file) in FILES.iter().zip([&first, &spare]) {
             found.extend(log::read(&**file, generation).map_err(|error| match error.kind() {
                 io::ErrorKind::InvalidData => damaged(name, &error.to_string()),
@@ -99,7 +99,7 @@ impl Journal {
             health,
             salt,
             log_bytes,
-            writer: Mutex::new(Writer { log, spare }),
+            writer: Mutex::new(LogWriter { log, spare }),
             fresh: RwLock::default(),
             checkpointer: Mutex::new(()),
             is_due: AtomicBool::new(false),
@@ -221,7 +221,7 @@ impl Journal {
     }
 }
 
-impl Fresh {
+impl UnflushedRows {
     fn find(&self, row: &(Table, Vec<u8>)) -> Option<&Option<Bytes>> {
         self.rows.get(row).or_else(|| self.checkpointing.as_ref()?.1.get(row))
     }

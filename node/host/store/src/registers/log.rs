@@ -57,7 +57,7 @@ pub(super) struct Log {
 }
 
 /// A log that was found.
-pub(super) struct Found {
+pub(super) struct RecoveredLog {
     pub(super) generation: u64,
     /// Of all its records, the later over the earlier.
     pub(super) rows: Rows,
@@ -124,7 +124,7 @@ pub(super) fn record(rows: &Rows) -> shoal_types::Result<bytes::Bytes> {
 /// The log in a file, if there is one later than generation `checkpointed`. An end that was torn off was never
 /// acknowledged; a broken record with whole ones behind it is damage, and an
 /// error of the kind `InvalidData`.
-pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<Found>> {
+pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<RecoveredLog>> {
     let len = file.len()?;
     let Some((generation, key)) = HEADERS.iter().find_map(|at| read_header(file, *at, len).transpose()).transpose()?
     else {
@@ -150,7 +150,7 @@ pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<
     if is_followed(file, &key, at, len, sequence)? {
         return Err(invalid(format!("the record at byte {at} of a log is broken, and others follow it")));
     }
-    Ok(Some(Found { generation, rows }))
+    Ok(Some(RecoveredLog { generation, rows }))
 }
 
 fn invalid(why: impl std::fmt::Display) -> io::Error {

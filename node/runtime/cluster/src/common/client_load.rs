@@ -8,10 +8,10 @@ use crate::common::node::Node;
 
 /// The client requests under way.
 #[derive(Default)]
-pub struct ClientLoad(Mutex<State>);
+pub struct ClientLoad(Mutex<LoadState>);
 
 #[derive(Default)]
-struct State {
+struct LoadState {
     under_way: usize,
     /// When the last request ended.
     ended: Option<Duration>,

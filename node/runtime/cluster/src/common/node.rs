@@ -16,7 +16,7 @@ use crate::common::lock;
 use crate::common::member_table::MemberTable;
 use crate::common::meters::Meters;
 use crate::common::rpc::RequestHandler;
-use crate::common::shutdown::Stopped;
+use crate::common::shutdown::StopReason;
 use crate::common::subscriber::Subscriber;
 use crate::common::watch::Watch;
 
@@ -44,7 +44,7 @@ pub struct Node {
     /// What the peer has done, for its metrics.
     pub meters: Meters,
     /// Services report here why the peer must stop.
-    pub shutdown: Subscriber<Stopped>,
+    pub shutdown: Subscriber<StopReason>,
     info: Mutex<Arc<PeerInfo>>,
     handler: OnceLock<Weak<dyn RequestHandler>>,
 }

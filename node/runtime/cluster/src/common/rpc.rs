@@ -14,7 +14,7 @@ pub const HAS_MAX: usize = 8_192;
 
 /// Answers the requests of peers, and those of this peer to itself.
 ///
-/// The room `node` implements it, since an answer may come from any service.
+/// The module `node` implements it, since an answer may come from any service.
 pub trait RequestHandler: Send + Sync {
     fn handle(self: Arc<Self>, from: PeerId, request: Request) -> BoxFuture<'static, Result<Response>>;
 }

@@ -2,7 +2,7 @@ use shoal_types::Error;
 
 /// Why a peer stopped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Stopped {
+pub enum StopReason {
     Asked,
     /// It left the mesh on request; others keep its data.
     Left,
@@ -11,3 +11,6 @@ pub enum Stopped {
     /// Something in it broke, or its disk or network did.
     Failed(String),
 }
+
+#[deprecated(note = "use `StopReason`")]
+pub type Stopped = StopReason;

@@ -1,8 +1,8 @@
 use std::sync::OnceLock;
 
-/// Where a service reports events to a room that it may not use itself.
+/// Where a service reports events to a module that it may not use itself.
 ///
-/// The room `node` connects each one when the peer starts. The callback only
+/// The module `node` connects each one when the peer starts. The callback only
 /// passes the event on, and never blocks. Events before that are dropped.
 pub struct Subscriber<E>(OnceLock<Box<dyn Fn(E) + Send + Sync>>);
 

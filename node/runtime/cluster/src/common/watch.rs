@@ -8,11 +8,11 @@ use tokio::sync::Notify;
 /// they began to wait; `tokio::sync::watch` would wake them in a random one, and runs
 /// of the simulator would differ.
 pub struct Watch<T> {
-    inner: RwLock<Inner<T>>,
+    inner: RwLock<VersionedValue<T>>,
     changed: Notify,
 }
 
-struct Inner<T> {
+struct VersionedValue<T> {
     value: T,
     /// Counts the changes.
     version: u64,
@@ -21,7 +21,7 @@ struct Inner<T> {
 impl<T> Watch<T> {
     /// A value at version 0.
     pub fn new(value: T) -> Self {
-        Self { inner: RwLock::new(Inner { value, version: 0 }), changed: Notify::new() }
+        Self { inner: RwLock::new(VersionedValue { value, version: 0 }), changed: Notify::new() }
     }
 
     /// The result of `look` on the current value. `look` must be brief.
@@ -58,7 +58,7 @@ impl<T> Watch<T> {
     }
 
     // The value is whole even if a holder panicked.
-    fn read(&self) -> RwLockReadGuard<'_, Inner<T>> {
+    fn read(&self) -> RwLockReadGuard<'_, VersionedValue<T>> {
         self.inner.read().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -37,7 +37,7 @@ pub enum AcceptorMsg {
 /// batch is synced form the next: many share a sync.
 pub struct AcceptorActor;
 
-struct Waiting {
+struct QueuedOperation {
     layout: LayoutId,
     key: RegisterKey,
     op: RegisterOp,
@@ -45,10 +45,10 @@ struct Waiting {
 }
 
 /// The operations that wait, and the sync under way.
-pub struct State {
+pub struct AcceptorState {
     consensus: Arc<Consensus>,
     fence: Fence,
-    waiting: Vec<Waiting>,
+    waiting: Vec<QueuedOperation>,
     syncing: bool,
     checkpointing: bool,
     /// Layout changes that wait for the sync under way.
@@ -57,10 +57,14 @@ pub struct State {
 
 impl Actor for AcceptorActor {
     type Msg = AcceptorMsg;
-    type State = State;
-    type Arguments = State;
+    type State = AcceptorState;
+    type Arguments = AcceptorState;
 
-    async fn pre_start(&self, _: ActorRef<Self::Msg>, state: State) -> Result<State, ActorProcessingErr> {
+    async fn pre_start(
+        &self,
+        _: ActorRef<Self::Msg>,
+        state: AcceptorState,
+    ) -> Result<AcceptorState, ActorProcessingErr> {
         Ok(state)
     }
 
@@ -68,14 +72,14 @@ impl Actor for AcceptorActor {
         &self,
         myself: ActorRef<Self::Msg>,
         message: Self::Msg,
-        state: &mut State,
+        state: &mut AcceptorState,
     ) -> Result<(), ActorProcessingErr> {
         match message {
             AcceptorMsg::Operate { layout, key, op, reply } => {
                 if state.waiting.len() >= WAITING_MAX {
                     let _ = reply.send(Err(Error::Busy { peer: state.consensus.me, retry_after_ms: 100 }));
                 } else {
-                    state.waiting.push(Waiting { layout, key, op, reply });
+                    state.waiting.push(QueuedOperation { layout, key, op, reply });
                 }
             }
             AcceptorMsg::Layout(fence, reply) => state.fences.push((fence, reply)),
@@ -91,7 +95,7 @@ impl Actor for AcceptorActor {
     }
 }
 
-impl State {
+impl AcceptorState {
     /// An acceptor that refuses all operations until it is given a layout.
     pub fn new(consensus: &Arc<Consensus>) -> Self {
         Self {
@@ -158,7 +162,7 @@ impl State {
     }
 
     /// An injected bug: it answers before it writes.
-    fn answer_too_early(&self, myself: ActorRef<AcceptorMsg>, batch: Vec<Waiting>) {
+    fn answer_too_early(&self, myself: ActorRef<AcceptorMsg>, batch: Vec<QueuedOperation>) {
         let consensus = self.consensus.clone();
         self.consensus.spawn("late sync", async move {
             let store = consensus.ports.store.clone();
@@ -180,10 +184,10 @@ impl State {
 }
 
 /// Answers that wait until their promises are on disk.
-type Answers = Vec<(Result<RegisterReply>, RpcReplyPort<Result<RegisterReply>>)>;
+type UnsyncedReplies = Vec<(Result<RegisterReply>, RpcReplyPort<Result<RegisterReply>>)>;
 
 /// The changes of one batch.
-struct Changes {
+struct BatchChanges {
     puts: BTreeMap<RegisterKey, RegisterPut>,
     forgotten: Vec<RegisterKey>,
     /// Raised by those.
@@ -192,9 +196,9 @@ struct Changes {
 
 /// How many waiting operations fit into one batch. An operation on a register that an
 /// earlier one deletes must wait for the next.
-fn fit_together(waiting: &[Waiting]) -> usize {
+fn fit_together(waiting: &[QueuedOperation]) -> usize {
     let mut forgotten = BTreeSet::new();
-    for (count, Waiting { key, op, .. }) in waiting.iter().take(BATCH_MAX).enumerate() {
+    for (count, QueuedOperation { key, op, .. }) in waiting.iter().take(BATCH_MAX).enumerate() {
         if forgotten.contains(key) {
             return count;
         }
@@ -206,16 +210,16 @@ fn fit_together(waiting: &[Waiting]) -> usize {
 }
 
 /// The changes and answers of a batch.
-fn decide(store: &dyn Store, batch: Vec<Waiting>) -> (Changes, Answers) {
-    let mut changes = Changes { puts: BTreeMap::new(), forgotten: Vec::new(), horizon: Ballot::ZERO };
+fn decide(store: &dyn Store, batch: Vec<QueuedOperation>) -> (BatchChanges, UnsyncedReplies) {
+    let mut changes = BatchChanges { puts: BTreeMap::new(), forgotten: Vec::new(), horizon: Ballot::ZERO };
     let mut answers = Vec::with_capacity(batch.len());
-    for Waiting { key, op, reply, .. } in batch {
+    for QueuedOperation { key, op, reply, .. } in batch {
         answers.push((changes.handle(store, key, &op), reply));
     }
     (changes, answers)
 }
 
-impl Changes {
+impl BatchChanges {
     fn handle(&mut self, store: &dyn Store, key: RegisterKey, op: &RegisterOp) -> Result<RegisterReply> {
         let before = self.puts.get(&key);
         let state = match before {
@@ -244,7 +248,7 @@ impl Changes {
 
 /// Writes the changes of a batch: one sync, and another if registers are deleted. If
 /// the batch is never answered, what is on disk does no harm.
-fn keep(store: &dyn Store, changes: &Changes) -> Result<()> {
+fn keep(store: &dyn Store, changes: &BatchChanges) -> Result<()> {
     if !changes.puts.is_empty() {
         let puts: Vec<RegisterPut> = changes.puts.values().cloned().collect();
         store.register_put(&puts)?;
@@ -252,7 +256,7 @@ fn keep(store: &dyn Store, changes: &Changes) -> Result<()> {
     if changes.forgotten.is_empty() { Ok(()) } else { store.register_forget(&changes.forgotten, changes.horizon) }
 }
 
-fn answer(answers: Answers, synced: &Result<()>) {
+fn answer(answers: UnsyncedReplies, synced: &Result<()>) {
     for (answer, reply) in answers {
         // The caller may have given up.
         let _ = reply.send(synced.clone().and(answer));
@@ -288,6 +292,9 @@ impl Consensus {
     }
 }
 
+#[deprecated(note = "use `AcceptorState`")]
+pub type State = AcceptorState;
+
 #[cfg(test)]
 mod tests {
     use shoal_mocks::{Network, Store as Kept, info, ports};
@@ -303,9 +310,9 @@ mod tests {
         Ballot { counter, proposer: PeerId::from_bytes([1; 32]) }
     }
 
-    fn waiting(name: &str, op: RegisterOp) -> Waiting {
+    fn waiting(name: &str, op: RegisterOp) -> QueuedOperation {
         let (reply, _) = ractor::concurrency::oneshot();
-        Waiting { layout: LAYOUT, key: RegisterKey::Object(name.parse().unwrap()), op, reply: reply.into() }
+        QueuedOperation { layout: LAYOUT, key: RegisterKey::Object(name.parse().unwrap()), op, reply: reply.into() }
     }
 
     #[test]
@@ -330,8 +337,8 @@ mod tests {
         let config = PeerConfig::new(info(7));
         let network = Arc::new(Network::new(config.info.id, events));
         let consensus = Arc::new(Consensus::new(&Arc::new(Node::new(config, ports(network)))));
-        let (myself, _) = Actor::spawn(None, AcceptorActor, State::new(&consensus)).await.unwrap();
-        let mut state = State::new(&consensus);
+        let (myself, _) = Actor::spawn(None, AcceptorActor, AcceptorState::new(&consensus)).await.unwrap();
+        let mut state = AcceptorState::new(&consensus);
         state.waiting = (0..WAITING_MAX).map(|_| waiting("b/x", RegisterOp::Forget { ballot: ballot(1) })).collect();
         state.advance(&myself);
         assert!(state.waiting.is_empty() && !state.syncing);

@@ -47,10 +47,10 @@ const REQUESTS_MAX: usize = 32;
 
 /// The queues that this peer serves, and what it knows of contended registers.
 #[derive(Default)]
-pub(crate) struct ContentionManager(Mutex<State>);
+pub(crate) struct ContentionManager(Mutex<ContentionState>);
 
 #[derive(Default)]
-struct State {
+struct ContentionState {
     queues: BTreeMap<RegisterKey, Queue>,
     /// The places of each peer in them.
     places: BTreeMap<PeerId, usize>,
@@ -70,24 +70,24 @@ struct Queue {
 }
 
 /// A slot. It ends when this is dropped, or after [`SLOT_TIME`].
-pub struct Slot(#[expect(dead_code, reason = "it is held")] Held);
+pub struct Slot(#[expect(dead_code, reason = "it is held")] HeldSlot);
 
 #[expect(dead_code, reason = "they are held")]
-enum Held {
+enum HeldSlot {
     Here(oneshot::Sender<()>),
     /// Another peer owns the queue: it sees the flow end.
     There(Box<dyn FlowWriter>, Box<dyn FlowReader>, SlotRequest),
 }
 
 /// A place in a queue here. The last one to leave removes the queue.
-struct Place {
+struct QueuePlace {
     consensus: Arc<Consensus>,
     key: RegisterKey,
     of: PeerId,
     slot: Arc<AsyncMutex<()>>,
 }
 
-impl Place {
+impl QueuePlace {
     fn new(consensus: &Arc<Consensus>, key: &RegisterKey, of: PeerId) -> Result<Self> {
         let mut state = lock(&consensus.contention.0);
         let (all, of_one) = (state.places.values().sum::<usize>(), state.places.get(&of).copied().unwrap_or_default());
@@ -101,7 +101,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for QueuePlace {
     fn drop(&mut self) {
         let state = &mut *lock(&self.consensus.contention.0);
         if let Some(queue) = state.queues.get_mut(&self.key) {
@@ -191,7 +191,7 @@ impl Consensus {
     }
 
     async fn local_slot(self: &Arc<Self>, key: &RegisterKey) -> Result<Slot> {
-        let place = Place::new(self, key, self.me)?;
+        let place = QueuePlace::new(self, key, self.me)?;
         let slot = match place.slot.clone().try_lock_owned() {
             Ok(slot) => slot,
             Err(_) => {
@@ -205,7 +205,7 @@ impl Consensus {
             let _held = (slot, place);
             let _ = consensus.timeout("a slot", SLOT_TIME, async { Ok(ended.await) }).await;
         });
-        Ok(Slot(Held::Here(ends)))
+        Ok(Slot(HeldSlot::Here(ends)))
     }
 
     async fn remote_slot(self: &Arc<Self>, owner: PeerId, key: &RegisterKey) -> Result<Slot> {
@@ -227,7 +227,7 @@ impl Consensus {
             state.silent.insert(owner, now + SKIPPED_FOR);
         }
         let (writer, reader) = granted?;
-        Ok(Slot(Held::There(writer, reader, request)))
+        Ok(Slot(HeldSlot::There(writer, reader, request)))
     }
 
     async fn receive_slot(&self, reader: &mut Box<dyn FlowReader>) -> Result<RegisterSlot> {
@@ -252,7 +252,7 @@ impl Consensus {
     pub async fn serve_slot(self: &Arc<Self>, from: PeerId, key: RegisterKey, flow: Flow) -> Result<()> {
         let Flow { mut writer, mut reader } = flow;
         let no_queue = || Error::BadFrame { what: format!("a slot at {key}") };
-        let place = match key.placed_by().ok_or_else(no_queue).and_then(|_| Place::new(self, &key, from)) {
+        let place = match key.placed_by().ok_or_else(no_queue).and_then(|_| QueuePlace::new(self, &key, from)) {
             Ok(place) => place,
             Err(error) => return send_error(writer, error).await,
         };
@@ -309,16 +309,17 @@ mod tests {
             let state = lock(&consensus.contention.0);
             (state.queues.len(), state.places.len())
         };
-        let first = Place::new(&consensus, &key, consensus.me).unwrap();
+        let first = QueuePlace::new(&consensus, &key, consensus.me).unwrap();
         let slot = first.slot.clone().try_lock_owned().unwrap();
-        let second = Place::new(&consensus, &key, other).unwrap();
+        let second = QueuePlace::new(&consensus, &key, other).unwrap();
         assert!(second.slot.clone().try_lock_owned().is_err(), "it is the first one's slot");
         assert_eq!(queues(), (1, 2));
         drop((slot, first));
         assert!(second.slot.clone().try_lock_owned().is_ok());
-        let all: Vec<Place> = (1..PLACES_OF_ONE_MAX).map(|_| Place::new(&consensus, &key, other).unwrap()).collect();
+        let all: Vec<QueuePlace> =
+            (1..PLACES_OF_ONE_MAX).map(|_| QueuePlace::new(&consensus, &key, other).unwrap()).collect();
         assert!(
-            matches!(Place::new(&consensus, &key, other), Err(Error::Busy { .. })),
+            matches!(QueuePlace::new(&consensus, &key, other), Err(Error::Busy { .. })),
             "one peer cannot take all places"
         );
         drop((second, all));

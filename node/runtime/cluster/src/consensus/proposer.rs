@@ -52,7 +52,7 @@ impl BallotHint {
 
 /// How an operation begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Begin {
+pub enum ProposalStart {
     /// Reads first, for an operation that mostly changes nothing.
     Reading,
     /// Prepares at once, for a write that depends on an earlier read. If rejected, it
@@ -65,9 +65,9 @@ pub enum Begin {
 }
 
 /// How an operation is proposed.
-pub struct Proposing {
+pub struct ProposalOptions {
     /// The first message.
-    pub begin: Begin,
+    pub begin: ProposalStart,
     /// Tells whether a value continues one that this operation wrote.
     pub is_built_on: IsBuiltOn,
 }
@@ -81,7 +81,7 @@ impl Consensus {
         key: RegisterKey,
         acceptors: Acceptors,
         moved: Option<&(dyn Fn() -> Result<Acceptors> + Send + Sync)>,
-        Proposing { begin, is_built_on }: Proposing,
+        ProposalOptions { begin, is_built_on }: ProposalOptions,
         change: impl FnMut(Option<&Bytes>) -> Decision + Send,
     ) -> Result<Outcome> {
         let what = format!("'{key}'");
@@ -90,9 +90,9 @@ impl Consensus {
         let proposal = Proposal::new(self.me, self.groups_to_ask(groups), self.random(), change);
         let mut proposal = proposal.above(above).with_lineage(is_built_on);
         match begin {
-            Begin::Reading => proposal = proposal.with_quorum_read(),
-            Begin::Racing => proposal = proposal.with_quorum_read_on_retry(),
-            Begin::Preparing | Begin::WithSlot => {}
+            ProposalStart::Reading => proposal = proposal.with_quorum_read(),
+            ProposalStart::Racing => proposal = proposal.with_quorum_read_on_retry(),
+            ProposalStart::Preparing | ProposalStart::WithSlot => {}
         }
         proposal.end_below(ceiling(layout));
         let limit = self.operation_limit();
@@ -126,7 +126,7 @@ impl Consensus {
         key: &RegisterKey,
         mut layout: LayoutId,
         moved: Option<&(dyn Fn() -> Result<Acceptors> + Send + Sync)>,
-        begin: Begin,
+        begin: ProposalStart,
         proposal: &mut Proposal<impl FnMut(Option<&Bytes>) -> Decision + Send>,
         refusal: &mut Option<Error>,
         is_over: &(dyn Fn() -> bool + Send + Sync),
@@ -134,13 +134,18 @@ impl Consensus {
         let (answers, mut incoming) = mpsc::unbounded();
         let (mut stale, mut is_stale) = (None, false);
         // Proposals for a layout do not queue.
-        let mut slots_left =
-            if moved.is_some() && !matches!(begin, Begin::Racing | Begin::WithSlot) { SLOTS_MAX } else { 0 };
+        let mut slots_left = if moved.is_some() && !matches!(begin, ProposalStart::Racing | ProposalStart::WithSlot) {
+            SLOTS_MAX
+        } else {
+            0
+        };
         let begun = |own| HeldSlot { until: self.ports.clock.now() + contention::SLOT_TIME, _own: own };
         let mut slot = match begin {
-            Begin::Preparing if slots_left > 0 => self.slot_if_contended(key).await.map(|slot| begun(Some(slot))),
-            Begin::WithSlot => Some(begun(None)),
-            Begin::Reading | Begin::Racing | Begin::Preparing => None,
+            ProposalStart::Preparing if slots_left > 0 => {
+                self.slot_if_contended(key).await.map(|slot| begun(Some(slot)))
+            }
+            ProposalStart::WithSlot => Some(begun(None)),
+            ProposalStart::Reading | ProposalStart::Racing | ProposalStart::Preparing => None,
         };
         if slot.is_some() {
             proposal.begin_slot();
@@ -281,6 +286,12 @@ fn failed(key: &RegisterKey, failure: Failure) -> Error {
         },
     }
 }
+
+#[deprecated(note = "use `ProposalStart`")]
+pub type Begin = ProposalStart;
+
+#[deprecated(note = "use `ProposalOptions`")]
+pub type Proposing = ProposalOptions;
 
 #[cfg(test)]
 mod tests {

@@ -15,11 +15,11 @@ use futures::StreamExt;
 use shoal_types::{PeerId, Request, Result, wire};
 
 use crate::common::fault_injection::InjectedBug;
-use crate::common::shutdown::Stopped;
+use crate::common::shutdown::StopReason;
 use crate::layout::Layouts;
-use crate::layout::manager::State;
+use crate::layout::manager::LayoutState;
 
-impl State {
+impl LayoutState {
     /// Stops this peer once its data is handed over and a majority of the remaining
     /// members knows the layout without it.
     pub(super) fn start_decommission(&self) {
@@ -70,7 +70,7 @@ impl Layouts {
         }
         tracing::info!("data handed over, stopping");
         self.membership.forget_leaving().await?;
-        self.shutdown.notify(Stopped::Left);
+        self.shutdown.notify(StopReason::Left);
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use ractor::ActorRef;
 use shoal_types::{Gossip, Layout, PeerId, Request, Response, wire};
 
 use crate::layout::Layouts;
-use crate::layout::manager::{LayoutMsg, State};
+use crate::layout::manager::{LayoutMsg, LayoutState};
 
 /// Layouts asked for at once.
 const FETCHES: u32 = 3;
@@ -16,7 +16,7 @@ const FETCHES: u32 = 3;
 /// Peers that receive a new layout at once.
 const SPREADS: usize = 32;
 
-impl State {
+impl LayoutState {
     pub(super) fn hint(&self, to: PeerId) {
         let known = self.layout.as_ref();
         let hint = known.map_or(Gossip::NotInCluster, |known| Gossip::Layout {

@@ -19,9 +19,9 @@ use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
 use crate::consensus::acceptor::AcceptorMsg;
 use crate::consensus::fence::Fence;
-use crate::consensus::proposer::{Acceptors, Begin, Proposing};
+use crate::consensus::proposer::{Acceptors, ProposalOptions, ProposalStart};
 use crate::layout::merge::ClusterInfo;
-use crate::layout::planner::{self, NextChange, View};
+use crate::layout::planner::{self, NextChange, PlannerInput};
 use crate::layout::retry::TransitionBackoff;
 use crate::layout::{Layouts, persistence};
 use crate::membership::role::member_of;
@@ -81,7 +81,7 @@ pub enum LayoutMsg {
 pub struct LayoutManager;
 
 /// The layout in force, and what is under way to replace it.
-pub struct State {
+pub struct LayoutState {
     pub(super) layouts: Arc<Layouts>,
     pub(super) layout: Option<Arc<Layout>>,
     /// Whether this peer is in it.
@@ -111,10 +111,10 @@ pub struct State {
 
 impl Actor for LayoutManager {
     type Msg = LayoutMsg;
-    type State = State;
-    type Arguments = State;
+    type State = LayoutState;
+    type Arguments = LayoutState;
 
-    async fn pre_start(&self, _: ActorRef<Self::Msg>, state: State) -> Result<State, ActorProcessingErr> {
+    async fn pre_start(&self, _: ActorRef<Self::Msg>, state: LayoutState) -> Result<LayoutState, ActorProcessingErr> {
         Ok(state)
     }
 
@@ -122,7 +122,7 @@ impl Actor for LayoutManager {
         &self,
         myself: ActorRef<Self::Msg>,
         message: Self::Msg,
-        state: &mut State,
+        state: &mut LayoutState,
     ) -> Result<(), ActorProcessingErr> {
         match message {
             LayoutMsg::Start(reply) => {
@@ -191,7 +191,7 @@ impl Actor for LayoutManager {
     }
 }
 
-impl State {
+impl LayoutState {
     /// Restores the layout from disk.
     pub async fn load(layouts: &Arc<Layouts>) -> Result<Self> {
         let store = layouts.ports.store.clone();
@@ -404,10 +404,10 @@ impl State {
         self.view(layout, self.layouts.ports.clock.now(), |view| view.next())
     }
 
-    fn view<T>(&self, layout: &Layout, now: Duration, look: impl FnOnce(&View<'_>) -> T) -> T {
+    fn view<T>(&self, layout: &Layout, now: Duration, look: impl FnOnce(&PlannerInput<'_>) -> T) -> T {
         let (config, foreign, started) = (&self.layouts.config, &self.foreign, self.started);
         let me = &*self.layouts.info();
-        self.layouts.members.look(|members| look(&View { layout, me, members, foreign, config, now, started }))
+        self.layouts.members.look(|members| look(&PlannerInput { layout, me, members, foreign, config, now, started }))
     }
 
     fn not_changed(&mut self, why: Error) {
@@ -464,7 +464,7 @@ impl Layouts {
                 RegisterKey::Layout(current.mesh, next.version),
                 acceptors,
                 None,
-                Proposing { begin: Begin::Preparing, is_built_on: |_, _, _| None },
+                ProposalOptions { begin: ProposalStart::Preparing, is_built_on: |_, _, _| None },
                 change,
             )
             .await?;
@@ -473,3 +473,6 @@ impl Layouts {
         Layout::decode_kept(&bytes, current.replicas)
     }
 }
+
+#[deprecated(note = "use `LayoutState`")]
+pub type State = LayoutState;

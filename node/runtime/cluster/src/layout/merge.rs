@@ -8,9 +8,9 @@ use shoal_ports::Store;
 use shoal_types::{Error, Layout, MeshId, PeerId, PeerInfo, RegisterKind, RegisterSpan, Request, Response, Result};
 
 use crate::common::member_table::MemberTable;
-use crate::common::shutdown::Stopped;
+use crate::common::shutdown::StopReason;
 use crate::consensus::fence::Fence;
-use crate::layout::manager::{LayoutMsg, State, TURN_TICKS};
+use crate::layout::manager::{LayoutMsg, LayoutState, TURN_TICKS};
 use crate::layout::{Layouts, persistence, planner};
 use crate::membership::role::member_of;
 
@@ -55,7 +55,7 @@ pub struct ForeignCluster {
     pub stay_apart: bool,
 }
 
-impl State {
+impl LayoutState {
     /// Whether to form a mesh instead of waiting to be added. Without other peers that
     /// is at once; otherwise the smallest id does so, and the rest only after a while.
     pub(super) fn may_form(&self) -> bool {
@@ -107,7 +107,7 @@ impl State {
     pub(super) fn refuse(&self, theirs: ClusterInfo) {
         let Some(wanted) = self.layouts.other_replicas(theirs.replicas) else { return };
         let why = Error::OtherReplicas { mesh: theirs.mesh, theirs: theirs.replicas, wanted };
-        self.layouts.shutdown.notify(Stopped::Refused(why));
+        self.layouts.shutdown.notify(StopReason::Refused(why));
     }
 
     /// Has a mesh without data join another one with the same secret.

@@ -16,7 +16,7 @@ const SETTLE: Duration = Duration::from_millis(300);
 
 /// All that the next layout depends on.
 #[derive(Clone, Copy)]
-pub(super) struct View<'a> {
+pub(super) struct PlannerInput<'a> {
     pub(super) layout: &'a Layout,
     /// This peer's own description.
     pub(super) me: &'a PeerInfo,
@@ -38,7 +38,7 @@ pub(super) struct NextChange {
 impl NextChange {
     /// The next change now. The one `before`, under the same layout, holds until the
     /// member table changes.
-    pub(super) fn after(before: Option<Self>, view: &View<'_>) -> Self {
+    pub(super) fn after(before: Option<Self>, view: &PlannerInput<'_>) -> Self {
         let table = view.members.version;
         before.filter(|before| before.table == table).unwrap_or_else(|| Self { table, due: view.next_change() })
     }
@@ -58,7 +58,7 @@ struct RemovalPlan<'a> {
     says: Option<&'a PeerInfo>,
 }
 
-impl<'a> View<'a> {
+impl<'a> PlannerInput<'a> {
     /// When a member is due to be added, to leave or to be described anew.
     fn next_change(&self) -> Option<Duration> {
         let members = self.members.beside(&self.layout.members).filter_map(|(member, entry)| {
@@ -213,7 +213,7 @@ mod tests {
         };
         let entries = others.iter().map(|(n, health)| (info(*n).id, entry(*n, *health, Duration::ZERO))).collect();
         let table = MemberTable { entries, ..MemberTable::default() };
-        let view = View {
+        let view = PlannerInput {
             layout: &layout,
             members: &table,
             foreign: &BTreeMap::new(),
@@ -231,7 +231,7 @@ mod tests {
         } else {
             assert!(!change.is_due(view.now));
             // Nothing is missed before that moment, and something happens then.
-            let at = |now| View { now, ..view }.next().is_some();
+            let at = |now| PlannerInput { now, ..view }.next().is_some();
             let moments = (now_s..now_s + 200).map(Duration::from_secs);
             assert_eq!(moments.into_iter().find(|now| at(*now)), change.due);
         }
@@ -278,8 +278,15 @@ mod tests {
             let members = MemberTable { entries: others.into_iter().collect(), ..MemberTable::default() };
             let (config, foreign) = (PeerConfig::new(info(1)), BTreeMap::new());
             let (now, started) = (Duration::from_secs(now_s), Duration::ZERO);
-            let view =
-                View { layout: &layout, me, members: &members, foreign: &foreign, config: &config, now, started };
+            let view = PlannerInput {
+                layout: &layout,
+                me,
+                members: &members,
+                foreign: &foreign,
+                config: &config,
+                now,
+                started,
+            };
             view.next().map(|next| next.members.iter().map(|member| member.id.as_bytes()[0]).collect::<Vec<_>>())
         };
         assert_eq!(next(&info(1), [leaving(2), other(3, Health::Alive)], 1), Some(vec![1, 3]));

@@ -9,10 +9,10 @@ use crate::common::lock;
 /// Written by `repair` after each round. A joint layout ends, and a peer that
 /// leaves goes, only when this shows that the data has been handed over.
 #[derive(Default)]
-pub struct RebalanceStatus(Mutex<State>);
+pub struct RebalanceStatus(Mutex<RebalanceState>);
 
 #[derive(Default)]
-struct State {
+struct RebalanceState {
     /// The last full round that succeeded: its layout, and the members that were
     /// unreachable and received nothing.
     completed: Option<(LayoutId, Vec<PeerId>)>,

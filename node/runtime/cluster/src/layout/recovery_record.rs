@@ -7,9 +7,9 @@ use ractor::call;
 use shoal_types::{Layout, LayoutId, PeerId, RecoveryRecord, RegisterEntry, Request, Result, Survivor, wire};
 
 use crate::common::given_up;
-use crate::common::shutdown::Stopped;
+use crate::common::shutdown::StopReason;
 use crate::consensus::restore::keep_newer;
-use crate::layout::manager::{LayoutMsg, State};
+use crate::layout::manager::{LayoutMsg, LayoutState};
 use crate::layout::{Layouts, persistence};
 use crate::membership::members::MembersMsg;
 use crate::membership::role::member_of;
@@ -17,7 +17,7 @@ use crate::membership::role::member_of;
 /// How often the record is sent to a peer that does not answer.
 const SEND_TRIES: u32 = 5;
 
-impl State {
+impl LayoutState {
     /// Puts a record into force, unless it is of another mesh or not the latest: on disk, then at the fence.
     pub(super) async fn take_record(&self, record: RecoveryRecord) -> Result<()> {
         let (layouts, next) = (&self.layouts, record.layout.id());
@@ -115,7 +115,7 @@ impl Layouts {
 
     pub(super) fn stop_if_given_up(&self) {
         if self.is_given_up(self.me) {
-            self.shutdown.notify(Stopped::Refused(given_up::refusal(self.me)));
+            self.shutdown.notify(StopReason::Refused(given_up::refusal(self.me)));
         }
     }
 

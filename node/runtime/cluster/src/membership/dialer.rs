@@ -5,7 +5,7 @@ use std::sync::Arc;
 use shoal_membership::{Action, Identity};
 use shoal_types::{Gossip, Layout, PeerId};
 
-use crate::membership::members::State;
+use crate::membership::members::MembersState;
 use crate::membership::role::is_outdated;
 
 /// Ticks between attempts to link a peer.
@@ -30,7 +30,7 @@ pub(super) const PRESENTATIONS: u32 = 10;
 /// Members that get it again in each attempt after that.
 const PRESENTED: usize = 8;
 
-impl State {
+impl MembersState {
     pub(super) fn tick(&mut self) -> Vec<Action> {
         self.ticks += 1;
         self.swim.set_wall_clock(self.membership.ports.clock.wall_ms());

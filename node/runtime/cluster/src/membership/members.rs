@@ -76,17 +76,17 @@ pub enum MembersMsg {
 pub struct MembersActor;
 
 /// A peer that is linked, or was.
-pub(super) struct Met {
+pub(super) struct LinkedPeer {
     pub(super) info: Arc<PeerInfo>,
     pub(super) linked: bool,
 }
 
 /// No message causes work for every member: in a mesh of thousands, messages come by
 /// the thousand.
-pub struct State {
+pub struct MembersState {
     pub(super) membership: Arc<Membership>,
     pub(super) swim: Swim,
-    pub(super) met: PeerMap<Met>,
+    pub(super) met: PeerMap<LinkedPeer>,
     pub(super) links: usize,
     /// Incarnations that said goodbye.
     pub(super) leaving: BTreeMap<PeerId, u64>,
@@ -116,10 +116,14 @@ pub struct State {
 
 impl Actor for MembersActor {
     type Msg = MembersMsg;
-    type State = State;
-    type Arguments = State;
+    type State = MembersState;
+    type Arguments = MembersState;
 
-    async fn pre_start(&self, myself: ActorRef<Self::Msg>, state: State) -> Result<State, ActorProcessingErr> {
+    async fn pre_start(
+        &self,
+        myself: ActorRef<Self::Msg>,
+        state: MembersState,
+    ) -> Result<MembersState, ActorProcessingErr> {
         for (peer, addresses) in state.book.iter() {
             state.membership.ports.transport.learn(peer, addresses);
         }
@@ -131,7 +135,7 @@ impl Actor for MembersActor {
         &self,
         myself: ActorRef<Self::Msg>,
         message: Self::Msg,
-        state: &mut State,
+        state: &mut MembersState,
     ) -> Result<(), ActorProcessingErr> {
         let actions = match message {
             MembersMsg::Up { peer, info } => state.link_up(peer, info),
@@ -198,7 +202,7 @@ impl Actor for MembersActor {
     }
 }
 
-impl State {
+impl MembersState {
     /// Restores the address book from disk.
     pub async fn load(membership: &Arc<Membership>) -> shoal_types::Result<Self> {
         let store = membership.ports.store.clone();
@@ -256,7 +260,7 @@ impl State {
         self.book.enter(peer, &identity.addresses);
         let before = self.met.get(&peer).filter(|met| is_later(&met.info, &info)).map(|met| met.info.clone());
         let info = before.unwrap_or(info);
-        let before = self.met.insert(peer, Met { info: info.clone(), linked: true });
+        let before = self.met.insert(peer, LinkedPeer { info: info.clone(), linked: true });
         self.links += usize::from(before.is_none_or(|met| !met.linked));
         self.touched.insert(peer);
         self.membership.events.notify(MembershipEvent::Linked { peer, info });
@@ -472,3 +476,6 @@ impl State {
 fn is_later(info: &PeerInfo, than: &PeerInfo) -> bool {
     (info.incarnation, info.revision) > (than.incarnation, than.revision)
 }
+
+#[deprecated(note = "use `MembersState`")]
+pub type State = MembersState;

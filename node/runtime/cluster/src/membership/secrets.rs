@@ -29,7 +29,7 @@ const ASKED_AT_ONCE: usize = 32;
 const FORMER_MAX: usize = 16;
 
 #[derive(Serialize, Deserialize)]
-struct Kept {
+struct StoredSecrets {
     secrets: Secrets,
     /// Hashes of retired secrets, so that one from an old script is not taken for that
     /// of another mesh.
@@ -41,9 +41,9 @@ fn mark(text: &SecretText) -> [u8; 8] {
     *hash.first_chunk().unwrap_or(&[0; 8])
 }
 
-fn kept(store: &dyn Store) -> Result<Option<Kept>> {
+fn kept(store: &dyn Store) -> Result<Option<StoredSecrets>> {
     let note = store.note_get(NOTE)?.filter(|note| !note.is_empty());
-    note.map(|note| wire::decode::<Kept>(&note)).transpose()
+    note.map(|note| wire::decode::<StoredSecrets>(&note)).transpose()
 }
 
 /// The secrets with which a peer starts. The `given` one may be an old one that the
@@ -74,7 +74,7 @@ fn keep(store: &dyn Store, before: &Secrets, secrets: &Secrets) -> Result<()> {
         }
     }
     former.drain(..former.len().saturating_sub(FORMER_MAX));
-    store.note_put(NOTE, &wire::encode(&Kept { secrets: secrets.clone(), former })?)
+    store.note_put(NOTE, &wire::encode(&StoredSecrets { secrets: secrets.clone(), former })?)
 }
 
 impl Membership {

@@ -8,11 +8,11 @@ use shoal_types::{ChunkId, HashedChunk};
 /// that a task that reads a chunk range by range fetches it once.
 pub(crate) struct ChunkCache {
     bytes_max: u64,
-    inner: Mutex<Inner>,
+    inner: Mutex<CacheState>,
 }
 
 #[derive(Default)]
-struct Inner {
+struct CacheState {
     bytes: u64,
     turn: u64,
     chunks: BTreeMap<ChunkId, (u64, HashedChunk)>,

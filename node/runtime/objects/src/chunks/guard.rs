@@ -18,10 +18,10 @@ use crate::chunks::Chunks;
 
 /// Chunks that are being deleted, or considered for it, and those being written.
 #[derive(Default)]
-pub(crate) struct ChunkGuard(Mutex<State>);
+pub(crate) struct ChunkGuard(Mutex<GuardState>);
 
 #[derive(Default)]
-struct State {
+struct GuardState {
     /// Reported as absent, to see whether anybody still needs them.
     doubtful: BTreeSet<ChunkId>,
     /// These are being deleted.
@@ -29,11 +29,11 @@ struct State {
     /// Chunks that are being written here, with the number of writers.
     coming: BTreeMap<ChunkId, usize>,
     /// Chunks without a reference; see `collect`.
-    unreferenced: BTreeMap<ChunkId, Unreferenced>,
+    unreferenced: BTreeMap<ChunkId, UnreferencedChunk>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Unreferenced {
+struct UnreferencedChunk {
     /// When that was first found.
     since: Duration,
     /// Confirmed after every lease from before had expired: no upload can be about to
@@ -99,7 +99,7 @@ impl ChunkGuard {
     ) -> Vec<ChunkId> {
         let state = &mut *lock(&self.0);
         chunks.retain(|chunk| {
-            let mark = state.unreferenced.entry(*chunk).or_insert(Unreferenced { since: now, is_certain: false });
+            let mark = state.unreferenced.entry(*chunk).or_insert(UnreferencedChunk { since: now, is_certain: false });
             // Leases from before are over after half a grace period, and the answers of
             // a round are at most a quarter of one old.
             mark.is_certain |= mark.since + grace * 3 / 4 <= began;

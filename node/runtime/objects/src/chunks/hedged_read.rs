@@ -25,7 +25,7 @@ use crate::chunks::{CHUNK_BYTES_MAX, Chunks};
 const BUSY_TRIES: u32 = 100;
 
 /// What a holder has sent.
-pub(super) enum Fetched {
+pub(super) enum FetchedChunk {
     Whole(HashedChunk),
     /// The bytes of the range that was asked for.
     Range(Bytes),
@@ -35,8 +35,8 @@ impl Chunks {
     /// Reads a whole chunk: from its owners first, then from any member.
     pub(super) async fn fetch(&self, chunk: ChunkId) -> Result<HashedChunk> {
         match self.fetch_part(chunk, None).await? {
-            Fetched::Whole(whole) => Ok(whole),
-            Fetched::Range(_) => Err(Error::bug("a range of a chunk that was asked for as a whole")),
+            FetchedChunk::Whole(whole) => Ok(whole),
+            FetchedChunk::Range(_) => Err(Error::bug("a range of a chunk that was asked for as a whole")),
         }
     }
 
@@ -46,7 +46,11 @@ impl Chunks {
     /// # Errors
     /// [`Error::ChunkLost`] if no reachable member has it; otherwise the error of a
     /// member that may have it.
-    pub(super) fn fetch_part(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> ServiceFuture<'_, Result<Fetched>> {
+    pub(super) fn fetch_part(
+        &self,
+        chunk: ChunkId,
+        range: Option<(u32, u32)>,
+    ) -> ServiceFuture<'_, Result<FetchedChunk>> {
         Box::pin(async move {
             let layout = self.require_layout()?;
             let owners = layout.owners(chunk).all();
@@ -80,7 +84,7 @@ impl Chunks {
     }
 
     /// Reads from a peer that may not have the chunk.
-    async fn fetch_if_held(&self, peer: PeerId, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<Fetched> {
+    async fn fetch_if_held(&self, peer: PeerId, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<FetchedChunk> {
         match self.call(peer, Request::ChunkHas { chunks: vec![chunk] }).await? {
             Response::Has(has) if has == [true] => self.fetch_from(peer, chunk, range, &AtomicBool::new(false)).await,
             _ => Err(Error::ChunkLost { chunk }),
@@ -89,7 +93,12 @@ impl Chunks {
 
     /// Reads from any of `holders`. One that has the chunk and is busy is worth waiting
     /// for.
-    async fn read_with_retry(&self, chunk: ChunkId, range: Option<(u32, u32)>, holders: &[PeerId]) -> Result<Fetched> {
+    async fn read_with_retry(
+        &self,
+        chunk: ChunkId,
+        range: Option<(u32, u32)>,
+        holders: &[PeerId],
+    ) -> Result<FetchedChunk> {
         let mut tries = 0;
         loop {
             let asked: Vec<PeerId> = holders.iter().copied().filter(|peer| self.can_ask(*peer)).collect();
@@ -110,11 +119,11 @@ impl Chunks {
     /// # Errors
     /// [`Error::Busy`] if one of them may answer later; otherwise as
     /// [`Chunks::fetch_part`].
-    async fn hedged_read(&self, chunk: ChunkId, range: Option<(u32, u32)>, holders: &[PeerId]) -> Result<Fetched> {
+    async fn hedged_read(&self, chunk: ChunkId, range: Option<(u32, u32)>, holders: &[PeerId]) -> Result<FetchedChunk> {
         let has_begun = AtomicBool::new(false);
         let mut left = holders.iter().copied();
         let (mut busy, mut cause) = (None, Error::ChunkLost { chunk });
-        let ask = |from: PeerId| -> BoxFuture<'_, (PeerId, Result<Fetched>)> {
+        let ask = |from: PeerId| -> BoxFuture<'_, (PeerId, Result<FetchedChunk>)> {
             let has_begun = &has_begun;
             async move { (from, self.fetch_from(from, chunk, range, has_begun).await) }.boxed()
         };
@@ -160,7 +169,7 @@ impl Chunks {
         chunk: ChunkId,
         range: Option<(u32, u32)>,
         begun: &AtomicBool,
-    ) -> Result<Fetched> {
+    ) -> Result<FetchedChunk> {
         let work = async {
             let asked = self.ports.clock.now();
             let header = wire::encode(&match range {
@@ -197,13 +206,13 @@ fn is_of_a_holder(error: &Error) -> bool {
 }
 
 /// The verified bytes; `None` if they are not of that chunk.
-fn check(chunk: ChunkId, proof: Option<(SliceProof, (u32, u32))>, bytes: Bytes) -> Option<Fetched> {
+fn check(chunk: ChunkId, proof: Option<(SliceProof, (u32, u32))>, bytes: Bytes) -> Option<FetchedChunk> {
     match proof {
         Some((proof, range)) if !proof.is_whole() => {
             let (from, to) = proof.within(range).filter(|_| proof.is_of(chunk, &bytes))?;
-            Some(Fetched::Range(bytes.slice(from..to)))
+            Some(FetchedChunk::Range(bytes.slice(from..to)))
         }
-        Some(_) | None => HashedChunk::named(chunk, bytes).map(Fetched::Whole),
+        Some(_) | None => HashedChunk::named(chunk, bytes).map(FetchedChunk::Whole),
     }
 }
 
@@ -267,7 +276,9 @@ mod tests {
         let proof = SliceProof::of(&whole, range);
         let part = Bytes::copy_from_slice(&whole[GROUP as usize..2 * GROUP as usize]);
         let taken = check(id, Some((proof.clone(), range)), part.clone());
-        assert!(matches!(taken, Some(Fetched::Range(bytes)) if bytes == whole[range.0 as usize..range.1 as usize]));
+        assert!(
+            matches!(taken, Some(FetchedChunk::Range(bytes)) if bytes == whole[range.0 as usize..range.1 as usize])
+        );
         let other = (3 * GROUP, 3 * GROUP + 9);
         assert!(check(id, Some((proof.clone(), other)), part.clone()).is_none(), "another place");
         assert!(check(ChunkId::of(b"other"), Some((proof.clone(), range)), part.clone()).is_none());
@@ -275,7 +286,7 @@ mod tests {
         // The whole chunk answers as well, and only the whole one.
         let all = SliceProof::of(&whole, (0, 8 * GROUP));
         let taken = check(id, Some((all.clone(), range)), Bytes::from(whole));
-        assert!(matches!(taken, Some(Fetched::Whole(chunk)) if chunk.id() == id));
+        assert!(matches!(taken, Some(FetchedChunk::Whole(chunk)) if chunk.id() == id));
         assert!(check(id, Some((all, range)), part).is_none());
     }
 }

@@ -6,7 +6,7 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_types::{ChunkId, HashedChunk, ReplicationFactor, Result};
 
 use crate::chunks::Chunks;
-use crate::chunks::hedged_read::Fetched;
+use crate::chunks::hedged_read::FetchedChunk;
 
 /// Chunks of other peers that a client reads whole are cached up to this size.
 const DOWNLOAD_CACHED_BYTES_MAX: usize = 1 << 20;
@@ -56,8 +56,8 @@ impl Chunks {
             // A missing copy is replaced by the whole chunk.
             (None, Some(range)) if lost.is_none() && self.range_reads.fetch_range_only(chunk) => {
                 match self.fetch_part(chunk, Some(range)).await? {
-                    Fetched::Range(bytes) => return Ok((bytes, false)),
-                    Fetched::Whole(whole) => whole,
+                    FetchedChunk::Range(bytes) => return Ok((bytes, false)),
+                    FetchedChunk::Whole(whole) => whole,
                 }
             }
             (None, _) => self.fetch(chunk).await?,

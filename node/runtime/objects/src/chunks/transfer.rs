@@ -20,7 +20,7 @@ const ASKED_BYTES_MIN: usize = 64 << 10;
 
 /// Why a chunk is sent.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Cause {
+pub(crate) enum TransferCause {
     /// A client waits for it.
     Put,
     /// A copy is missing.
@@ -44,7 +44,7 @@ impl Chunks {
             return Ok(true);
         }
         let chunk = hashed.id();
-        self.send(owner, chunk, hashed.into_bytes(), copies, Cause::Put).await.map(|()| false)
+        self.send(owner, chunk, hashed.into_bytes(), copies, TransferCause::Put).await.map(|()| false)
     }
 
     async fn write_here(self: &Arc<Self>, hashed: HashedChunk, copies: ReplicationFactor) -> Result<bool> {
@@ -81,7 +81,7 @@ impl Chunks {
         chunk: ChunkId,
         bytes: Bytes,
         copies: ReplicationFactor,
-        cause: Cause,
+        cause: TransferCause,
     ) -> Result<()> {
         let mut tries = 0;
         loop {
@@ -110,15 +110,15 @@ impl Chunks {
         chunk: ChunkId,
         bytes: &Bytes,
         copies: ReplicationFactor,
-        cause: Cause,
+        cause: TransferCause,
     ) -> Result<()> {
         let length = u32::try_from(bytes.len()).map_err(|_| Error::bug("a chunk of more than 4 GiB"))?;
         let header = wire::encode(&match cause {
-            Cause::Put => FlowHeader::ChunkPut { chunk, bytes: length, copies },
-            Cause::Repair => FlowHeader::ChunkRepair { chunk, bytes: length, copies },
+            TransferCause::Put => FlowHeader::ChunkPut { chunk, bytes: length, copies },
+            TransferCause::Repair => FlowHeader::ChunkRepair { chunk, bytes: length, copies },
         })?;
         let Flow { mut writer, mut reader } = self.ports.transport.open(to, header).await?;
-        if matches!(cause, Cause::Repair) {
+        if matches!(cause, TransferCause::Repair) {
             // The receiver grants a slot before any bytes are sent.
             first_frame::<()>(&mut reader, to).await?;
         }

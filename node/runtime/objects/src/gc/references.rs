@@ -39,10 +39,10 @@ const FIRST: Position = (RegisterKind::Object, None);
 
 /// The latest scan.
 #[derive(Default)]
-pub(super) struct ReferenceTable(Arc<AsyncMutex<Option<Scan>>>);
+pub(super) struct ReferenceTable(Arc<AsyncMutex<Option<ReferenceScan>>>);
 
 /// The chunks that registers here list, by owner.
-struct Scan {
+struct ReferenceScan {
     layout: Arc<ClusterMap>,
     began: Duration,
     /// Where it continues, until it is complete.
@@ -54,14 +54,14 @@ struct Scan {
 }
 
 /// What a member asks for.
-struct Asked {
+struct ReferenceRequest {
     holder: PeerId,
     layout: Arc<ClusterMap>,
     /// Chunks that it holds and does not own.
     beside: BTreeSet<ChunkId>,
 }
 
-impl Asked {
+impl ReferenceRequest {
     fn concerns(&self, chunk: &ChunkId) -> bool {
         self.layout.is_owner(self.holder, *chunk) || self.beside.contains(chunk)
     }
@@ -82,7 +82,7 @@ impl Gc {
         }
         let placed = self.layout().filter(|placed| placed.id() == layout);
         let layout = placed.ok_or_else(|| self.not_ready("it has another layout"))?;
-        let asked = Asked { holder, layout, beside: beside.into_iter().collect() };
+        let asked = ReferenceRequest { holder, layout, beside: beside.into_iter().collect() };
         let from = match from {
             ReferencesFrom::InUse(after) => {
                 let page = self.holds.page(after, REFERENCES_PAGE);
@@ -102,14 +102,14 @@ impl Gc {
         let oldest = now.saturating_sub(self.config.timing.grace / stability::ROUNDS);
         let answer = move || {
             // A member that has begun to read continues with the same scan, or a later one.
-            let serves = |scan: &Scan| {
+            let serves = |scan: &ReferenceScan| {
                 scan.layout.id() == asked.layout.id()
                     && (scan.began >= oldest || (after.is_some() && scan.next.is_none()))
             };
             if !table.as_ref().is_some_and(serves) {
                 *table = None;
             }
-            let scan = table.get_or_insert_with(|| Scan::new(asked.layout.clone(), now, KEPT_MAX));
+            let scan = table.get_or_insert_with(|| ReferenceScan::new(asked.layout.clone(), now, KEPT_MAX));
             scan.proceed(&*store)?;
             match scan.next {
                 Some(_) => Ok(Response::ReferencedChunks { chunks: vec![], next: Some(registers(from)) }),
@@ -120,7 +120,7 @@ impl Gc {
     }
 }
 
-impl Scan {
+impl ReferenceScan {
     fn new(layout: Arc<ClusterMap>, began: Duration, kept_max: usize) -> Self {
         Self { layout, began, next: Some(FIRST), by_owner: Some(BTreeMap::new()), kept: 0, kept_max }
     }
@@ -144,7 +144,7 @@ impl Scan {
     }
 
     /// A page for a member; `None` if there was no room for the references.
-    fn page(&self, asked: &Asked, after: Option<u64>) -> Option<Response> {
+    fn page(&self, asked: &ReferenceRequest, after: Option<u64>) -> Option<Response> {
         let by_owner = self.by_owner.as_ref()?;
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let owned = by_owner.get(&asked.holder).into_iter().flat_map(|owned| owned.range((from, Bound::Unbounded)));
@@ -180,7 +180,7 @@ fn place_in_table(from: &Position) -> Option<Option<u64>> {
 }
 
 /// A page of the references to the chunks of one member, from the registers themselves.
-fn scan_for(asked: &Asked, store: &dyn Store, from: &Position) -> Result<Response> {
+fn scan_for(asked: &ReferenceRequest, store: &dyn Store, from: &Position) -> Result<Response> {
     let (chunks, next) = listed(store, from)?;
     let chunks = chunks.into_iter().filter(|chunk| asked.concerns(chunk)).map(short).collect();
     Ok(Response::ReferencedChunks { chunks, next: next.map(registers) })
@@ -300,9 +300,9 @@ mod tests {
         let services = mesh(Services::new(config(), ports(network)), &[1, 2]);
         let (layout, store) = (services.layout().unwrap(), Store::default());
         let chunks: Vec<ChunkId> = (0..20).map(|n| list(&store, n)).collect();
-        let asked = Asked { holder: layout.everyone()[0], layout: layout.clone(), beside: BTreeSet::new() };
+        let asked = ReferenceRequest { holder: layout.everyone()[0], layout: layout.clone(), beside: BTreeSet::new() };
         for (kept_max, has_room) in [(40, true), (39, false)] {
-            let mut scan = Scan::new(layout.clone(), Duration::ZERO, kept_max);
+            let mut scan = ReferenceScan::new(layout.clone(), Duration::ZERO, kept_max);
             while scan.next.is_some() {
                 scan.proceed(&store).unwrap();
             }

@@ -1,7 +1,7 @@
 //! Reads and changes the attributes of objects.
 
 use bytes::Bytes;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{Attributes, Error, ObjectName, PeerId, PeerInfo, RequestId, Result, StoredObject};
 
@@ -45,7 +45,7 @@ impl Metadata {
                 Decision::Refuse
             })
         };
-        let outcome = self.change_name(name, false, Begin::Preparing, &mut change).await?;
+        let outcome = self.change_name(name, false, ProposalStart::Preparing, &mut change).await?;
         match refusal {
             Some(error) if outcome.ending == Ending::Refused => Err(error),
             _ => NameRecord::of(outcome.value)?.into_object(name.clone()).ok_or_else(|| names::missing(name)),

@@ -9,7 +9,7 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::durability::Durability;
 use shoal_cluster::common::lock;
 use shoal_cluster::common::timestamp::Timestamp;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, Error, ObjectName, RegisterKey, RegisterKind, RegisterPlace,
@@ -55,9 +55,9 @@ impl CachedSettings {
 
 /// Settings that were read lately.
 #[derive(Default)]
-pub(crate) struct Buckets(Mutex<BTreeMap<BucketName, CachedSettings>>);
+pub(crate) struct BucketCache(Mutex<BTreeMap<BucketName, CachedSettings>>);
 
-impl Buckets {
+impl BucketCache {
     fn find(&self, bucket: &BucketName, now: Timestamp) -> Option<CachedSettings> {
         lock(&self.0).get(bucket).filter(|believed| !believed.is_over_at(now)).copied()
     }
@@ -117,7 +117,7 @@ impl Metadata {
         Box::pin(async move {
             let mut refused = None;
             let key = RegisterKey::Bucket(bucket.clone());
-            let outcome = self.propose(&key, Begin::Preparing, |found| {
+            let outcome = self.propose(&key, ProposalStart::Preparing, |found| {
                 let changed = decoded(found).and_then(|settings| change.applied_to(settings).checked());
                 match changed.and_then(|settings| wire::encode(&settings)) {
                     Ok(value) if found == Some(&value) => Decision::Leave,
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn what_was_read_is_believed_for_a_while_and_memory_is_bounded() {
-        let buckets = Buckets::default();
+        let buckets = BucketCache::default();
         let at = |seconds| Timestamp { at: Duration::from_secs(seconds), wall_ms: 0 };
         let name = |n: usize| BucketName::new(format!("b{n}")).unwrap();
         let settings = BucketSettings { history_s: 60, ..BucketSettings::default() };

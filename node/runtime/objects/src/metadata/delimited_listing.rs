@@ -10,7 +10,7 @@ use shoal_types::{
 };
 
 use crate::metadata::Metadata;
-use crate::metadata::listing::Detail;
+use crate::metadata::listing::ScanDetail;
 use crate::metadata::names::NameRecord;
 
 /// The fewest registers in a scan.
@@ -26,7 +26,7 @@ impl Metadata {
             let mut after = query.after.as_deref().map(|key| resume_behind(root, query, &format!("{root}{key}")));
             let (mut entries, mut scanned) = (Vec::<ListEntry>::new(), limit + 1);
             loop {
-                let page = self.scan_in(Detail::Abridged, &span, after.as_ref(), scanned as u32).await?;
+                let page = self.scan_in(ScanDetail::Abridged, &span, after.as_ref(), scanned as u32).await?;
                 let before = entries.len();
                 for (key, value) in page.entries {
                     let RegisterKey::Object(name) = key else { continue };

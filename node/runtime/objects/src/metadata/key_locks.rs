@@ -34,11 +34,11 @@ pub(crate) struct KeyGuard<'a> {
     /// The operations that came before this one, and before it got the lock.
     before: u64,
     arrivals: u64,
-    _user: User<'a>,
+    _user: KeyLockUser<'a>,
 }
 
 /// One of [`KeyLock::users`]. The last one removes the lock.
-struct User<'a> {
+struct KeyLockUser<'a> {
     locks: &'a KeyLocks,
     name: &'a ObjectName,
 }
@@ -54,7 +54,7 @@ impl KeyLocks {
             }
             key_lock.users += 1;
             key_lock.arrivals += 1;
-            (User { locks: self, name }, key_lock.arrivals - 1, key_lock.lock.clone())
+            (KeyLockUser { locks: self, name }, key_lock.arrivals - 1, key_lock.lock.clone())
         };
         let read = key_lock.lock_owned().await;
         let arrivals = lock(&self.0).get(name).map_or(0, |key_lock| key_lock.arrivals);
@@ -74,7 +74,7 @@ impl KeyGuard<'_> {
     }
 }
 
-impl Drop for User<'_> {
+impl Drop for KeyLockUser<'_> {
     fn drop(&mut self) {
         let mut all = lock(&self.locks.0);
         if let Some(key_lock) = all.get_mut(self.name) {

@@ -20,7 +20,7 @@ use crate::metadata::names::NameRecord;
 const SETTLED_AT_ONCE: usize = 32;
 
 /// A page of registers.
-pub(crate) struct Page {
+pub(crate) struct RegisterPage {
     /// Each with its value.
     pub(crate) entries: Vec<(RegisterKey, Option<Bytes>)>,
     /// Where the next one begins; `None` when this is the last.
@@ -29,7 +29,7 @@ pub(crate) struct Page {
 
 /// How much of each value a scan needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Detail {
+pub(crate) enum ScanDetail {
     Whole,
     /// [Abridged](shoal_types::NameValue::abridged) values are enough.
     Abridged,
@@ -44,18 +44,23 @@ impl Metadata {
     ///
     /// # Errors
     /// [`Error::NoQuorum`] if too few members answer for the list to be complete.
-    pub(crate) async fn scan(&self, span: &RegisterSpan, after: Option<&RegisterPlace>, limit: u32) -> Result<Page> {
-        self.scan_in(Detail::Whole, span, after, limit).await
+    pub(crate) async fn scan(
+        &self,
+        span: &RegisterSpan,
+        after: Option<&RegisterPlace>,
+        limit: u32,
+    ) -> Result<RegisterPage> {
+        self.scan_in(ScanDetail::Whole, span, after, limit).await
     }
 
     /// Like [`Metadata::scan`], with so much of each value.
     pub(super) fn scan_in<'a>(
         &'a self,
-        detail: Detail,
+        detail: ScanDetail,
         span: &'a RegisterSpan,
         after: Option<&'a RegisterPlace>,
         limit: u32,
-    ) -> ServiceFuture<'a, Result<Page>> {
+    ) -> ServiceFuture<'a, Result<RegisterPage>> {
         Box::pin(async move {
             let until = self.ports.clock.now() + self.config.timing.name;
             loop {
@@ -75,14 +80,14 @@ impl Metadata {
     async fn scan_under(
         &self,
         layout: &ClusterMap,
-        detail: Detail,
+        detail: ScanDetail,
         span: &RegisterSpan,
         after: Option<&RegisterPlace>,
         limit: u32,
-    ) -> Result<Page> {
+    ) -> Result<RegisterPage> {
         let asked = join_all(layout.everyone().into_iter().map(|peer| {
             let (span, after, limit) = (span.clone(), after.cloned(), limit.max(1));
-            let request = match detail == Detail::Abridged && !self.is_of_earlier_release(peer) {
+            let request = match detail == ScanDetail::Abridged && !self.is_of_earlier_release(peer) {
                 true => Request::ListNames { layout: layout.id(), span, after, limit },
                 false => Request::RegisterScan { layout: layout.id(), span, after, limit },
             };
@@ -119,7 +124,7 @@ impl Metadata {
         while let Some((at, value)) = reads.next().await {
             entries[at].1 = value?;
         }
-        Ok(Page { entries, next: end.and_then(|end| end.place()) })
+        Ok(RegisterPage { entries, next: end.and_then(|end| end.place()) })
     }
 
     /// Objects whose name begins with `prefix`, in byte order, after `after`: at most
@@ -211,7 +216,7 @@ fn entry(object: StoredObject) -> ObjectEntry {
 pub(super) fn merge_pages(
     span: &RegisterSpan,
     pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)>,
-) -> (BTreeMap<RegisterKey, Newest>, Option<RegisterKey>) {
+) -> (BTreeMap<RegisterKey, NewestValue>, Option<RegisterKey>) {
     // Beyond the end of the shortest page, not all members have answered.
     let end: Option<RegisterKey> = pages
         .values()
@@ -219,7 +224,7 @@ pub(super) fn merge_pages(
         .filter_map(|(entries, _)| entries.last())
         .map(|entry| entry.key.clone())
         .min();
-    let mut newest: BTreeMap<RegisterKey, Newest> = BTreeMap::new();
+    let mut newest: BTreeMap<RegisterKey, NewestValue> = BTreeMap::new();
     for (peer, (entries, _)) in pages {
         for entry in entries {
             if span.contains(&entry.key) && end.as_ref().is_none_or(|end| entry.key <= *end) {
@@ -232,14 +237,14 @@ pub(super) fn merge_pages(
 
 /// The newest value of a register among the answers.
 #[derive(Default)]
-pub(super) struct Newest {
+pub(super) struct NewestValue {
     pub(super) accepted: Option<Ballot>,
     pub(super) value: Option<Bytes>,
     /// The members that have accepted it.
     pub(super) holders: Vec<PeerId>,
 }
 
-impl Newest {
+impl NewestValue {
     fn take(&mut self, from: PeerId, accepted: Ballot, value: Option<Bytes>) {
         let accepted = Some(accepted);
         if accepted > self.accepted {
@@ -285,8 +290,8 @@ mod tests {
         ids.iter().map(|n| PeerId::from_bytes([*n; 32])).collect()
     }
 
-    fn newest(said: &[(u8, u64)]) -> Newest {
-        let mut newest = Newest::default();
+    fn newest(said: &[(u8, u64)]) -> NewestValue {
+        let mut newest = NewestValue::default();
         for (peer, counter) in said {
             let peer = PeerId::from_bytes([*peer; 32]);
             newest.take(peer, Ballot { counter: *counter, ..Ballot::ZERO }, None);

@@ -1,7 +1,7 @@
 //! Reads and changes live names. They have no history, whatever their bucket says.
 
 use bytes::Bytes;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{AppliedRequests, Error, Live, NameValue, ObjectName, RegisterKey, RequestId, Result, wire};
 
@@ -21,7 +21,7 @@ pub enum Occupant {
 
 /// The end of a change.
 #[derive(Debug)]
-pub struct Changed {
+pub struct LiveChangeOutcome {
     pub is_written: bool,
     /// What was written, or else what was found.
     pub value: Occupant,
@@ -57,7 +57,7 @@ impl Metadata {
         name: &ObjectName,
         request: Option<RequestId>,
         change: LiveChange<'_>,
-    ) -> Result<Changed> {
+    ) -> Result<LiveChangeOutcome> {
         let changed = async {
             let _lock = self.write_locks.of(name, self.me).await?;
             for _ in 1..TRIES {
@@ -77,7 +77,7 @@ impl Metadata {
         name: &ObjectName,
         request: Option<RequestId>,
         change: LiveChange<'_>,
-    ) -> Result<Changed> {
+    ) -> Result<LiveChangeOutcome> {
         // Each attempt draws an id, which tells afterwards whether it is the one that counted.
         let (mut attempts, mut refusal) = (Vec::<(RequestId, Occupant)>::new(), None);
         let mut decide = |found: Option<&Bytes>| -> Result<Decision> {
@@ -105,13 +105,16 @@ impl Metadata {
                 Decision::Refuse
             })
         };
-        let outcome = self.propose(&RegisterKey::Object(name.clone()), Begin::Preparing, refusing).await?;
+        let outcome = self.propose(&RegisterKey::Object(name.clone()), ProposalStart::Preparing, refusing).await?;
         let (found, appends) = Occupant::of(outcome.value.as_ref())?;
         let made = attempts.iter().position(|(id, _)| appends.contains(*id)).map(|at| attempts.swap_remove(at));
         match (made.or_else(|| attempts.pop().filter(|_| outcome.ending == Ending::Written)), refusal) {
-            (Some((_, value)), _) => Ok(Changed { is_written: true, value }),
+            (Some((_, value)), _) => Ok(LiveChangeOutcome { is_written: true, value }),
             (None, Some(error)) if outcome.ending == Ending::Refused => Err(error),
-            (None, _) => Ok(Changed { is_written: false, value: found }),
+            (None, _) => Ok(LiveChangeOutcome { is_written: false, value: found }),
         }
     }
 }
+
+#[deprecated(note = "use `LiveChangeOutcome`")]
+pub type Changed = LiveChangeOutcome;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use shoal_cluster::common::ServiceFuture;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_types::{ObjectName, RegisterKey, Result};
 
@@ -11,7 +11,7 @@ use crate::metadata::buckets::CachedSettings;
 
 /// Decides what becomes of the value that it is given. It may be called again with
 /// another one.
-pub(super) type Change<'a> = &'a mut (dyn FnMut(Option<&Bytes>) -> Decision + Send);
+pub(super) type NameChange<'a> = &'a mut (dyn FnMut(Option<&Bytes>) -> Decision + Send);
 
 impl Metadata {
     /// Changes a name by the settings of its bucket. In a bucket with a history the old
@@ -20,8 +20,8 @@ impl Metadata {
         &'a self,
         name: &'a ObjectName,
         is_kept: bool,
-        begin: Begin,
-        change: Change<'a>,
+        begin: ProposalStart,
+        change: NameChange<'a>,
     ) -> ServiceFuture<'a, Result<Outcome>> {
         Box::pin(async move {
             let changed = async {
@@ -32,7 +32,7 @@ impl Metadata {
                         return self.write_versioned(name, is_kept, change).await;
                     }
                     // Of many who race for one version most lose, and one round tells them all.
-                    if let Some(value) = lock.shared().filter(|_| begin == Begin::Racing)
+                    if let Some(value) = lock.shared().filter(|_| begin == ProposalStart::Racing)
                         && matches!(change(value.as_ref()), Decision::Refuse)
                     {
                         return Ok(Outcome { value: value.clone(), ending: Ending::Refused });
@@ -56,8 +56,8 @@ impl Metadata {
         &self,
         name: &ObjectName,
         believed: &CachedSettings,
-        begin: Begin,
-        change: Change<'_>,
+        begin: ProposalStart,
+        change: NameChange<'_>,
     ) -> Result<Option<Outcome>> {
         let (key, mut is_late) = (RegisterKey::Object(name.clone()), false);
         let in_time = |found: Option<&Bytes>| {

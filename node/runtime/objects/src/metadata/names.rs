@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::consensus::proposer::{Acceptors, Begin, Proposing};
+use shoal_cluster::consensus::proposer::{Acceptors, ProposalOptions, ProposalStart};
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_types::{
     AppliedRequests, Attributes, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp, RequestId, Result,
     StoredObject, wire,
 };
 
-use crate::metadata::terms::{PutCondition, Terms};
+use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use crate::metadata::{Metadata, versions};
 
 impl Metadata {
@@ -20,7 +20,7 @@ impl Metadata {
     /// to agree first, so that every later read sees the same or a newer value.
     pub(crate) fn quorum_read<'a>(&'a self, key: &'a RegisterKey) -> ServiceFuture<'a, Result<Option<Bytes>>> {
         Box::pin(async move {
-            let outcome = self.propose(key, Begin::Reading, |_| Decision::Leave).await?;
+            let outcome = self.propose(key, ProposalStart::Reading, |_| Decision::Leave).await?;
             Ok(outcome.value)
         })
     }
@@ -32,7 +32,7 @@ impl Metadata {
     pub(crate) async fn propose(
         &self,
         key: &RegisterKey,
-        begin: Begin,
+        begin: ProposalStart,
         mut change: impl FnMut(Option<&Bytes>) -> Decision + Send,
     ) -> Result<Outcome> {
         let mut too_long = None;
@@ -50,7 +50,7 @@ impl Metadata {
             let groups = layout.acceptors(placed_by).groups();
             Ok(Acceptors { groups, layout: layout.id() })
         };
-        let proposing = Proposing { begin, is_built_on };
+        let proposing = ProposalOptions { begin, is_built_on };
         let outcome = self.consensus.propose(key.clone(), present()?, Some(&present), proposing, bounded).await?;
         match too_long {
             Some(bytes) if outcome.ending == Ending::Refused => Err(Error::invalid(
@@ -80,10 +80,10 @@ impl Metadata {
         name: &ObjectName,
         before: &NameRecord,
         written: &Manifest,
-        appending: Appending,
+        appending: PendingAppend,
         is_too_late: impl Fn() -> bool + Send + Sync,
-    ) -> Result<Swapped> {
-        let Appending { id, appends, begin } = appending;
+    ) -> Result<AppendOutcome> {
+        let PendingAppend { id, appends, begin } = appending;
         Manifest::check_chunks(written.chunks.len())?;
         let value = put_by(written, &before.attributes.after_append(), appends)?;
         let mut change = |found: Option<&Bytes>| {
@@ -98,12 +98,12 @@ impl Metadata {
         };
         let outcome = self.change_name(name, true, begin, &mut change).await?;
         match outcome.ending {
-            Ending::Written => Ok(Swapped::Written),
+            Ending::Written => Ok(AppendOutcome::Written),
             Ending::Left => match NameRecord::of(outcome.value)?.manifest {
-                Some(manifest) => Ok(Swapped::WasMade(manifest)),
+                Some(manifest) => Ok(AppendOutcome::WasMade(manifest)),
                 None => Err(removed_since(name, "appended to")),
             },
-            Ending::Refused => Ok(Swapped::Refused),
+            Ending::Refused => Ok(AppendOutcome::Refused),
         }
     }
 
@@ -140,41 +140,41 @@ impl Metadata {
         name: &ObjectName,
         written: &Manifest,
         attributes: &Attributes,
-        terms: &Terms,
+        conditional: &ConditionalWrite,
         is_too_late: impl Fn() -> bool + Send + Sync,
-    ) -> Result<Listed> {
+    ) -> Result<WriteOutcome> {
         Manifest::check_chunks(written.chunks.len())?;
         self.check_attributes(attributes)?;
-        let drawn = self.draw_id(&terms.condition);
+        let drawn = self.draw_id(&conditional.condition);
         let (lists_chunks, mut is_late) = (!written.chunks.is_empty(), false);
         // If it is found later on, an earlier attempt of this write was committed.
         let mut was_made = None;
         let mut change = |found: Option<&Bytes>| {
             // An unreadable value remembers no requests.
             let there = NameRecord::of(found.cloned()).unwrap_or_default();
-            let is_made = there.is_by(terms.request) || there.is_by(drawn);
+            let is_made = there.is_by(conditional.request) || there.is_by(drawn);
             was_made.get_or_insert(is_made);
             if is_made {
                 return Decision::Leave;
             }
             is_late = lists_chunks && is_too_late();
-            if is_late || there.is_live() || !holds(&terms.condition, found) {
+            if is_late || there.is_live() || !holds(&conditional.condition, found) {
                 return Decision::Refuse;
             }
-            put_by(written, attributes, there.appends.put_by_drawn(drawn, terms.request))
+            put_by(written, attributes, there.appends.put_by_drawn(drawn, conditional.request))
                 .map_or(Decision::Refuse, |value| Decision::Write(Some(value)))
         };
-        let outcome = self.change_name(name, true, begin_under(&terms.condition), &mut change).await?;
+        let outcome = self.change_name(name, true, begin_under(&conditional.condition), &mut change).await?;
         match outcome.ending {
-            Ending::Refused if is_late => Ok(Listed::TooLate),
+            Ending::Refused if is_late => Ok(WriteOutcome::TooLate),
             Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
-            Ending::Written => Ok(Listed::Written),
-            Ending::Left if was_made != Some(true) => Ok(Listed::Written),
+            Ending::Written => Ok(WriteOutcome::Written),
+            Ending::Left if was_made != Some(true) => Ok(WriteOutcome::Written),
             Ending::Left => {
                 let there = NameRecord::of(outcome.value)?;
-                let is_replaced = !there.is_latest(terms.request);
+                let is_replaced = !there.is_latest(conditional.request);
                 let manifest = there.manifest.ok_or_else(|| removed_since(name, "put"))?;
-                Ok(Listed::WasWritten(Earlier { manifest, is_replaced }))
+                Ok(WriteOutcome::WasWritten(EarlierWrite { manifest, is_replaced }))
             }
         }
     }
@@ -195,17 +195,17 @@ impl Metadata {
     pub fn remove<'a>(
         &'a self,
         name: &'a ObjectName,
-        terms: &'a Terms,
+        conditional: &'a ConditionalWrite,
         for_good: bool,
     ) -> ServiceFuture<'a, Result<bool>> {
         Box::pin(async move {
-            if terms.condition == PutCondition::IfAbsent {
+            if conditional.condition == PutCondition::IfAbsent {
                 return Err(Error::invalid(
                     "what is absent cannot be removed",
                     "name the version that is to go, or none",
                 ));
             }
-            let (nonce, Terms { condition, request }) = (self.random(), terms.clone());
+            let (nonce, ConditionalWrite { condition, request }) = (self.random(), conditional.clone());
             let drawn = self.draw_id(&condition);
             // Every value that this was applied to: it is not known which attempt counted.
             let mut replaced = BTreeSet::new();
@@ -316,7 +316,7 @@ impl NameRecord {
 }
 
 /// The outcome of an append.
-pub(crate) enum Swapped {
+pub(crate) enum AppendOutcome {
     Written,
     /// It was made before: this is the object now.
     WasMade(Manifest),
@@ -325,11 +325,11 @@ pub(crate) enum Swapped {
 }
 
 /// An append to be made.
-pub(crate) struct Appending {
+pub(crate) struct PendingAppend {
     pub(crate) id: RequestId,
     /// All requests that have led to the new manifest.
     pub(crate) appends: AppliedRequests,
-    pub(crate) begin: Begin,
+    pub(crate) begin: ProposalStart,
 }
 
 /// The object of a repeated request was `done` ("put", "appended to") and removed
@@ -348,16 +348,16 @@ pub(crate) fn missing(name: &ObjectName) -> Error {
 
 /// The outcome of a write.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Listed {
+pub(crate) enum WriteOutcome {
     Written,
-    WasWritten(Earlier),
+    WasWritten(EarlierWrite),
     /// It was too late to list its chunks. Nothing has changed.
     TooLate,
 }
 
 /// The object that an earlier request of the same id has led to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Earlier {
+pub(crate) struct EarlierWrite {
     pub(crate) manifest: Manifest,
     /// Whether others have changed it since.
     pub(crate) is_replaced: bool,
@@ -387,10 +387,10 @@ pub(crate) fn conflict(name: &ObjectName, found: Option<&Manifest>) -> Error {
 }
 
 /// A conditional write depends on an earlier read, and does not wait for a slot.
-fn begin_under(condition: &PutCondition) -> Begin {
+fn begin_under(condition: &PutCondition) -> ProposalStart {
     match condition {
-        PutCondition::Always => Begin::Preparing,
-        PutCondition::IfAbsent | PutCondition::IfPresent | PutCondition::IfMatch(_) => Begin::Racing,
+        PutCondition::Always => ProposalStart::Preparing,
+        PutCondition::IfAbsent | PutCondition::IfPresent | PutCondition::IfMatch(_) => ProposalStart::Racing,
     }
 }
 
@@ -443,7 +443,8 @@ mod tests {
         let before = accepted();
         for (bytes, is_taken) in [(RegisterOp::VALUE_BYTES_MAX + 1, false), (RegisterOp::VALUE_BYTES_MAX, true)] {
             let write = |_: Option<&Bytes>| Decision::Write(Some(vec![0; bytes].into()));
-            let outcome = services.metadata.propose(&key, Begin::Preparing, write).await.map(|outcome| outcome.ending);
+            let outcome =
+                services.metadata.propose(&key, ProposalStart::Preparing, write).await.map(|outcome| outcome.ending);
             assert_eq!(matches!(outcome, Err(Error::Invalid { .. })), !is_taken, "{outcome:?}");
             assert_eq!(accepted() > before, is_taken);
         }
@@ -454,10 +455,10 @@ mod tests {
         let (services, name) = (crate::tests::alone().await, "a/b".parse::<ObjectName>().unwrap());
         let before = services.metadata.read_record(&name).await.unwrap();
         let (long, id) = (manifest(Manifest::CHUNKS_MAX + 1), RequestId::drawn(1));
-        let terms = Terms { condition: PutCondition::Always, request: None };
-        let put = services.metadata.write(&name, &long, &Attributes::default(), &terms, || false).await;
+        let conditional = ConditionalWrite { condition: PutCondition::Always, request: None };
+        let put = services.metadata.write(&name, &long, &Attributes::default(), &conditional, || false).await;
         let appends = before.appends.and(id);
-        let appending = Appending { id, appends, begin: Begin::Racing };
+        let appending = PendingAppend { id, appends, begin: ProposalStart::Racing };
         let appended = services.metadata.replace(&name, &before, &long, appending, || false).await;
         for refused in [put.map(drop), appended.map(drop)] {
             assert!(refused.unwrap_err().hint().contains("several objects"));

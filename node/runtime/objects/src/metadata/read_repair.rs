@@ -4,14 +4,14 @@
 use bytes::Bytes;
 use futures::future::join_all;
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::Decision;
 use shoal_types::{AcceptReply, Ballot, PeerId, RegisterKey, RegisterOp, RegisterReply, Request, Response, Result};
 
 use crate::metadata::Metadata;
 
 /// The last value that an acceptor has accepted.
-pub(super) struct Accepted {
+pub(super) struct AcceptedValue {
     pub(super) by: PeerId,
     pub(super) ballot: Ballot,
     pub(super) value: Option<Bytes>,
@@ -20,11 +20,15 @@ pub(super) struct Accepted {
 impl Metadata {
     /// What all acceptors have accepted last. An error unless each of them answers
     /// under that layout.
-    pub(super) async fn read_all_acceptors(&self, layout: &ClusterMap, key: &RegisterKey) -> Result<Vec<Accepted>> {
+    pub(super) async fn read_all_acceptors(
+        &self,
+        layout: &ClusterMap,
+        key: &RegisterKey,
+    ) -> Result<Vec<AcceptedValue>> {
         let mut all = Vec::new();
         for (by, answer) in self.ask_acceptors(layout, key, &RegisterOp::Read).await {
             match answer? {
-                RegisterReply::Read { accepted, value } => all.push(Accepted { by, ballot: accepted, value }),
+                RegisterReply::Read { accepted, value } => all.push(AcceptedValue { by, ballot: accepted, value }),
                 _ => return Err(self.unexpected("what it has accepted")),
             }
         }
@@ -47,13 +51,15 @@ impl Metadata {
         let mut heard = Vec::with_capacity(answers.len());
         for (by, answer) in answers {
             match answer {
-                Ok(RegisterReply::Read { accepted, value }) => heard.push(Accepted { by, ballot: accepted, value }),
+                Ok(RegisterReply::Read { accepted, value }) => {
+                    heard.push(AcceptedValue { by, ballot: accepted, value })
+                }
                 Ok(_) => return Err(self.unexpected("what it has accepted")),
                 Err(error) => tracing::debug!(%error, peer = %by.short(), "passed over"),
             }
         }
         let Some(newest) = heard.iter().max_by_key(|accepted| accepted.ballot) else { return Ok(false) };
-        let holds_it = |accepted: &&Accepted| accepted.ballot == newest.ballot;
+        let holds_it = |accepted: &&AcceptedValue| accepted.ballot == newest.ballot;
         let stale: Vec<PeerId> = heard.iter().filter(|other| !holds_it(other)).map(|other| other.by).collect();
         if stale.is_empty() {
             return Ok(false);
@@ -65,7 +71,7 @@ impl Metadata {
                 return Ok(true);
             }
         }
-        self.propose(key, Begin::Preparing, |found| Decision::Write(found.cloned())).await?;
+        self.propose(key, ProposalStart::Preparing, |found| Decision::Write(found.cloned())).await?;
         Ok(true)
     }
 

@@ -12,7 +12,7 @@ use shoal_types::{
 };
 
 use crate::metadata::Metadata;
-use crate::metadata::listing::{Newest, merge_pages};
+use crate::metadata::listing::{NewestValue, merge_pages};
 use crate::metadata::names::manifest;
 
 /// Registers that each survivor is asked for at once. With the longest names they fit a frame.
@@ -25,13 +25,13 @@ const BATCH_BYTES: usize = wire::FRAME_BYTES_MAX / 2;
 const ENTRY_BYTES: usize = 256;
 
 /// Some registers, each with the latest value that any survivor has accepted.
-pub struct Salvaged {
-    newest: BTreeMap<RegisterKey, Newest>,
+pub struct SalvagedRegisters {
+    newest: BTreeMap<RegisterKey, NewestValue>,
     /// Where the next page begins; `None` when this is the last.
     pub next: Option<RegisterPlace>,
 }
 
-impl Salvaged {
+impl SalvagedRegisters {
     /// The users' objects among them. The mesh's own, and values that cannot be read, are restored all the same.
     pub fn objects(&self) -> Vec<(&ObjectName, Manifest)> {
         let mut objects = Vec::new();
@@ -56,7 +56,7 @@ impl Metadata {
         survivors: &Layout,
         span: &RegisterSpan,
         after: Option<RegisterPlace>,
-    ) -> Result<Salvaged> {
+    ) -> Result<SalvagedRegisters> {
         let asked = survivors.everyone().into_iter().map(|peer| {
             let request = Request::RegisterScan { layout: base, span: span.clone(), after: after.clone(), limit: PAGE };
             async move {
@@ -67,11 +67,11 @@ impl Metadata {
             }
         });
         let (newest, end) = merge_pages(span, try_join_all(asked).await?.into_iter().collect());
-        Ok(Salvaged { newest, next: end.and_then(|end| end.place()) })
+        Ok(SalvagedRegisters { newest, next: end.and_then(|end| end.place()) })
     }
 
     /// Returns when all acceptors under the layout `next` have these values synced.
-    pub async fn restore(&self, next: &ClusterMap, page: &Salvaged) -> Result<()> {
+    pub async fn restore(&self, next: &ClusterMap, page: &SalvagedRegisters) -> Result<()> {
         let mut lacking: BTreeMap<PeerId, Vec<RegisterEntry>> = BTreeMap::new();
         for (key, newest) in &page.newest {
             let acceptors = key.placed_by().map(|name| next.acceptors(name).current).unwrap_or_default();
@@ -105,3 +105,6 @@ fn fitting(entries: &[RegisterEntry]) -> usize {
     };
     entries.iter().take_while(fits).count().max(1)
 }
+
+#[deprecated(note = "use `SalvagedRegisters`")]
+pub type Salvaged = SalvagedRegisters;

@@ -6,7 +6,7 @@ use shoal_types::{
 };
 
 use crate::metadata::Metadata;
-use crate::metadata::listing::Detail;
+use crate::metadata::listing::ScanDetail;
 
 /// Entries of one page: a full page of S3, and the entry that tells whether more follow.
 const ENTRIES_MAX: u32 = 1_001;
@@ -31,7 +31,7 @@ impl Metadata {
         after: Option<RegisterPlace>,
         limit: u32,
     ) -> Result<Response> {
-        self.page_here(Detail::Whole, from, layout, span, after, limit).await
+        self.page_here(ScanDetail::Whole, from, layout, span, after, limit).await
     }
 
     /// Like [`Metadata::scan_here`], with [abridged](NameValue::abridged) values.
@@ -43,12 +43,12 @@ impl Metadata {
         after: Option<RegisterPlace>,
         limit: u32,
     ) -> Result<Response> {
-        self.page_here(Detail::Abridged, from, layout, span, after, limit).await
+        self.page_here(ScanDetail::Abridged, from, layout, span, after, limit).await
     }
 
     async fn page_here(
         &self,
-        detail: Detail,
+        detail: ScanDetail,
         from: PeerId,
         layout: LayoutId,
         span: RegisterSpan,
@@ -67,7 +67,7 @@ impl Metadata {
         let limit = limit.clamp(1, ENTRIES_MAX) as usize;
         let scan = move || {
             let mut entries = store.register_scan(&span, after.as_ref(), limit)?;
-            if detail == Detail::Abridged {
+            if detail == ScanDetail::Abridged {
                 entries.iter_mut().try_for_each(abridge)?;
             }
             Ok(entries)

@@ -1,12 +1,12 @@
 use bytes::Bytes;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::timestamp::Timestamp;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_types::{Error, ObjectName, RegisterKey, Result};
 
 use crate::metadata::Metadata;
-use crate::metadata::name_write::Change;
+use crate::metadata::name_write::NameChange;
 
 /// How often a write meets another value than the one it has archived, before it gives
 /// up.
@@ -19,12 +19,12 @@ impl Metadata {
         &self,
         name: &ObjectName,
         is_kept: bool,
-        change: Change<'_>,
+        change: NameChange<'_>,
     ) -> Result<Outcome> {
         let key = RegisterKey::Object(name.clone());
         for _ in 0..TRIES {
             let slot = self.consensus.slot_if_contended(&key).await;
-            let begin = if slot.is_some() { Begin::WithSlot } else { Begin::Racing };
+            let begin = if slot.is_some() { ProposalStart::WithSlot } else { ProposalStart::Racing };
             let began = Timestamp::now(self);
             let before = self.read_value(name).await?;
             let ending = match change(before.as_ref()) {

@@ -13,7 +13,7 @@
 use bytes::Bytes;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::timestamp::Timestamp;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{
     AppliedRequests, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
@@ -90,7 +90,7 @@ impl Metadata {
         let (key, mut removal) = (RegisterKey::Version(name.clone(), number(value)), None);
         for _ in 0..TRIES {
             let is_late = || read.age(self) > self.config.timing.grace / 2;
-            let outcome = self.propose(&key, Begin::Preparing, |found| match former(found) {
+            let outcome = self.propose(&key, ProposalStart::Preparing, |found| match former(found) {
                 // An earlier writer that did not finish may have archived it.
                 Ok(Some((_, before_ms))) if before_ms >= replaced_ms => Decision::Leave,
                 Ok(None) if found != removal.as_ref() || is_late() => Decision::Refuse,
@@ -112,7 +112,7 @@ impl Metadata {
     /// writer has read the name before and is about to archive it.
     pub(crate) async fn write_version_tombstone(&self, name: &ObjectName, number: u64) -> Result<()> {
         let (key, removed) = (RegisterKey::Version(name.clone(), number), self.new_tombstone()?);
-        self.propose(&key, Begin::Preparing, |_| Decision::Write(Some(removed.clone()))).await.map(drop)
+        self.propose(&key, ProposalStart::Preparing, |_| Decision::Write(Some(removed.clone()))).await.map(drop)
     }
 
     fn new_tombstone(&self) -> Result<Bytes> {
@@ -237,7 +237,7 @@ impl Metadata {
         is_to_go: impl Fn(u64) -> bool + Send + Sync,
     ) -> Result<bool> {
         let (key, removed) = (version.key(), self.new_tombstone()?);
-        let outcome = self.propose(&key, Begin::Preparing, |found| match former(found) {
+        let outcome = self.propose(&key, ProposalStart::Preparing, |found| match former(found) {
             Ok(Some((_, replaced_ms))) if is_to_go(replaced_ms) => Decision::Write(Some(removed.clone())),
             Ok(_) | Err(_) => Decision::Leave,
         });

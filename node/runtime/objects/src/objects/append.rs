@@ -17,11 +17,11 @@ use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::consensus::proposer::Begin;
+use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_types::{AppliedRequests, Error, Etag, Format, Manifest, ObjectName, RegisterKey, RequestId, Result};
 
 use crate::gc::lease::Lease;
-use crate::metadata::names::{self, Appending, NameRecord, Swapped};
+use crate::metadata::names::{self, AppendOutcome, NameRecord, PendingAppend};
 use crate::objects::Objects;
 use crate::objects::append_payload::AppendPayload;
 use crate::objects::format_detection::detect_format;
@@ -144,12 +144,12 @@ impl Objects {
                         }
                         Err(error) => return Err(error),
                     };
-                    let begin = if slot.is_some() { Begin::WithSlot } else { Begin::Racing };
-                    let appending = Appending { id, appends, begin };
+                    let begin = if slot.is_some() { ProposalStart::WithSlot } else { ProposalStart::Racing };
+                    let appending = PendingAppend { id, appends, begin };
                     match self.metadata.replace(&name, &found, &manifest, appending, lease.expiry(&self.node)).await {
-                        Ok(Swapped::Written) => return Ok(manifest),
-                        Ok(Swapped::WasMade(there)) => return Ok(there),
-                        Ok(Swapped::Refused) => self.consensus.note_contended(&key),
+                        Ok(AppendOutcome::Written) => return Ok(manifest),
+                        Ok(AppendOutcome::WasMade(there)) => return Ok(there),
+                        Ok(AppendOutcome::Refused) => self.consensus.note_contended(&key),
                         // The append may take effect, and will then be found.
                         Err(error @ Error::Conflict { .. }) if error.is_in_doubt() => {
                             tried.get_or_insert_with(|| found.appends.clone());

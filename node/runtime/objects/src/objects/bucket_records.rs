@@ -12,7 +12,7 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::lock;
 use shoal_types::{BucketName, Error, Format, ListEntry, ListQuery, Manifest, ObjectName, Result};
 
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 
 /// The folder of the records, in the mesh's own bucket.

@@ -6,8 +6,8 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_types::{Attributes, Error, Format, Manifest, ObjectName, Result, StoredObject};
 
 use crate::gc::lease::Lease;
+use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use crate::metadata::names;
-use crate::metadata::terms::{PutCondition, Terms};
 use crate::objects::Objects;
 use crate::objects::request::CopyVersion;
 
@@ -30,7 +30,7 @@ impl Objects {
         from: &'a ObjectName,
         to: &'a ObjectName,
         version: &'a CopyVersion,
-        terms: &'a Terms,
+        conditional: &'a ConditionalWrite,
     ) -> ServiceFuture<'a, Result<Manifest>> {
         Box::pin(async move {
             if from == to && !matches!(version, CopyVersion::Of(_)) {
@@ -41,11 +41,11 @@ impl Objects {
             }
             let StoredObject { manifest: found, mut attributes, .. } = match self.copy_source(from, version).await {
                 Ok(found) => found,
-                Err(error) if terms.request.is_none() => return Err(error),
+                Err(error) if conditional.request.is_none() => return Err(error),
                 // The source may have existed when this very request was first made.
                 Err(error) => {
                     let there = self.metadata.read_record(to).await?;
-                    return match there.is_by(terms.request) {
+                    return match there.is_by(conditional.request) {
                         true => there.manifest.ok_or_else(|| names::removed_since(to, "put")),
                         false => Err(error),
                     };
@@ -59,7 +59,7 @@ impl Objects {
             let copy = Manifest { format, modified_ms: self.ports.clock.wall_ms(), ..found };
             // A repeated copy returns the first result, even if the source has changed
             // since.
-            let copied_before = self.write_described(to, &copy, &attributes, terms, lease, to).await?;
+            let copied_before = self.write_described(to, &copy, &attributes, conditional, lease, to).await?;
             Ok(copied_before.map_or(copy, |earlier| earlier.manifest))
         })
     }
@@ -74,7 +74,7 @@ impl Objects {
         from: &StoredObject,
         to: ObjectName,
         given: Option<Attributes>,
-        terms: &Terms,
+        conditional: &ConditionalWrite,
     ) -> Result<StoredObject> {
         let kept = from.attributes.clone();
         let attributes = match given {
@@ -84,7 +84,7 @@ impl Objects {
         attributes.check()?;
         let (manifest, lease) = self.content_for(&to, from).await?;
         let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
-        self.write_object(StoredObject { name: to, manifest, attributes }, terms, lease).await
+        self.write_object(StoredObject { name: to, manifest, attributes }, conditional, lease).await
     }
 
     /// Gives an object another name, if the condition on that name holds. It keeps its time.

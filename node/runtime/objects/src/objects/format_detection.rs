@@ -14,9 +14,9 @@ type Body = BoxStream<'static, Result<Bytes>>;
 
 /// The given format, or the one that name and first bytes suggest; and the unchanged
 /// body. Waits for [`Format::HEAD_BYTES`] only if they matter.
-pub(super) async fn detect_format(name: &ObjectName, said: Option<Format>, body: Body) -> Result<(Format, Body)> {
+pub(super) async fn detect_format(name: &ObjectName, declared: Option<Format>, body: Body) -> Result<(Format, Body)> {
     let by_name = Format::of_name(name.as_str());
-    if let Some(known) = said.or((!by_name.has_magic()).then_some(by_name)) {
+    if let Some(known) = declared.or((!by_name.has_magic()).then_some(by_name)) {
         return Ok((known, body));
     }
     // A short body ends here, and is read to its end again by the next reader.
@@ -44,9 +44,9 @@ pub(super) struct Chunker {
 }
 
 impl Chunker {
-    pub(super) fn new(objects: &Arc<Objects>, name: &ObjectName, said: Option<Format>, format: Format) -> Self {
+    pub(super) fn new(objects: &Arc<Objects>, name: &ObjectName, declared: Option<Format>, format: Format) -> Self {
         let cutter = objects.ports.compute.cutter(name.as_str(), format);
-        Self { cutter, format, is_guess: said.unwrap_or(Format::of_name(name.as_str())) != format }
+        Self { cutter, format, is_guess: declared.unwrap_or(Format::of_name(name.as_str())) != format }
     }
 
     /// Gives up any format that the bytes do not have, also one that the name says.
@@ -83,8 +83,8 @@ mod tests {
         stream::unfold(0, move |n| async move { Some((Ok(Bytes::from_static(pieces.get(n)?)), n + 1)) }).boxed()
     }
 
-    async fn check(name: &str, said: Option<Format>, pieces: &'static [&'static [u8]], expected: Format) {
-        let (format, whole) = detect_format(&name.parse().unwrap(), said, body(pieces)).await.unwrap();
+    async fn check(name: &str, declared: Option<Format>, pieces: &'static [&'static [u8]], expected: Format) {
+        let (format, whole) = detect_format(&name.parse().unwrap(), declared, body(pieces)).await.unwrap();
         let whole: Vec<Bytes> = whole.try_collect().await.unwrap();
         assert_eq!((format, whole.concat()), (expected, pieces.concat()), "{name} {pieces:?}");
     }

@@ -30,21 +30,21 @@ pub(super) struct Ingest {
     body: BoxStream<'static, Result<Bytes>>,
     is_over: bool,
     bytes: u64,
-    work: Work,
+    work: IngestWork,
     md5: Option<Md5Hasher>,
 }
 
 /// Where the state of the hashes and the cutter is.
-enum Work {
-    Here(Box<State>),
-    Aside(oneshot::Receiver<Result<(Box<State>, Vec<Bytes>)>>),
+enum IngestWork {
+    Here(Box<IngestState>),
+    Aside(oneshot::Receiver<Result<(Box<IngestState>, Vec<Bytes>)>>),
     /// An error ended it.
     Ended,
 }
 
-struct State {
+struct IngestState {
     chunker: Chunker,
-    whole: Whole,
+    whole: ContentHash,
 }
 
 /// The result of reading a body.
@@ -59,8 +59,8 @@ pub(super) struct TakenIn {
 
 impl Ingest {
     pub(super) fn new(objects: &Arc<Objects>, chunker: Chunker, body: BoxStream<'static, Result<Bytes>>) -> Self {
-        let state = State { chunker, whole: Whole::Nothing };
-        let work = Work::Here(Box::new(state));
+        let state = IngestState { chunker, whole: ContentHash::Nothing };
+        let work = IngestWork::Here(Box::new(state));
         Self { objects: objects.clone(), body, is_over: false, bytes: 0, work, md5: None }
     }
 
@@ -90,7 +90,7 @@ impl Ingest {
         }
         let (mut state, cuts) = self.state().await?;
         if !cuts.is_empty() {
-            self.work = Work::Here(state);
+            self.work = IngestWork::Here(state);
             return Ok(cuts);
         }
         let finish = move || {
@@ -100,7 +100,7 @@ impl Ingest {
         };
         let is_light = self.bytes <= LIGHT_BYTES as u64;
         let (state, cuts) = if is_light { finish() } else { self.objects.blocking(finish).await }?;
-        self.work = Work::Here(state);
+        self.work = IngestWork::Here(state);
         Ok(cuts)
     }
 
@@ -108,8 +108,8 @@ impl Ingest {
     pub(super) async fn finish(mut self) -> Result<TakenIn> {
         let (state, _) = self.state().await?;
         let blake3 = match state.whole {
-            Whole::Nothing | Whole::One(_) => None,
-            Whole::Many(hasher) => Some(hasher.finalize()),
+            ContentHash::Nothing | ContentHash::One(_) => None,
+            ContentHash::Many(hasher) => Some(hasher.finalize()),
         };
         let md5 = match self.md5 {
             Some(md5) => Some(md5.finish(&self.objects.node).await?),
@@ -137,19 +137,19 @@ impl Ingest {
     }
 
     /// Waits for the state, and returns it with the chunks cut since.
-    async fn state(&mut self) -> Result<(Box<State>, Vec<Bytes>)> {
-        match std::mem::replace(&mut self.work, Work::Ended) {
-            Work::Here(state) => Ok((state, Vec::new())),
-            Work::Aside(result) => result.await.map_err(|_| self.objects.not_ready("it is stopping"))?,
-            Work::Ended => Err(self.objects.not_ready("what was put has failed")),
+    async fn state(&mut self) -> Result<(Box<IngestState>, Vec<Bytes>)> {
+        match std::mem::replace(&mut self.work, IngestWork::Ended) {
+            IngestWork::Here(state) => Ok((state, Vec::new())),
+            IngestWork::Aside(result) => result.await.map_err(|_| self.objects.not_ready("it is stopping"))?,
+            IngestWork::Ended => Err(self.objects.not_ready("what was put has failed")),
         }
     }
 
     /// Starts to hash and cut a batch; returns the chunks if that is done already.
-    fn begin(&mut self, mut state: Box<State>, batch: Vec<Bytes>) -> Result<Vec<Bytes>> {
+    fn begin(&mut self, mut state: Box<IngestState>, batch: Vec<Bytes>) -> Result<Vec<Bytes>> {
         if batch.iter().map(Bytes::len).sum::<usize>() <= LIGHT_BYTES {
             let cuts = state.push(batch)?;
-            self.work = Work::Here(state);
+            self.work = IngestWork::Here(state);
             return Ok(cuts);
         }
         let (done, result) = oneshot::channel();
@@ -158,12 +158,12 @@ impl Ingest {
             // The put may have been given up meanwhile.
             let _ = done.send(pushed);
         }));
-        self.work = Work::Aside(result);
+        self.work = IngestWork::Aside(result);
         Ok(Vec::new())
     }
 }
 
-impl State {
+impl IngestState {
     fn push(&mut self, batch: Vec<Bytes>) -> Result<Vec<Bytes>> {
         let mut cuts = Vec::new();
         for piece in batch {
@@ -176,13 +176,13 @@ impl State {
 
 /// The hash of the whole content. That of a single chunk is its id, which is computed
 /// anyway.
-enum Whole {
+enum ContentHash {
     Nothing,
     One(Bytes),
     Many(Box<blake3::Hasher>),
 }
 
-impl Whole {
+impl ContentHash {
     fn extend(&mut self, cuts: &[Bytes]) {
         for cut in cuts {
             *self = match std::mem::replace(self, Self::Nothing) {
@@ -208,11 +208,11 @@ mod tests {
     #[test]
     fn the_hash_of_several_chunks_is_that_of_their_bytes_and_that_of_one_is_left_to_its_name() {
         let cuts: Vec<Bytes> = ["a", "bc", "def"].map(|text| Bytes::from_static(text.as_bytes())).into();
-        let mut whole = Whole::Nothing;
+        let mut whole = ContentHash::Nothing;
         whole.extend(&cuts[..1]);
-        assert!(matches!(&whole, Whole::One(first) if first == "a"));
+        assert!(matches!(&whole, ContentHash::One(first) if first == "a"));
         whole.extend(&cuts[1..]);
-        let Whole::Many(hasher) = whole else { panic!("three chunks") };
+        let ContentHash::Many(hasher) = whole else { panic!("three chunks") };
         assert_eq!(hasher.finalize(), blake3::hash(b"abcdef"));
     }
 }

@@ -8,7 +8,7 @@ use shoal_types::{ChunkId, Etag, Format, Manifest, ObjectName, RequestId, Result
 
 use crate::gc::holds::Hold;
 use crate::gc::lease::Lease;
-use crate::metadata::live::{Changed, LiveChange, Occupant};
+use crate::metadata::live::{LiveChange, LiveChangeOutcome, Occupant};
 use crate::objects::Objects;
 use crate::objects::upload::ChunkUpload;
 
@@ -19,7 +19,7 @@ const CHUNK_BYTES: usize = 16 << 20;
 const LISTING_TRIES: u32 = 8;
 
 /// Stored bytes that no live name lists yet. Their chunks are kept for as long as this lives.
-pub struct Unlisted {
+pub struct UnlistedBlock {
     pub content: Manifest,
     lease: Lease,
     _hold: Hold,
@@ -27,7 +27,12 @@ pub struct Unlisted {
 
 impl Objects {
     /// Stores bytes as the bucket of `name` wants it. Short ones stay in their manifest.
-    pub async fn store_unlisted(self: &Arc<Self>, name: &ObjectName, format: Format, bytes: Bytes) -> Result<Unlisted> {
+    pub async fn store_unlisted(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        format: Format,
+        bytes: Bytes,
+    ) -> Result<UnlistedBlock> {
         let length = bytes.len();
         let (chunks, inline, lease, hash) = if length <= Manifest::INLINE_BYTES_MAX {
             let hash = blake3::hash(&bytes);
@@ -45,14 +50,14 @@ impl Objects {
         let etag = Etag(hash.to_hex()[..32].to_owned());
         let content =
             Manifest { bytes: length as u64, etag, md5: None, format, modified_ms: 0, chunks, inline, reading: None };
-        Ok(Unlisted { _hold: self.gc.holds.hold(ids_of(&content)), content, lease })
+        Ok(UnlistedBlock { _hold: self.gc.holds.hold(ids_of(&content)), content, lease })
     }
 
     /// Claims the chunks of `content`, which another name lists, for `name`.
-    pub async fn claim_unlisted(&self, name: &ObjectName, content: Manifest) -> Result<Unlisted> {
+    pub async fn claim_unlisted(&self, name: &ObjectName, content: Manifest) -> Result<UnlistedBlock> {
         let _hold = self.gc.holds.hold(ids_of(&content));
         let lease = self.gc.claim(&ids_of(&content), self.metadata.durability(name).await?).await?;
-        Ok(Unlisted { content, lease, _hold })
+        Ok(UnlistedBlock { content, lease, _hold })
     }
 
     /// Creates, changes or removes a live name in one operation, which may list what is `unlisted`.
@@ -60,10 +65,10 @@ impl Objects {
     pub fn change_live<'a>(
         &'a self,
         name: &'a ObjectName,
-        unlisted: &'a [Unlisted],
+        unlisted: &'a [UnlistedBlock],
         request: Option<RequestId>,
         change: LiveChange<'a>,
-    ) -> ServiceFuture<'a, Result<Changed>> {
+    ) -> ServiceFuture<'a, Result<LiveChangeOutcome>> {
         Box::pin(async move {
             let mut leases: Vec<Lease> =
                 unlisted.iter().filter(|it| !it.content.chunks.is_empty()).map(|it| it.lease).collect();
@@ -88,3 +93,6 @@ impl Objects {
 fn ids_of(content: &Manifest) -> Vec<ChunkId> {
     content.chunks.iter().map(|chunk| chunk.id).collect()
 }
+
+#[deprecated(note = "use `UnlistedBlock`")]
+pub type Unlisted = UnlistedBlock;

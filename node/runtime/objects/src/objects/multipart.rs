@@ -21,7 +21,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_types::{Attributes, BucketName, Error, Format, ObjectName, Result, StoredObject, UploadId};
 
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 
 /// The folder of the uploads, in the mesh's own bucket.

@@ -8,17 +8,17 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_types::{Attributes, Error, Etag, Manifest, ObjectName, Result};
 
 use crate::gc::lease::Lease;
-use crate::metadata::names::{Earlier, Listed};
-use crate::metadata::terms::Terms;
+use crate::metadata::conditional_write::ConditionalWrite;
+use crate::metadata::names::{EarlierWrite, WriteOutcome};
 use crate::objects::Objects;
 use crate::objects::format_detection::{Chunker, detect_format};
 use crate::objects::ingest::Ingest;
-use crate::objects::request::{ContentMd5, Said};
+use crate::objects::request::{ContentMd5, ContentOptions};
 use crate::objects::upload::ChunkUpload;
 
 /// The result of a put.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stored {
+pub struct PutOutcome {
     pub manifest: Manifest,
     /// Bytes that were not sent, since all owners had the chunks already: from an
     /// interrupted put, or the same content under another name.
@@ -26,8 +26,8 @@ pub struct Stored {
 }
 
 /// How the bytes of a put are stored.
-pub(super) struct Intake {
-    pub(super) said: Said,
+pub(super) struct IngestOptions {
+    pub(super) options: ContentOptions,
     pub(super) reading: Option<String>,
     /// Whether bytes that lack the format of their name are stored as plain bytes, not refused.
     pub(super) is_lenient: bool,
@@ -35,10 +35,10 @@ pub(super) struct Intake {
     pub(super) inline_bytes_max: usize,
 }
 
-impl Intake {
+impl IngestOptions {
     /// That of `shoal put`.
-    pub(super) fn of(said: Said, reading: Option<String>) -> Self {
-        Self { said, reading, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX }
+    pub(super) fn of(options: ContentOptions, reading: Option<String>) -> Self {
+        Self { options, reading, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX }
     }
 }
 
@@ -57,45 +57,45 @@ impl Objects {
     pub async fn put(
         self: &Arc<Self>,
         name: ObjectName,
-        said: Said,
+        options: ContentOptions,
         reading: Option<String>,
-        terms: Terms,
+        conditional: ConditionalWrite,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Stored> {
-        let (Stored { manifest, there_bytes }, lease) = self.take_in(&name, said, reading, body).await?;
-        let manifest = match self.write_manifest(&name, &manifest, &terms, lease).await? {
+    ) -> Result<PutOutcome> {
+        let (PutOutcome { manifest, there_bytes }, lease) = self.take_in(&name, options, reading, body).await?;
+        let manifest = match self.write_manifest(&name, &manifest, &conditional, lease).await? {
             Some(earlier) => put_before(&name, manifest, earlier)?,
             None => manifest,
         };
-        Ok(Stored { manifest, there_bytes })
+        Ok(PutOutcome { manifest, there_bytes })
     }
 
     /// Stores the bytes that are to have this name, and does not write the name.
     pub(super) async fn take_in(
         self: &Arc<Self>,
         name: &ObjectName,
-        said: Said,
+        options: ContentOptions,
         reading: Option<String>,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<(Stored, Lease)> {
-        self.take_in_as(name, Intake::of(said, reading), body).await
+    ) -> Result<(PutOutcome, Lease)> {
+        self.take_in_as(name, IngestOptions::of(options, reading), body).await
     }
 
     pub(super) fn take_in_as<'a>(
         self: &'a Arc<Self>,
         name: &'a ObjectName,
-        intake: Intake,
+        intake: IngestOptions,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> ServiceFuture<'a, Result<(Stored, Lease)>> {
+    ) -> ServiceFuture<'a, Result<(PutOutcome, Lease)>> {
         Box::pin(async move {
-            let Intake { said, reading, is_lenient, inline_bytes_max } = intake;
-            let (recognised, body) = detect_format(name, said.format, body).await?;
+            let IngestOptions { options, reading, is_lenient, inline_bytes_max } = intake;
+            let (recognised, body) = detect_format(name, options.format, body).await?;
             if let Some(reading) = &reading {
                 self.ports.compute.check_reading(name.as_str(), recognised, reading)?;
             }
-            let chunker = Chunker::new(self, name, said.format, recognised);
+            let chunker = Chunker::new(self, name, options.format, recognised);
             let mut ingest = Ingest::new(self, if is_lenient { chunker.lenient() } else { chunker }, body);
-            if said.md5 != ContentMd5::Left {
+            if options.md5 != ContentMd5::Left {
                 ingest = ingest.with_md5();
             }
             let durability = self.metadata.durability(name).await?;
@@ -119,7 +119,7 @@ impl Objects {
             let (chunks, there_bytes, lease) = upload.finish().await?;
             let taken_in = ingest.finish().await?;
             let md5 = taken_in.md5.map(|md5| data_encoding::HEXLOWER.encode(&md5));
-            if let (ContentMd5::Expected(expected), Some(md5)) = (said.md5, &md5) {
+            if let (ContentMd5::Expected(expected), Some(md5)) = (options.md5, &md5) {
                 let expected = data_encoding::HEXLOWER.encode(&expected);
                 if expected != *md5 {
                     return Err(Error::invalid(
@@ -145,7 +145,7 @@ impl Objects {
                 inline,
                 reading,
             };
-            Ok((Stored { manifest, there_bytes }, lease))
+            Ok((PutOutcome { manifest, there_bytes }, lease))
         })
     }
 
@@ -155,10 +155,10 @@ impl Objects {
         &self,
         name: &ObjectName,
         manifest: &Manifest,
-        terms: &Terms,
+        conditional: &ConditionalWrite,
         lease: Lease,
-    ) -> Result<Option<Earlier>> {
-        self.write_described(name, manifest, &Attributes::default(), terms, lease, name).await
+    ) -> Result<Option<EarlierWrite>> {
+        self.write_described(name, manifest, &Attributes::default(), conditional, lease, name).await
     }
 
     /// Like [`Objects::write_manifest`], with attributes. The chunks have as many copies as
@@ -168,16 +168,16 @@ impl Objects {
         name: &'a ObjectName,
         manifest: &'a Manifest,
         attributes: &'a Attributes,
-        terms: &'a Terms,
+        conditional: &'a ConditionalWrite,
         mut lease: Lease,
         kept_like: &'a ObjectName,
-    ) -> ServiceFuture<'a, Result<Option<Earlier>>> {
+    ) -> ServiceFuture<'a, Result<Option<EarlierWrite>>> {
         Box::pin(async move {
             for _ in 0..LISTING_TRIES {
-                match self.metadata.write(name, manifest, attributes, terms, lease.expiry(&self.node)).await? {
-                    Listed::Written => return Ok(None),
-                    Listed::WasWritten(earlier) => return Ok(Some(earlier)),
-                    Listed::TooLate => {
+                match self.metadata.write(name, manifest, attributes, conditional, lease.expiry(&self.node)).await? {
+                    WriteOutcome::Written => return Ok(None),
+                    WriteOutcome::WasWritten(earlier) => return Ok(Some(earlier)),
+                    WriteOutcome::TooLate => {
                         lease = self.claim(kept_like, manifest).await?;
                     }
                 }
@@ -195,14 +195,17 @@ impl Objects {
 
 /// Compares a repeated put with the object that the first one left, as far as that is
 /// possible.
-pub(super) fn put_before(name: &ObjectName, put: Manifest, earlier: Earlier) -> Result<Manifest> {
+pub(super) fn put_before(name: &ObjectName, put: Manifest, earlier: EarlierWrite) -> Result<Manifest> {
     match earlier {
         // The first object was replaced, so there is nothing to compare.
-        Earlier { is_replaced: true, .. } => Ok(put),
-        Earlier { manifest, .. } if manifest.etag == put.etag => Ok(manifest),
-        Earlier { manifest, .. } => Err(Error::invalid(
+        EarlierWrite { is_replaced: true, .. } => Ok(put),
+        EarlierWrite { manifest, .. } if manifest.etag == put.etag => Ok(manifest),
+        EarlierWrite { manifest, .. } => Err(Error::invalid(
             format!("'{name}' was put under this id with other bytes: it has ETag {}", manifest.etag),
             "nothing was changed; put these under an id of their own",
         )),
     }
 }
+
+#[deprecated(note = "use `PutOutcome`")]
+pub type Stored = PutOutcome;

@@ -13,21 +13,21 @@ pub enum CopyVersion {
     Of(String),
 }
 
-/// What a client states about the content of an object.
+/// The format of an object's content and what to do about its MD5, as the client gives them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Said {
+pub struct ContentOptions {
     /// By default it follows from the name and the first bytes ([`Format::of`]).
     pub format: Option<Format>,
     pub md5: ContentMd5,
 }
 
-impl From<Option<Format>> for Said {
+impl From<Option<Format>> for ContentOptions {
     fn from(format: Option<Format>) -> Self {
         Self { format, md5: ContentMd5::Left }
     }
 }
 
-impl From<Format> for Said {
+impl From<Format> for ContentOptions {
     fn from(format: Format) -> Self {
         Some(format).into()
     }
@@ -44,3 +44,6 @@ pub enum ContentMd5 {
     /// It is stored, and content with another one is refused.
     Expected([u8; 16]),
 }
+
+#[deprecated(note = "use `ContentOptions`")]
+pub type Said = ContentOptions;

@@ -15,10 +15,10 @@ use futures::stream::{self, BoxStream};
 use shoal_types::{Attributes, Error, Manifest, ObjectName, Result, StoredObject};
 
 use crate::gc::lease::Lease;
-use crate::metadata::terms::{PutCondition, Terms};
+use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use crate::objects::Objects;
-use crate::objects::put::{Intake, put_before};
-use crate::objects::request::{ContentMd5, Said};
+use crate::objects::put::{IngestOptions, put_before};
+use crate::objects::request::{ContentMd5, ContentOptions};
 
 /// Staged content up to this size is stored in its manifest, which spares each owner a file
 /// and two syncs. It is above [`Manifest::INLINE_BYTES_MAX`] since the listings of S3 do not
@@ -26,13 +26,13 @@ use crate::objects::request::{ContentMd5, Said};
 const INLINE_BYTES_MAX: usize = 8 << 10;
 
 /// The bytes of an object that does not have its name yet.
-pub struct Staged {
+pub struct StagedObject {
     name: ObjectName,
     manifest: Manifest,
     lease: Lease,
 }
 
-impl Staged {
+impl StagedObject {
     pub fn name(&self) -> &ObjectName {
         &self.name
     }
@@ -48,20 +48,29 @@ impl Objects {
     pub async fn stage(
         self: &Arc<Self>,
         name: ObjectName,
-        said: Said,
+        options: ContentOptions,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Staged> {
-        let intake = Intake { said, reading: None, is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX };
+    ) -> Result<StagedObject> {
+        let intake = IngestOptions { options, reading: None, is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX };
         let (stored, lease) = self.take_in_as(&name, intake, body).await?;
-        Ok(Staged { name, manifest: stored.manifest, lease })
+        Ok(StagedObject { name, manifest: stored.manifest, lease })
     }
 
     /// Gives staged bytes their name, with the attributes that a client has given. Fails as
     /// [`Objects::put`] does.
-    pub async fn commit(&self, staged: Staged, given: Attributes, terms: &Terms) -> Result<StoredObject> {
-        let Staged { name, manifest, lease } = staged;
-        self.write_object(StoredObject { name, manifest, attributes: Attributes::default().with(given) }, terms, lease)
-            .await
+    pub async fn commit(
+        &self,
+        staged: StagedObject,
+        given: Attributes,
+        conditional: &ConditionalWrite,
+    ) -> Result<StoredObject> {
+        let StagedObject { name, manifest, lease } = staged;
+        self.write_object(
+            StoredObject { name, manifest, attributes: Attributes::default().with(given) },
+            conditional,
+            lease,
+        )
+        .await
     }
 
     /// Puts the marker of a folder, unless it is there.
@@ -69,7 +78,8 @@ impl Objects {
         if !marker.is_folder_marker() {
             return Err(Error::invalid(format!("'{marker}' is no folder"), "the key of a folder ends in /"));
         }
-        let staged = self.stage(marker, Said { format: None, md5: ContentMd5::Kept }, stream::empty().boxed()).await?;
+        let staged =
+            self.stage(marker, ContentOptions { format: None, md5: ContentMd5::Kept }, stream::empty().boxed()).await?;
         match self.commit(staged, Attributes::default(), &PutCondition::IfAbsent.into()).await {
             Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(()),
             made => made.map(drop),
@@ -77,10 +87,15 @@ impl Objects {
     }
 
     /// Writes the name of an object. It is a folder marker if it has the name of one.
-    pub(super) async fn write_object(&self, object: StoredObject, terms: &Terms, lease: Lease) -> Result<StoredObject> {
+    pub(super) async fn write_object(
+        &self,
+        object: StoredObject,
+        conditional: &ConditionalWrite,
+        lease: Lease,
+    ) -> Result<StoredObject> {
         let StoredObject { name, manifest, mut attributes } = object;
         attributes.is_folder = name.is_folder_marker();
-        let manifest = match self.write_described(&name, &manifest, &attributes, terms, lease, &name).await? {
+        let manifest = match self.write_described(&name, &manifest, &attributes, conditional, lease, &name).await? {
             Some(earlier) => put_before(&name, manifest, earlier)?,
             None => manifest,
         };
@@ -89,9 +104,12 @@ impl Objects {
 
     /// Reads content and stores it again, with the chunks that a put in its format would make.
     pub(super) async fn cut_anew(self: &Arc<Self>, name: &ObjectName, content: Manifest) -> Result<(Manifest, Lease)> {
-        let said = Said::from(Some(content.format).filter(|format| format.is_text()));
-        let staged = self.stage(name.clone(), said, self.read(&content, None)).await?;
+        let options = ContentOptions::from(Some(content.format).filter(|format| format.is_text()));
+        let staged = self.stage(name.clone(), options, self.read(&content, None)).await?;
         let Manifest { md5, modified_ms, reading, .. } = content;
         Ok((Manifest { md5, modified_ms, reading, ..staged.manifest }, staged.lease))
     }
 }
+
+#[deprecated(note = "use `StagedObject`")]
+pub type Staged = StagedObject;

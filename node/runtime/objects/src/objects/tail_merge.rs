@@ -43,7 +43,7 @@ impl Objects {
             Some(before) => self.split_last_chunk(before).await?,
             None => (Vec::new(), Bytes::new()),
         };
-        let mut end = End { format, last, is_closed: true };
+        let mut end = ObjectTail { format, last, is_closed: true };
         if !end.last.is_empty() {
             end = self.ends_record(name, end).await?;
         }
@@ -79,11 +79,11 @@ impl Objects {
         }
     }
 
-    async fn ends_record(&self, name: &ObjectName, end: End) -> Result<End> {
+    async fn ends_record(&self, name: &ObjectName, end: ObjectTail) -> Result<ObjectTail> {
         let (compute, name) = (self.ports.compute.clone(), name.clone());
         self.blocking(move || {
             let is_closed = compute.ends_record(name.as_str(), end.format, &end.last);
-            Ok(End { is_closed, ..end })
+            Ok(ObjectTail { is_closed, ..end })
         })
         .await
     }
@@ -92,7 +92,7 @@ impl Objects {
     async fn write_tail(
         self: &Arc<Self>,
         name: &ObjectName,
-        end: End,
+        end: ObjectTail,
         payload: &AppendPayload,
     ) -> Result<Vec<ChunkRef>> {
         let mut upload = ChunkUpload::new(self, self.metadata.durability(name).await?);
@@ -152,7 +152,7 @@ impl Objects {
 }
 
 /// The end of an object.
-struct End {
+struct ObjectTail {
     format: Format,
     last: Bytes,
     /// Whether it ends with a complete record.

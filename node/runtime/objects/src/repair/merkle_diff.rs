@@ -163,7 +163,7 @@ impl Repair {
         let theirs = loop {
             match self.chunk_sums_of(layout, partner, None, ours).await {
                 Ok(Some(theirs)) => break theirs,
-                said if clock.now() >= until => return said.map(|_| None),
+                answer if clock.now() >= until => return answer.map(|_| None),
                 Ok(None) | Err(_) => clock.sleep(self.config.timing.tick * BACK_LOOK_TICKS).await,
             }
         };

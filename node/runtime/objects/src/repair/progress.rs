@@ -10,9 +10,9 @@ use crate::repair::Repair;
 
 /// The progress of the current round, if there is one.
 #[derive(Default)]
-pub(crate) struct RecoveryTracker(Mutex<Option<Pass>>);
+pub(crate) struct RecoveryTracker(Mutex<Option<RepairPass>>);
 
-struct Pass {
+struct RepairPass {
     layout: LayoutId,
     is_joint: bool,
     /// By the monotonic clock.
@@ -27,12 +27,12 @@ impl RecoveryTracker {
         let mut pass = lock(&self.0);
         let before = pass.take().filter(|before| before.layout == layout.id());
         let (began, so_far) = match before {
-            Some(Pass { began, so_far: RecoveryStats { copies_brought, bytes_brought, .. }, .. }) => {
+            Some(RepairPass { began, so_far: RecoveryStats { copies_brought, bytes_brought, .. }, .. }) => {
                 (began, RecoveryStats { copies_brought, bytes_brought, ..RecoveryStats::default() })
             }
             None => (now, RecoveryStats::default()),
         };
-        *pass = Some(Pass { layout: layout.id(), is_joint: layout.is_joint(), began, so_far });
+        *pass = Some(RepairPass { layout: layout.id(), is_joint: layout.is_joint(), began, so_far });
     }
 
     /// All work is done.
@@ -50,7 +50,7 @@ impl RecoveryTracker {
     /// settled layout that found nothing missing does not count.
     pub(crate) fn moving(&self, now: Duration) -> Option<RecoveryStats> {
         let pass = lock(&self.0);
-        let Pass { is_joint, began, so_far, .. } = pass.as_ref()?;
+        let RepairPass { is_joint, began, so_far, .. } = pass.as_ref()?;
         let moves = *is_joint || so_far.copies_brought > 0 || so_far.copies_missing > 0;
         let since_ms = u64::try_from(now.saturating_sub(*began).as_millis()).unwrap_or(u64::MAX);
         moves.then_some(RecoveryStats { since_ms, ..*so_far })

@@ -13,7 +13,7 @@ use shoal_cluster::layout::unavailable::UnavailableMembers;
 use shoal_types::{ChunkId, PeerId, ReplicationFactor, Request, Response, Result};
 
 use crate::chunks::guard;
-use crate::chunks::transfer::Cause;
+use crate::chunks::transfer::TransferCause;
 use crate::repair::Repair;
 use crate::repair::merkle_diff::MerkleDiff;
 use crate::repair::scheduler::is_of_a_disk;
@@ -59,7 +59,7 @@ pub(super) struct ReplicationScan<'a> {
 }
 
 /// A copy that an owner lacks.
-struct Missing {
+struct MissingReplica {
     owner: PeerId,
     chunk: ChunkId,
     copies: ReplicationFactor,
@@ -102,8 +102,8 @@ impl ReplicationScan<'_> {
     }
 
     /// Whether this peer is the one that sends a missing copy.
-    fn is_source(&self, missing: &Missing) -> bool {
-        let Missing { owner, chunk, copies, .. } = *missing;
+    fn is_source(&self, missing: &MissingReplica) -> bool {
+        let MissingReplica { owner, chunk, copies, .. } = *missing;
         let living = self.owners(chunk, copies, self.absent);
         select_source(&self.layout.owners_of(chunk, copies), &living, &self.absent.gone, owner) == Some(self.repair.me)
     }
@@ -176,7 +176,10 @@ impl ReplicationScan<'_> {
     }
 
     /// The copies that owners report as missing.
-    async fn missing(&self, wanted: BTreeMap<PeerId, Vec<(ChunkId, ReplicationFactor)>>) -> Result<Vec<Missing>> {
+    async fn missing(
+        &self,
+        wanted: BTreeMap<PeerId, Vec<(ChunkId, ReplicationFactor)>>,
+    ) -> Result<Vec<MissingReplica>> {
         let mut missing = Vec::new();
         for (owner, chunks) in wanted {
             for asked in chunks.chunks(rpc::HAS_MAX) {
@@ -200,14 +203,14 @@ impl ReplicationScan<'_> {
         }
         let store = self.repair.ports.store.clone();
         let sized = move |(owner, chunk, copies)| {
-            Ok(Missing { owner, chunk, copies, bytes: u64::from(store.chunk_len(chunk)?.unwrap_or(0)) })
+            Ok(MissingReplica { owner, chunk, copies, bytes: u64::from(store.chunk_len(chunk)?.unwrap_or(0)) })
         };
         self.repair.blocking(move || missing.into_iter().map(sized).collect()).await
     }
 
     /// The copies that are still missing once other peers make no progress with them.
     /// All holders start at the same time, and each would send every copy.
-    async fn left_by_others(&self, mut missing: Vec<Missing>) -> Result<Vec<Missing>> {
+    async fn left_by_others(&self, mut missing: Vec<MissingReplica>) -> Result<Vec<MissingReplica>> {
         let mut waits = OTHERS_WAIT_TICKS.iter();
         while self.is_patient.load(Ordering::Relaxed) && !missing.is_empty() {
             let Some(ticks) = waits.next() else {
@@ -218,7 +221,7 @@ impl ReplicationScan<'_> {
             self.repair.ports.clock.sleep(self.repair.config.timing.tick * *ticks).await;
             self.require_present()?;
             let mut wanted: BTreeMap<PeerId, Vec<(ChunkId, ReplicationFactor)>> = BTreeMap::new();
-            for Missing { owner, chunk, copies, .. } in &missing {
+            for MissingReplica { owner, chunk, copies, .. } in &missing {
                 wanted.entry(*owner).or_default().push((*chunk, *copies));
             }
             let left = self.missing(wanted).await?;
@@ -239,12 +242,12 @@ impl ReplicationScan<'_> {
         }
     }
 
-    async fn bring_left(&self, missing: Vec<Missing>) -> Result<()> {
+    async fn bring_left(&self, missing: Vec<MissingReplica>) -> Result<()> {
         let left = self.left_by_others(missing).await?;
         self.bring(left).await
     }
 
-    async fn bring(&self, missing: Vec<Missing>) -> Result<()> {
+    async fn bring(&self, missing: Vec<MissingReplica>) -> Result<()> {
         self.repair.progress.note(|moving| {
             moving.copies_missing += missing.len() as u64;
             moving.bytes_missing += missing.iter().map(|missing| missing.bytes).sum::<u64>();
@@ -253,8 +256,8 @@ impl ReplicationScan<'_> {
         brought.buffer_unordered(CHUNKS_AT_ONCE).try_for_each(|()| std::future::ready(Ok(()))).await
     }
 
-    async fn bring_one(&self, missing: Missing) -> Result<()> {
-        let (repair, Missing { owner, chunk, copies, bytes: length }) = (self.repair, missing);
+    async fn bring_one(&self, missing: MissingReplica) -> Result<()> {
+        let (repair, MissingReplica { owner, chunk, copies, bytes: length }) = (self.repair, missing);
         // The member may have come back: a peer that has just started learns of the
         // others one by one.
         let owners = repair.members.look(|table| {
@@ -299,7 +302,7 @@ impl ReplicationScan<'_> {
             Err(error) => return Err(error),
         };
         tracing::info!(chunk = %chunk.short(), to = %owner.short(), "sending a missing copy");
-        let sent = repair.chunks.send(owner, chunk, bytes, copies, Cause::Repair).await;
+        let sent = repair.chunks.send(owner, chunk, bytes, copies, TransferCause::Repair).await;
         moving.rest().await;
         match sent {
             Ok(()) => {

@@ -22,7 +22,7 @@ const PAGE: usize = 1_000;
 
 /// What a round looks at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope<'a> {
+pub(super) enum RoundScope<'a> {
     /// Everything, asked for by id.
     Everything,
     /// Chunks whose available owners have changed since these were unavailable, asked
@@ -40,7 +40,7 @@ impl Repair {
         self: &Arc<Self>,
         layout: &ClusterMap,
         absent: &UnavailableMembers,
-        scope: Scope<'_>,
+        scope: RoundScope<'_>,
         is_new: bool,
         may_end: bool,
     ) -> Result<()> {
@@ -53,9 +53,9 @@ impl Repair {
             self.rewrite_registers().await?;
         }
         let (before, differing) = match scope {
-            Scope::Everything => (None, None),
-            Scope::Since(before) => (Some(before), None),
-            Scope::Differing { back } => (None, Some(self.merkle_diff(layout, back).await?)),
+            RoundScope::Everything => (None, None),
+            RoundScope::Since(before) => (Some(before), None),
+            RoundScope::Differing { back } => (None, Some(self.merkle_diff(layout, back).await?)),
         };
         if differing.as_ref().is_some_and(MerkleDiff::is_nothing) {
             return Ok(());
@@ -73,7 +73,7 @@ impl Repair {
             is_patient: AtomicBool::new(true),
         };
         scan.run().await?;
-        if scope == Scope::Everything && is_at_rest {
+        if scope == RoundScope::Everything && is_at_rest {
             // The next round of each peer needs a tree to compare with.
             self.publish_trees(layout).await?;
         }

@@ -14,7 +14,7 @@ use shoal_cluster::layout::unavailable::UnavailableMembers;
 use shoal_types::{Error, Layout, LayoutId, PeerId};
 
 use crate::repair::Repair;
-use crate::repair::round::Scope;
+use crate::repair::round::RoundScope;
 
 /// Ticks between checks under a settled layout, so that one round serves many changes.
 const LOOK_TICKS: u32 = 5;
@@ -27,7 +27,7 @@ const REFUSED_WAIT: Duration = Duration::from_secs(10);
 const FAILED_WAIT_TICKS: u32 = 5;
 
 /// The last round that succeeded.
-struct Done {
+struct CompletedRound {
     layout: LayoutId,
     /// Members that could not be sent anything.
     absent: UnavailableMembers,
@@ -38,7 +38,7 @@ impl Repair {
     /// and when one is due.
     pub async fn run_rounds(self: Arc<Self>) {
         let (clock, timing) = (self.ports.clock.clone(), self.config.timing.clone());
-        let mut done: Option<Done> = None;
+        let mut done: Option<CompletedRound> = None;
         let mut due = Duration::ZERO;
         // Failures in a row under the same layout.
         let mut failures = (None, 0);
@@ -52,7 +52,7 @@ impl Repair {
             let concerns = |layout: &Layout| layout.involves(self.me) || self.info().leaves;
             if let Some(layout) = self.layout().filter(|layout| concerns(layout)) {
                 let absent = &self.unavailable_members(&layout);
-                let is_new = |done: &Done| done.layout != layout.id() || done.absent.gone != absent.gone;
+                let is_new = |done: &CompletedRound| done.layout != layout.id() || done.absent.gone != absent.gone;
                 let (is_new, may_end) = (done.as_ref().is_none_or(is_new), clock.now() >= ends_from);
                 if failures.0 != Some(layout.id()) {
                     failures = (Some(layout.id()), 0);
@@ -63,14 +63,14 @@ impl Repair {
                         Ok(()) => {
                             failures.1 = 0;
                             self.layouts.rebalance_status.set_disk_error(None);
-                            if !matches!(scope, Scope::Differing { .. }) {
+                            if !matches!(scope, RoundScope::Differing { .. }) {
                                 let missed = absent.peers.iter().copied().collect();
                                 self.layouts.rebalance_status.complete(layout.id(), missed);
                             }
-                            if !matches!(scope, Scope::Since(_)) {
+                            if !matches!(scope, RoundScope::Since(_)) {
                                 due = clock.now() + timing.repair_interval;
                             }
-                            done = Some(Done { layout: layout.id(), absent: absent.clone() });
+                            done = Some(CompletedRound { layout: layout.id(), absent: absent.clone() });
                             next = due;
                         }
                         Err(error) => {
@@ -121,18 +121,18 @@ impl Repair {
 /// What the next round has to look at, if there is to be one. Only rounds that ask for
 /// everything count when a layout is to settle, or when this peer leaves.
 fn scope<'a>(
-    done: Option<&'a Done>,
+    done: Option<&'a CompletedRound>,
     layout: &Layout,
     me: PeerId,
     absent: &UnavailableMembers,
     is_due: bool,
-) -> Option<Scope<'a>> {
+) -> Option<RoundScope<'a>> {
     let is_at_rest = absent.is_empty() && !layout.is_joint() && layout.involves(me);
     match done.filter(|done| done.layout == layout.id()) {
         Some(done) if !is_due && done.absent == *absent => None,
-        Some(done) if is_at_rest => Some(Scope::Differing { back: &done.absent.peers }),
-        Some(done) if !is_due => Some(Scope::Since(&done.absent)),
-        Some(_) | None => Some(Scope::Everything),
+        Some(done) if is_at_rest => Some(RoundScope::Differing { back: &done.absent.peers }),
+        Some(done) if !is_due => Some(RoundScope::Since(&done.absent)),
+        Some(_) | None => Some(RoundScope::Everything),
     }
 }
 
@@ -168,30 +168,39 @@ mod tests {
         let (nobody, somebody) =
             (UnavailableMembers::default(), UnavailableMembers { peers: other.clone(), gone: other.clone() });
         let unlinked = UnavailableMembers { gone: BTreeSet::new(), ..somebody.clone() };
-        let done = |layout: &Layout, absent: &UnavailableMembers| Done { layout: layout.id(), absent: absent.clone() };
+        let done = |layout: &Layout, absent: &UnavailableMembers| CompletedRound {
+            layout: layout.id(),
+            absent: absent.clone(),
+        };
         let at_rest = done(&settled, &nobody);
         assert_eq!(scope(Some(&at_rest), &settled, me, &nobody, false), None);
-        assert_eq!(scope(Some(&at_rest), &settled, me, &nobody, true), Some(Scope::Differing { back: &nobody.peers }));
+        assert_eq!(
+            scope(Some(&at_rest), &settled, me, &nobody, true),
+            Some(RoundScope::Differing { back: &nobody.peers })
+        );
         // A member goes, is unavailable for long, and comes back.
-        assert_eq!(scope(Some(&at_rest), &settled, me, &somebody, false), Some(Scope::Since(&nobody)));
-        assert_eq!(scope(Some(&at_rest), &settled, me, &somebody, true), Some(Scope::Everything));
+        assert_eq!(scope(Some(&at_rest), &settled, me, &somebody, false), Some(RoundScope::Since(&nobody)));
+        assert_eq!(scope(Some(&at_rest), &settled, me, &somebody, true), Some(RoundScope::Everything));
         let alone = done(&settled, &somebody);
         assert_eq!(scope(Some(&alone), &settled, me, &somebody, false), None);
-        assert_eq!(scope(Some(&alone), &settled, me, &somebody, true), Some(Scope::Everything));
+        assert_eq!(scope(Some(&alone), &settled, me, &somebody, true), Some(RoundScope::Everything));
         // Others have a link to it and take it for alive.
-        assert_eq!(scope(Some(&alone), &settled, me, &unlinked, false), Some(Scope::Since(&somebody)));
+        assert_eq!(scope(Some(&alone), &settled, me, &unlinked, false), Some(RoundScope::Since(&somebody)));
         for is_due in [false, true] {
-            assert_eq!(scope(Some(&alone), &settled, me, &nobody, is_due), Some(Scope::Differing { back: &other }));
+            assert_eq!(
+                scope(Some(&alone), &settled, me, &nobody, is_due),
+                Some(RoundScope::Differing { back: &other })
+            );
         }
         // A peer that has left must know that all of it was asked for.
         let left = PeerId::from_bytes([9; 32]);
-        assert_eq!(scope(Some(&alone), &settled, left, &nobody, false), Some(Scope::Since(&somebody)));
+        assert_eq!(scope(Some(&alone), &settled, left, &nobody, false), Some(RoundScope::Since(&somebody)));
         // The first pass under a layout, and all under a joint one.
-        assert_eq!(scope(None, &settled, me, &nobody, true), Some(Scope::Everything));
+        assert_eq!(scope(None, &settled, me, &nobody, true), Some(RoundScope::Everything));
         let moved = done(&joint, &nobody);
-        assert_eq!(scope(Some(&moved), &settled, me, &nobody, false), Some(Scope::Everything));
-        assert_eq!(scope(Some(&at_rest), &joint, me, &nobody, false), Some(Scope::Everything));
-        assert_eq!(scope(Some(&moved), &joint, me, &nobody, true), Some(Scope::Everything));
-        assert_eq!(scope(Some(&moved), &joint, me, &somebody, false), Some(Scope::Since(&nobody)));
+        assert_eq!(scope(Some(&moved), &settled, me, &nobody, false), Some(RoundScope::Everything));
+        assert_eq!(scope(Some(&at_rest), &joint, me, &nobody, false), Some(RoundScope::Everything));
+        assert_eq!(scope(Some(&moved), &joint, me, &nobody, true), Some(RoundScope::Everything));
+        assert_eq!(scope(Some(&moved), &joint, me, &somebody, false), Some(RoundScope::Since(&nobody)));
     }
 }

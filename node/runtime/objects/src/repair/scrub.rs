@@ -34,7 +34,7 @@ const AGAIN_WITHIN: Duration = Duration::from_secs(60);
 const NOTE: &str = "scrub";
 
 /// The result of reading a copy.
-enum Checked {
+enum ReplicaCheck {
     Good,
     /// It was deleted meanwhile; nobody counts on it.
     Gone,
@@ -130,10 +130,10 @@ impl Repair {
             return Ok(None);
         };
         match self.scrub_one(chunk).await? {
-            Checked::Good => {}
-            Checked::Gone => return Ok(Some(chunk)),
-            Checked::Mended => (pass.bad, pass.mended) = (pass.bad + 1, pass.mended + 1),
-            Checked::Bad => pass.bad += 1,
+            ReplicaCheck::Good => {}
+            ReplicaCheck::Gone => return Ok(Some(chunk)),
+            ReplicaCheck::Mended => (pass.bad, pass.mended) = (pass.bad + 1, pass.mended + 1),
+            ReplicaCheck::Bad => pass.bad += 1,
         }
         (pass.copies, pass.bytes) = (pass.copies + 1, pass.bytes + u64::from(bytes));
         Ok(Some(chunk))
@@ -144,24 +144,24 @@ impl Repair {
     /// # Errors
     /// Only if the copy cannot be judged: the peer is stopping, or all of its data is
     /// gone.
-    async fn scrub_one(&self, chunk: ChunkId) -> Result<Checked> {
+    async fn scrub_one(&self, chunk: ChunkId) -> Result<ReplicaCheck> {
         if !self.chunks.guard.is_kept(chunk) {
-            return Ok(Checked::Gone);
+            return Ok(ReplicaCheck::Gone);
         }
         let store = self.ports.store.clone();
         let (copies, found) = self.blocking(move || look(&*store, chunk)).await?;
         match found {
-            Ok(Found::Good) => return Ok(Checked::Good),
-            Ok(Found::Deleted) => return Ok(Checked::Gone),
-            Ok(Found::Rotten) => tracing::warn!(chunk = %chunk.short(), "a damaged copy was set aside"),
+            Ok(ReplicaCondition::Good) => return Ok(ReplicaCheck::Good),
+            Ok(ReplicaCondition::Deleted) => return Ok(ReplicaCheck::Gone),
+            Ok(ReplicaCondition::Rotten) => tracing::warn!(chunk = %chunk.short(), "a damaged copy was set aside"),
             Err(error) => tracing::warn!(%error, chunk = %chunk.short(), "could not read a copy"),
         }
         match self.chunks.heal(chunk, copies).await {
-            Ok(()) => Ok(Checked::Mended),
+            Ok(()) => Ok(ReplicaCheck::Mended),
             Err(error @ Error::NotReady { .. }) => Err(error),
             Err(error) => {
                 tracing::warn!(%error, chunk = %chunk.short(), "could not replace a damaged copy");
-                Ok(Checked::Bad)
+                Ok(ReplicaCheck::Bad)
             }
         }
     }
@@ -169,7 +169,7 @@ impl Repair {
 
 /// What was found in the place of a copy.
 #[derive(Debug, PartialEq, Eq)]
-enum Found {
+enum ReplicaCondition {
     Good,
     Rotten,
     /// Garbage collection or repair deleted it: it may have been whole.
@@ -178,14 +178,14 @@ enum Found {
 
 /// Reads a copy. Returns the number of copies that the chunk is to have, and what was
 /// found.
-fn look(store: &dyn Store, chunk: ChunkId) -> Result<(ReplicationFactor, Result<Found>)> {
+fn look(store: &dyn Store, chunk: ChunkId) -> Result<(ReplicationFactor, Result<ReplicaCondition>)> {
     let copies = store.chunk_copies(chunk)?.unwrap_or_default();
     let found = match store.chunk_get(chunk, None) {
         Err(error) if matches!(store.disk(), DiskState::Gone { .. }) => return Err(error),
         Err(error) => Err(error),
-        Ok(Some(_)) => Ok(Found::Good),
-        Ok(None) if store.chunk_is_set_aside(chunk)? => Ok(Found::Rotten),
-        Ok(None) => Ok(Found::Deleted),
+        Ok(Some(_)) => Ok(ReplicaCondition::Good),
+        Ok(None) if store.chunk_is_set_aside(chunk)? => Ok(ReplicaCondition::Rotten),
+        Ok(None) => Ok(ReplicaCondition::Deleted),
     };
     Ok((copies, found))
 }
@@ -202,8 +202,8 @@ mod tests {
     fn a_copy_that_was_deleted_is_not_told_as_rotten() {
         let (store, chunk) = (Kept::default(), ChunkId::of(b"it"));
         store.chunk_put(chunk, b"it").unwrap();
-        assert_eq!(look(&store, chunk), Ok((ReplicationFactor::DEFAULT, Ok(Found::Good))));
+        assert_eq!(look(&store, chunk), Ok((ReplicationFactor::DEFAULT, Ok(ReplicaCondition::Good))));
         store.chunk_delete(chunk).unwrap();
-        assert_eq!(look(&store, chunk), Ok((ReplicationFactor::DEFAULT, Ok(Found::Deleted))));
+        assert_eq!(look(&store, chunk), Ok((ReplicationFactor::DEFAULT, Ok(ReplicaCondition::Deleted))));
     }
 }

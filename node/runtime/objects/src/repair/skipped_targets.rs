@@ -11,11 +11,11 @@ use crate::repair::scheduler::is_of_a_disk;
 /// The errors of a round. An owner that does not answer, or whose disk takes nothing,
 /// is skipped until the next round, so that the others are still repaired.
 #[derive(Default)]
-pub(super) struct SkippedTargets(Mutex<State>);
+pub(super) struct SkippedTargets(Mutex<SkipState>);
 
 #[derive(Default)]
-struct State {
-    owners: BTreeMap<PeerId, Why>,
+struct SkipState {
+    owners: BTreeMap<PeerId, SkipReason>,
     /// The first disk error.
     refusal: Option<Error>,
     /// The first error of another kind.
@@ -24,7 +24,7 @@ struct State {
 
 /// Why an owner is skipped, the mildest reason first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Why {
+enum SkipReason {
     /// Its disk has no room for chunks of so many bytes.
     Full { bytes: u64 },
     /// Its disk takes nothing.
@@ -37,17 +37,19 @@ impl SkippedTargets {
     /// An owner refused a chunk of so many bytes, or did not report its chunks.
     pub(super) fn note(&self, owner: PeerId, bytes: u64, error: Error) {
         let why = match &error {
-            Error::DiskFull { .. } => Some(Why::Full { bytes }),
-            Error::DiskFailed { .. } => Some(Why::Failed),
+            Error::DiskFull { .. } => Some(SkipReason::Full { bytes }),
+            Error::DiskFailed { .. } => Some(SkipReason::Failed),
             // It is busy and takes others later.
             Error::Busy { .. } => None,
-            _ => Some(Why::Silent),
+            _ => Some(SkipReason::Silent),
         };
         if let Some(why) = why {
             let owners = &mut lock(&self.0).owners;
             let known = owners.entry(owner).or_insert(why);
             *known = match (*known, why) {
-                (Why::Full { bytes: one }, Why::Full { bytes: other }) => Why::Full { bytes: one.min(other) },
+                (SkipReason::Full { bytes: one }, SkipReason::Full { bytes: other }) => {
+                    SkipReason::Full { bytes: one.min(other) }
+                }
                 (one, other) => one.max(other),
             };
         }
@@ -63,15 +65,15 @@ impl SkippedTargets {
 
     /// Whether to ask an owner for its chunks.
     pub(super) fn answers(&self, owner: PeerId) -> bool {
-        lock(&self.0).owners.get(&owner) != Some(&Why::Silent)
+        lock(&self.0).owners.get(&owner) != Some(&SkipReason::Silent)
     }
 
     /// Whether to send an owner a chunk of so many bytes.
     pub(super) fn takes(&self, owner: PeerId, bytes: u64) -> bool {
         match lock(&self.0).owners.get(&owner) {
             None => true,
-            Some(Why::Full { bytes: refused }) => bytes < *refused,
-            Some(Why::Failed | Why::Silent) => false,
+            Some(SkipReason::Full { bytes: refused }) => bytes < *refused,
+            Some(SkipReason::Failed | SkipReason::Silent) => false,
         }
     }
 

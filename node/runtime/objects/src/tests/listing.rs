@@ -9,7 +9,7 @@ use shoal_types::{Attributes, ListQuery};
 
 use super::stored_objects::{name, put};
 use super::{Services, alone, alone_with};
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 
 /// All entries, page by page.
 async fn list(services: &Services, mut query: ListQuery) -> Vec<String> {

@@ -9,11 +9,11 @@ use md5::{Digest, Md5};
 use shoal_types::{Attributes, BucketName, Error, Etag, Format, ObjectName, RequestId, Result, StoredObject};
 
 use super::{Services, alone, link};
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::bucket_records::BucketRemoval;
-use crate::objects::request::{ContentMd5, CopyVersion, Said};
+use crate::objects::request::{ContentMd5, ContentOptions, CopyVersion};
 
-const WITH_MD5: Said = Said { format: None, md5: ContentMd5::Kept };
+const WITH_MD5: ContentOptions = ContentOptions { format: None, md5: ContentMd5::Kept };
 
 pub(super) fn name(key: &str) -> ObjectName {
     ObjectName::of_key(&"b".parse().unwrap(), key).unwrap()

@@ -4,7 +4,7 @@ use shoal_types::{Attributes, Checksum, Error, Format, NameValue, RegisterKind, 
 
 use super::stored_objects::{body, content, find, md5, name, put, typed};
 use super::{Services, alone};
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::multipart::Upload;
 use crate::objects::multipart::part::Part;
 use crate::objects::request::ContentMd5;

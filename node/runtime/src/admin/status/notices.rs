@@ -18,7 +18,7 @@ impl Services {
         let replicas = self.layout().map_or(0, |layout| layout.replicas as usize);
         let mut notices: Vec<String> = of_disk(disk).into_iter().collect();
         let unresponsive = &self.chunks.circuit_breaker.unresponsive(self.ports.clock.now());
-        notices.extend(of_members(members, &Unreached { unlinked, unresponsive }, replicas, delay));
+        notices.extend(of_members(members, &ImpairedMembers { unlinked, unresponsive }, replicas, delay));
         notices.extend(self.layout_notice(members));
         if self.membership.secrets.look(|secrets| secrets.previous.is_some()) {
             notices.push(
@@ -105,7 +105,7 @@ fn of_disk(disk: &DiskState) -> Option<String> {
 }
 
 /// Members that are alive and cannot be used fully.
-struct Unreached<'a> {
+struct ImpairedMembers<'a> {
     /// Without a link to this peer.
     unlinked: &'a BTreeSet<PeerId>,
     /// Does not acknowledge copies.
@@ -114,7 +114,12 @@ struct Unreached<'a> {
 
 /// Members of the layout that are missing, and the consequences. Others take the place
 /// of a dead one if enough are left: `replicas` at least, and more than half of all.
-fn of_members(members: &[MemberStatus], unreached: &Unreached<'_>, replicas: usize, delay_secs: u64) -> Vec<String> {
+fn of_members(
+    members: &[MemberStatus],
+    unreached: &ImpairedMembers<'_>,
+    replicas: usize,
+    delay_secs: u64,
+) -> Vec<String> {
     let belonging: Vec<&MemberStatus> = members.iter().filter(|member| member.in_layout).collect();
     let alive: Vec<_> = belonging.iter().filter(|member| member.health == Health::Alive).collect();
     let keeping = alive.iter().filter(|member| member.info.weight > 0).count();
@@ -199,7 +204,7 @@ mod tests {
     fn told(health: &[Health], replicas: usize) -> Vec<String> {
         let members: Vec<MemberStatus> = (1u8..).zip(health).map(|(n, health)| member(n, *health)).collect();
         let one = |at: usize| members.get(at).map(|member| member.id).into_iter().collect();
-        of_members(&members, &Unreached { unlinked: &one(1), unresponsive: &one(2) }, replicas, 60)
+        of_members(&members, &ImpairedMembers { unlinked: &one(1), unresponsive: &one(2) }, replicas, 60)
     }
 
     #[test]

@@ -7,8 +7,8 @@ use futures::channel::mpsc::UnboundedSender;
 use shoal_job::{Action, Event};
 use shoal_types::{Error, ErrorClass, Fingerprint, InputPin, Result, StageId};
 
-use super::{CoordinatorMsg, Phase, State};
-use crate::jobs::follower::{FollowerId, Note, Reply, Seat};
+use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState};
+use crate::jobs::follower::{CoordinatorNote, FollowerHandle, FollowerId, FollowerReply};
 use crate::jobs::stored_answer::StoredAnswer;
 
 /// How long a job waits for its client to come back, before it stores its answer for later.
@@ -22,7 +22,7 @@ const STORING_TRIES: u32 = 4;
 const STORING_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct Delivery {
-    followers: BTreeMap<FollowerId, UnboundedSender<Note>>,
+    followers: BTreeMap<FollowerId, UnboundedSender<CoordinatorNote>>,
     /// The follower that reads an answer which is not stored, and that may cancel.
     submitter: Option<FollowerId>,
     alone_since: Duration,
@@ -45,11 +45,11 @@ impl Delivery {
         self.outputs.is_some()
     }
 
-    pub(super) fn tell_all(&self, note: &Note) {
+    pub(super) fn tell_all(&self, note: &CoordinatorNote) {
         self.followers.keys().for_each(|id| self.tell(*id, note.clone()));
     }
 
-    fn tell(&self, follower: FollowerId, note: Note) {
+    fn tell(&self, follower: FollowerId, note: CoordinatorNote) {
         if let Some(notes) = self.followers.get(&follower) {
             // A follower that has gone says so by itself.
             let _ = notes.unbounded_send(note);
@@ -57,32 +57,32 @@ impl Delivery {
     }
 }
 
-impl State {
+impl CoordinatorState {
     /// Takes a follower on, and tells it what has happened so far.
-    pub(super) fn seat(&mut self, Seat { id, is_submitter, notes }: Seat) {
+    pub(super) fn seat(&mut self, FollowerHandle { id, is_submitter, notes }: FollowerHandle) {
         let delivery = &mut self.delivery;
         delivery.followers.insert(id, notes);
-        self.log.iter().for_each(|(at_ms, event)| delivery.tell(id, Note::Event(*at_ms, event.clone())));
-        if let Phase::Ended(ending) = &self.phase {
+        self.log.iter().for_each(|(at_ms, event)| delivery.tell(id, CoordinatorNote::Event(*at_ms, event.clone())));
+        if let CoordinatorPhase::Ended(ending) = &self.phase {
             if self.recording.is_announced() {
-                delivery.tell(id, Note::Ended(ending.clone()));
+                delivery.tell(id, CoordinatorNote::Ended(ending.clone()));
             }
         } else if is_submitter && !self.record.options.is_detached {
             let displaced = delivery.submitter.replace(id);
             if !delivery.is_stored {
-                displaced.inspect(|other| delivery.tell(*other, Note::Displaced));
+                displaced.inspect(|other| delivery.tell(*other, CoordinatorNote::Displaced));
                 self.deliver();
             }
         }
     }
 
-    pub(super) fn heard(&mut self, follower: FollowerId, reply: Reply) -> Vec<Action> {
+    pub(super) fn heard(&mut self, follower: FollowerId, reply: FollowerReply) -> Vec<Action> {
         let is_submitter = self.delivery.submitter == Some(follower);
         match reply {
-            Reply::Read(result) if is_submitter => return self.delivered(result.map(|()| None)),
-            Reply::Read(_) => {}
-            Reply::Cancel if is_submitter => return self.interrupt(Error::Cancelled),
-            Reply::Cancel | Reply::Left => {
+            FollowerReply::Read(result) if is_submitter => return self.delivered(result.map(|()| None)),
+            FollowerReply::Read(_) => {}
+            FollowerReply::Cancel if is_submitter => return self.interrupt(Error::Cancelled),
+            FollowerReply::Cancel | FollowerReply::Left => {
                 self.delivery.followers.remove(&follower);
                 if is_submitter {
                     (self.delivery.submitter, self.delivery.alone_since) = (None, self.jobs.ports.clock.now());
@@ -135,7 +135,7 @@ impl State {
         let Some(outputs) = self.delivery.outputs.clone() else { return };
         let encoding = self.record.answer_encoding;
         if !self.delivery.is_stored {
-            let note = Note::Answer { outputs, encoding, runs_programs: self.runs_programs() };
+            let note = CoordinatorNote::Answer { outputs, encoding, runs_programs: self.runs_programs() };
             return self.delivery.submitter.into_iter().for_each(|id| self.delivery.tell(id, note.clone()));
         }
         let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_types::{Error, JobEvent, JobState, JobSummary};
 
-use super::{Origin, Phase, State};
-use crate::jobs::follower::Note;
-use crate::jobs::record::{Ending, Progress};
+use super::{CoordinatorPhase, CoordinatorState, JobOrigin};
+use crate::jobs::follower::CoordinatorNote;
+use crate::jobs::record::{JobEnding, JobProgress};
 use crate::jobs::stored_answer::StoredAnswer;
 use crate::jobs::takeover::is_superseded;
 use crate::jobs::worker::WorkerMsg;
 
-impl State {
+impl CoordinatorState {
     pub(super) fn succeed(&mut self, answer: Option<StoredAnswer>) {
         self.end(JobState::Done, None, answer);
     }
@@ -22,7 +22,7 @@ impl State {
             _ if is_superseded(&error) => self.stand_down(),
             Error::Cancelled => self.end(JobState::Cancelled, Some(error), None),
             // The planner of the whole query learns from the failure of a part.
-            _ if matches!(self.origin, Origin::Subquery { .. }) => {
+            _ if matches!(self.origin, JobOrigin::Subquery { .. }) => {
                 self.end(JobState::Failed(error.clone().for_users()), Some(error), None);
             }
             _ => self.end(JobState::Failed(error.clone().for_users()), Some(error.for_users()), None),
@@ -45,8 +45,8 @@ impl State {
         details.kept_until_ms = kept_for_ms.map(|ms| now_ms.saturating_add(ms));
         let mut report = self.program_reports.total();
         report.merge(&self.planning_report);
-        let ending = Arc::new(Ending { details, report, failure, answer, key: self.record.key() });
-        (self.record.progress, self.phase) = (Progress::Ended(ending.clone()), Phase::Ended(ending));
+        let ending = Arc::new(JobEnding { details, report, failure, answer, key: self.record.key() });
+        (self.record.progress, self.phase) = (JobProgress::Ended(ending.clone()), CoordinatorPhase::Ended(ending));
         if !self.recording.has_begun() {
             return self.close();
         }
@@ -59,19 +59,19 @@ impl State {
 
     /// Tells the followers how the job has ended.
     pub(super) fn announce_end(&mut self) {
-        let Phase::Ended(ending) = &self.phase else { return };
+        let CoordinatorPhase::Ended(ending) = &self.phase else { return };
         if !self.recording.announce() {
             return;
         }
         let summary = &ending.details.summary;
-        if !matches!(self.origin, Origin::Subquery { is_step: true, .. }) {
+        if !matches!(self.origin, JobOrigin::Subquery { is_step: true, .. }) {
             self.jobs.meters.job_ended(summary);
             self.jobs.remember(ending.clone());
             self.jobs.ended.notify(summary.id);
         }
         let event = JobEvent::Ended { state: summary.state.clone() };
-        self.delivery.tell_all(&Note::Event(self.jobs.ports.clock.wall_ms(), event));
-        self.delivery.tell_all(&Note::Ended(ending.clone()));
+        self.delivery.tell_all(&CoordinatorNote::Event(self.jobs.ports.clock.wall_ms(), event));
+        self.delivery.tell_all(&CoordinatorNote::Ended(ending.clone()));
     }
 
     /// No successor can come any more: the job's outputs are released everywhere.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use shoal_job::Action;
 use shoal_types::Error;
 
-use super::{Phase, State};
+use super::{CoordinatorPhase, CoordinatorState};
 
 /// How long a commit may go on after its job was interrupted.
 const COMMIT_GRACE: Duration = Duration::from_secs(5);
@@ -14,7 +14,7 @@ const COMMIT_GRACE: Duration = Duration::from_secs(5);
 /// The same for planning, in which statements without rows take effect.
 const PLANNING_GRACE: Duration = Duration::from_secs(2);
 
-impl State {
+impl CoordinatorState {
     /// Fails the job with `why`, now or once it is known not to commit.
     pub(super) fn interrupt(&mut self, why: Error) -> Vec<Action> {
         let now = self.jobs.ports.clock.now();
@@ -27,7 +27,7 @@ impl State {
         let waited = self.jobs.ports.clock.now().saturating_sub(*since);
         let error = match self.phase {
             _ if !self.record.is_durable || !self.jobs.is_write(&self.work) => why.clone(),
-            Phase::Planning(_) if !self.runs_programs() && waited < PLANNING_GRACE => return Vec::new(),
+            CoordinatorPhase::Planning(_) if !self.runs_programs() && waited < PLANNING_GRACE => return Vec::new(),
             _ if !self.may_be_committing() => why.clone(),
             _ if waited < COMMIT_GRACE => return Vec::new(),
             _ => Error::invalid(
@@ -40,7 +40,7 @@ impl State {
 
     /// Whether the one task of the last stage has begun, here or under an earlier coordinator.
     fn may_be_committing(&self) -> bool {
-        let Some(job) = &self.job else { return matches!(self.phase, Phase::Adopting) };
+        let Some(job) = &self.job else { return matches!(self.phase, CoordinatorPhase::Adopting) };
         let stages = job.progress();
         // Programs without a stage behind them name their output as they go.
         let has_commit = stages.len() > 1 || !self.runs_programs();

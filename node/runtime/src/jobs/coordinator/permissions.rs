@@ -9,17 +9,17 @@ use shoal_types::{Error, PeerId, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::coordinator::tasks::EXCLUDE_FOR;
-use crate::jobs::coordinator::{CoordinatorMsg, State};
+use crate::jobs::coordinator::{CoordinatorMsg, CoordinatorState};
 use crate::jobs::executors::Executor;
 
 /// The answers of peers, each by one incarnation.
 #[derive(Debug, Default)]
 pub(super) struct Permissions {
-    answers: BTreeMap<PeerId, (u64, Answer)>,
+    answers: BTreeMap<PeerId, (u64, Permission)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Answer {
+enum Permission {
     Asked,
     Runs,
     Refuses,
@@ -40,35 +40,35 @@ impl Permissions {
         for (peer, incarnation) in present.iter().map(|(peer, executor)| (*peer, executor.incarnation)) {
             self.answers.entry(peer).or_insert_with(|| {
                 let answer = match known(peer, incarnation) {
-                    Some(true) => Answer::Runs,
-                    Some(false) => Answer::Refuses,
+                    Some(true) => Permission::Runs,
+                    Some(false) => Permission::Refuses,
                     None => {
                         unasked.push((peer, incarnation));
-                        Answer::Asked
+                        Permission::Asked
                     }
                 };
                 (incarnation, answer)
             });
         }
-        present.retain(|peer, _| matches!(self.answers.get(peer), Some((_, Answer::Runs))));
+        present.retain(|peer, _| matches!(self.answers.get(peer), Some((_, Permission::Runs))));
         unasked
     }
 
     /// Takes the answer of a peer. One that could not be asked is asked again.
     fn heard(&mut self, peer: PeerId, incarnation: u64, runs: Option<bool>) {
-        if !matches!(self.answers.get(&peer), Some((asked, Answer::Asked)) if *asked == incarnation) {
+        if !matches!(self.answers.get(&peer), Some((asked, Permission::Asked)) if *asked == incarnation) {
             return;
         }
         match runs {
-            Some(true) => self.answers.insert(peer, (incarnation, Answer::Runs)),
-            Some(false) => self.answers.insert(peer, (incarnation, Answer::Refuses)),
+            Some(true) => self.answers.insert(peer, (incarnation, Permission::Runs)),
+            Some(false) => self.answers.insert(peer, (incarnation, Permission::Refuses)),
             None => self.answers.remove(&peer),
         };
     }
 
     /// Whether all have answered, and none runs programs.
     pub(super) fn are_refused(&self) -> bool {
-        !self.answers.is_empty() && self.answers.values().all(|(_, answer)| *answer == Answer::Refuses)
+        !self.answers.is_empty() && self.answers.values().all(|(_, answer)| *answer == Permission::Refuses)
     }
 }
 
@@ -80,7 +80,7 @@ pub(super) fn refused() -> Error {
     )
 }
 
-impl State {
+impl CoordinatorState {
     pub(super) fn permission(&mut self, peer: PeerId, incarnation: u64, answer: Result<bool>) -> Vec<Action> {
         let Some(permissions) = &mut self.permissions else { return vec![] };
         if answer.is_err() {

@@ -10,11 +10,11 @@ use shoal_types::{
 };
 
 use super::task_placement::{self, TaskPlacement};
-use super::{CoordinatorMsg, Origin, Phase, State};
+use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState, JobOrigin};
 use crate::jobs::Jobs;
-use crate::jobs::record::{JobRecord, Progress, RecordWriter, Written};
+use crate::jobs::record::{JobProgress, JobRecord, RecordWriteOutcome, RecordWriter};
 use crate::jobs::tables::{KeptCopies, PlannedJob, Tables};
-use crate::jobs::takeover::{Salvaged, superseded};
+use crate::jobs::takeover::{SalvageByPeer, superseded};
 
 /// How often one coordinator plans a query whose data refutes the plan. Each plan knows
 /// more: few queries need a third.
@@ -27,19 +27,21 @@ const ATTEMPTS_PER_PLAN: u32 = 1_000;
 const PLANNING_RETRIES: u32 = 3;
 const PLANNING_PAUSE: Duration = Duration::from_secs(1);
 
-impl State {
+impl CoordinatorState {
     pub(super) fn admitted(&mut self) -> Vec<Action> {
         self.recording.admitted(self.jobs.ports.clock.now());
         match (&mut self.origin, &self.record.progress) {
-            (Origin::Takeover { verdict: verdict @ Some(_), .. }, _) => {
+            (JobOrigin::Takeover { verdict: verdict @ Some(_), .. }, _) => {
                 return verdict.take().map(Action::Failed).into_iter().collect();
             }
-            (Origin::Subquery { .. }, Progress::Running { plan, .. }) => {
+            (JobOrigin::Subquery { .. }, JobProgress::Running { plan, .. }) => {
                 let plan = plan.clone();
                 self.title.clone_from(&plan.title);
                 return self.schedule(&plan, &KeptCopies::new()).map_or_else(fail, |()| self.members(None));
             }
-            (_, Progress::Running { .. }) if !self.jobs.has_injected(InjectedBug::ReplansOnTakeover) => self.salvage(),
+            (_, JobProgress::Running { .. }) if !self.jobs.has_injected(InjectedBug::ReplansOnTakeover) => {
+                self.salvage()
+            }
             _ => {
                 self.plans = 1;
                 self.plan(None);
@@ -56,13 +58,13 @@ impl State {
         let planned =
             PlannedJob { id, priority, is_repeated, caller, is_step: false, runs_programs: self.runs_programs() };
         let is_first_try = self.record.epoch > 0 && failure.is_none();
-        if let (true, Progress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
+        if let (true, JobProgress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
             (*tries, *began_ms) = (*tries + 1, jobs.ports.clock.wall_ms());
         }
         let is_risky = self.record_if_risky();
         let (mut record, work, writer) = (self.record.clone(), self.work.clone(), self.recording.writer());
         let pause = failure.is_some().then(|| jobs.ports.clock.sleep(PLANNING_PAUSE));
-        self.phase = Phase::Planning(failure);
+        self.phase = CoordinatorPhase::Planning(failure);
         let planning = async move {
             if let Some(pause) = pause {
                 pause.await;
@@ -74,7 +76,7 @@ impl State {
             let tables = Arc::new(Tables::of(&jobs, query.clone(), planned));
             let plan = Arc::new(jobs.plan(&work, query, tables.clone()).await?);
             let version = jobs.info().version.clone();
-            record.progress = Progress::Running { work, plan: plan.clone(), number, version };
+            record.progress = JobProgress::Running { work, plan: plan.clone(), number, version };
             if record.is_durable {
                 // Every coordinator must run this very plan: it holds the id of the write.
                 jobs.require_written(writer.as_deref(), &record).await?;
@@ -99,7 +101,7 @@ impl State {
             Err(error) => return fail(error),
         };
         if self.jobs.has_injected(InjectedBug::ReplansOnTakeover)
-            && let Progress::Running { plan: recorded, .. } = &mut self.record.progress
+            && let JobProgress::Running { plan: recorded, .. } = &mut self.record.progress
             && self.record.epoch > 0
         {
             *recorded = plan;
@@ -107,7 +109,7 @@ impl State {
             return Vec::new();
         }
         let (work, number, version) = (self.work.clone(), self.plan_number(), self.jobs.info().version.clone());
-        self.record.progress = Progress::Running { work, plan: plan.clone(), number, version };
+        self.record.progress = JobProgress::Running { work, plan: plan.clone(), number, version };
         if !self.record.is_durable {
             self.update_record();
             self.update_standbys();
@@ -154,7 +156,7 @@ impl State {
     fn salvage(&mut self) {
         let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);
         let (plan, runs_programs) = (self.terms().plan, self.runs_programs());
-        (self.phase, self.plans) = (Phase::Adopting, 1);
+        (self.phase, self.plans) = (CoordinatorPhase::Adopting, 1);
         self.involved.extend(jobs.same_build().into_keys());
         self.begin_step("adopt", async move {
             CoordinatorMsg::Salvaged(jobs.salvage(job, epoch, plan, runs_programs).await)
@@ -162,8 +164,8 @@ impl State {
     }
 
     /// Goes on with the recorded plan, from what the workers have.
-    pub(super) fn adopt(&mut self, salvaged: Result<Salvaged>) -> Vec<Action> {
-        let Progress::Running { plan, .. } = self.record.progress.clone() else { return Vec::new() };
+    pub(super) fn adopt(&mut self, salvaged: Result<SalvageByPeer>) -> Vec<Action> {
+        let JobProgress::Running { plan, .. } = self.record.progress.clone() else { return Vec::new() };
         let mut salvaged = match salvaged.and_then(|found| self.schedule(&plan, &KeptCopies::new()).map(|()| found)) {
             Ok(salvaged) => salvaged,
             Err(error) => return fail(error),
@@ -232,7 +234,7 @@ impl State {
         jobs.set_fragments(id, self.stages.iter().map(|(id, bytes, _)| (*id, bytes.clone())).collect());
         let scanned = plan.stages.iter().flat_map(|stage| stage.chunks.iter().flatten().copied());
         self.holds.push(jobs.gc.holds.hold(scanned.filter(|chunk| !chunk.is_remote_block()).collect()));
-        (self.job, self.phase) = (Some(job), Phase::Running);
+        (self.job, self.phase) = (Some(job), CoordinatorPhase::Running);
         let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
         self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
         Ok(())
@@ -266,7 +268,9 @@ impl Jobs {
 
     async fn require_written(&self, writer: Option<&RecordWriter>, record: &JobRecord) -> Result<()> {
         match writer {
-            Some(writer) if writer.write(self, record).await? != Written::Stored => Err(superseded(record.job)),
+            Some(writer) if writer.write(self, record).await? != RecordWriteOutcome::Stored => {
+                Err(superseded(record.job))
+            }
             Some(_) | None => Ok(()),
         }
     }

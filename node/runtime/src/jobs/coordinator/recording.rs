@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_job::Patience;
+use shoal_job::FailureTolerance;
 use shoal_types::{ErrorClass, JobWork, PeerId, ProgramInput, Result, StandbyNote};
 
-use super::{CoordinatorMsg, Phase, State};
-use crate::jobs::record::{RecordWriter, Written};
+use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState};
+use crate::jobs::record::{RecordWriteOutcome, RecordWriter};
 
 /// A query gets a record once it has run so long. A shorter one is cheaper to run again.
 const RECORD_AFTER: Duration = Duration::from_secs(1);
@@ -16,7 +16,7 @@ const RECORD_AFTER: Duration = Duration::from_secs(1);
 /// The pause before a record is written again after a failure.
 const WRITE_PAUSE: Duration = Duration::from_secs(2);
 
-pub(super) struct Recording {
+pub(super) struct RecordState {
     /// `None` for a job that cannot have a record.
     writer: Option<Arc<RecordWriter>>,
     /// Whether a record may exist, and with it a successor.
@@ -31,7 +31,7 @@ pub(super) struct Recording {
     is_announced: bool,
 }
 
-impl Recording {
+impl RecordState {
     pub(super) fn new(writer: Option<Arc<RecordWriter>>, has_begun: bool) -> Self {
         let (standbys, told) = (Vec::new(), BTreeSet::new());
         Self { writer, has_begun, admitted_at: None, standbys, told, notes: 0, is_announced: false }
@@ -67,12 +67,12 @@ impl Recording {
     }
 }
 
-impl State {
-    pub(super) fn patience(&self) -> Patience {
+impl CoordinatorState {
+    pub(super) fn patience(&self) -> FailureTolerance {
         match (self.record.options.is_detached, self.recording.has_begun) {
-            (true, _) => Patience::Endless,
-            (false, true) => Patience::Brief,
-            (false, false) => Patience::None,
+            (true, _) => FailureTolerance::Endless,
+            (false, true) => FailureTolerance::Brief,
+            (false, false) => FailureTolerance::None,
         }
     }
 
@@ -119,11 +119,11 @@ impl State {
         });
     }
 
-    pub(super) fn recorded(&mut self, written: Result<Written>, is_last: bool) {
+    pub(super) fn recorded(&mut self, written: Result<RecordWriteOutcome>, is_last: bool) {
         match written {
-            Ok(Written::Superseded) => return self.stand_down(),
-            Ok(Written::Stored) => {}
-            Ok(Written::Taken) => (self.recording.writer, self.recording.has_begun) = (None, false),
+            Ok(RecordWriteOutcome::Superseded) => return self.stand_down(),
+            Ok(RecordWriteOutcome::Stored) => {}
+            Ok(RecordWriteOutcome::Taken) => (self.recording.writer, self.recording.has_begun) = (None, false),
             Err(error) => {
                 tracing::warn!(%error, job = %self.record.job, "could not write the record of a job");
                 if is_last && error.class() == ErrorClass::Retry {
@@ -132,7 +132,7 @@ impl State {
                 }
             }
         }
-        if is_last && matches!(self.phase, Phase::Ended(_)) {
+        if is_last && matches!(self.phase, CoordinatorPhase::Ended(_)) {
             self.close();
         }
     }
@@ -148,7 +148,7 @@ impl State {
     }
 
     pub(super) fn update_standbys_if_stale(&mut self) {
-        let Recording { standbys, told, has_begun, .. } = &mut self.recording;
+        let RecordState { standbys, told, has_begun, .. } = &mut self.recording;
         let untold: Vec<_> = standbys.iter().copied().filter(|peer| *has_begun && told.insert(*peer)).collect();
         for (peer, _) in untold {
             self.involved.insert(peer);

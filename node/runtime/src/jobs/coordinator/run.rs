@@ -12,7 +12,7 @@ use shoal_types::{Error, FlowHeader, OutputId, PeerId, Result, StandbyNote, Task
 use crate::jobs::Jobs;
 use crate::jobs::worker::{Assignment, TaskResult, WorkerMsg};
 
-pub(super) enum Order {
+pub(super) enum TaskOrder {
     /// A task that runs on the coordinator is first noted at a `witness`: it may kill the coordinator.
     Start { spec: Box<TaskSpec>, terms: TaskTerms, fragment: Bytes, witness: Option<Box<(PeerId, StandbyNote)>> },
     /// An earlier coordinator has started it.
@@ -20,7 +20,7 @@ pub(super) enum Order {
 }
 
 /// How an attempt has ended.
-pub(crate) struct Outcome {
+pub(crate) struct AttemptOutcome {
     pub(super) result: Result<TaskResult>,
     /// Whether the order may have come to the peer.
     pub(super) has_reached: bool,
@@ -33,12 +33,12 @@ impl Jobs {
         &self,
         peer: PeerId,
         output: OutputId,
-        order: Order,
+        order: TaskOrder,
         stop: oneshot::Receiver<()>,
-    ) -> Option<Outcome> {
-        let is_adopted = matches!(order, Order::Await { .. });
+    ) -> Option<AttemptOutcome> {
+        let is_adopted = matches!(order, TaskOrder::Await { .. });
         let mut outcome = match peer == self.me {
-            true => Outcome { result: self.run_here(output, order, stop).await?, has_reached: true },
+            true => AttemptOutcome { result: self.run_here(output, order, stop).await?, has_reached: true },
             false => self.run_there(peer, output, order, stop).await?,
         };
         if is_adopted && matches!(outcome.result, Err(Error::Cancelled)) {
@@ -51,18 +51,18 @@ impl Jobs {
     async fn run_here(
         &self,
         output: OutputId,
-        order: Order,
+        order: TaskOrder,
         stop: oneshot::Receiver<()>,
     ) -> Option<Result<TaskResult>> {
-        if let Order::Start { witness: Some(witness), .. } = &order {
+        if let TaskOrder::Start { witness: Some(witness), .. } = &order {
             let (standby, note) = &**witness;
             self.send_note(*standby, note.clone()).await;
         }
         let message = |report| match order {
-            Order::Start { spec, terms, fragment, .. } => {
+            TaskOrder::Start { spec, terms, fragment, .. } => {
                 WorkerMsg::Run(Box::new(Assignment { spec: *spec, terms, fragment: Some(fragment), report }))
             }
-            Order::Await { epoch } => WorkerMsg::Await { output, epoch, report },
+            TaskOrder::Await { epoch } => WorkerMsg::Await { output, epoch, report },
         };
         self.order_task(output, message, async { stop.await.is_ok() }).await
     }
@@ -71,17 +71,17 @@ impl Jobs {
         &self,
         peer: PeerId,
         output: OutputId,
-        order: Order,
+        order: TaskOrder,
         mut stop: oneshot::Receiver<()>,
-    ) -> Option<Outcome> {
+    ) -> Option<AttemptOutcome> {
         let header = match order {
-            Order::Start { spec, terms, .. } => FlowHeader::TaskStart { spec: *spec, terms },
-            Order::Await { epoch } => FlowHeader::TaskAwait { output, epoch },
+            TaskOrder::Start { spec, terms, .. } => FlowHeader::TaskStart { spec: *spec, terms },
+            TaskOrder::Await { epoch } => FlowHeader::TaskAwait { output, epoch },
         };
         let open = pin!(async { self.ports.transport.open(peer, wire::encode(&header)?).await });
         let Flow { writer, mut reader } = match select(open, &mut stop).await {
             Either::Left((Ok(flow), _)) => flow,
-            Either::Left((Err(error), _)) => return Some(Outcome { result: Err(error), has_reached: false }),
+            Either::Left((Err(error), _)) => return Some(AttemptOutcome { result: Err(error), has_reached: false }),
             Either::Right(_) => return None,
         };
         let result = {
@@ -101,6 +101,6 @@ impl Jobs {
         if result.is_none() {
             self.drain(reader).await;
         }
-        result.map(|result| Outcome { result, has_reached: true })
+        result.map(|result| AttemptOutcome { result, has_reached: true })
     }
 }

@@ -2,12 +2,12 @@
 
 use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobState, JobSummary, JobWait};
 
-use super::{Phase, State};
-use crate::jobs::follower::Note;
+use super::{CoordinatorPhase, CoordinatorState};
+use crate::jobs::follower::CoordinatorNote;
 use crate::jobs::title::without_url_secrets;
 use crate::jobs::without_events;
 
-impl State {
+impl CoordinatorState {
     pub(super) fn happened(&mut self, event: JobEvent) {
         let job = self.record.job;
         match &event {
@@ -32,11 +32,11 @@ impl State {
         if self.log.len() < JobSummary::EVENTS_MAX {
             self.log.push((at_ms, event.clone()));
         }
-        self.delivery.tell_all(&Note::Event(at_ms, event));
+        self.delivery.tell_all(&CoordinatorNote::Event(at_ms, event));
     }
 
     pub(super) fn details(&self) -> JobDetails {
-        if let Phase::Ended(ending) = &self.phase
+        if let CoordinatorPhase::Ended(ending) = &self.phase
             && self.recording.is_announced()
         {
             return ending.details.clone();
@@ -55,9 +55,11 @@ impl State {
     /// Without the events.
     pub(super) fn summary(&self) -> JobSummary {
         let state = match &self.phase {
-            Phase::Ended(ending) if self.recording.is_announced() => return without_events(&ending.details.summary),
-            Phase::Queued | Phase::Planning(_) => JobState::Planning,
-            Phase::Adopting | Phase::Running | Phase::Ended(_) => JobState::Running,
+            CoordinatorPhase::Ended(ending) if self.recording.is_announced() => {
+                return without_events(&ending.details.summary);
+            }
+            CoordinatorPhase::Queued | CoordinatorPhase::Planning(_) => JobState::Planning,
+            CoordinatorPhase::Adopting | CoordinatorPhase::Running | CoordinatorPhase::Ended(_) => JobState::Running,
         };
         let mut summary = JobSummary {
             id: self.record.job,
@@ -88,11 +90,11 @@ impl State {
 
     fn waits(&self) -> Vec<JobWait> {
         let wait = match &self.phase {
-            Phase::Queued => JobWait::Queue { ahead: self.jobs.jobs_ahead_of(self.record.job) as u32 },
-            Phase::Planning(Some(error)) => JobWait::Retry { task: None, error: error.clone() },
-            Phase::Planning(None) | Phase::Adopting => JobWait::Planning,
-            Phase::Ended(_) => JobWait::Storing,
-            Phase::Running => match self.job.iter().flat_map(|job| job.waits()).collect::<Vec<_>>() {
+            CoordinatorPhase::Queued => JobWait::Queue { ahead: self.jobs.jobs_ahead_of(self.record.job) as u32 },
+            CoordinatorPhase::Planning(Some(error)) => JobWait::Retry { task: None, error: error.clone() },
+            CoordinatorPhase::Planning(None) | CoordinatorPhase::Adopting => JobWait::Planning,
+            CoordinatorPhase::Ended(_) => JobWait::Storing,
+            CoordinatorPhase::Running => match self.job.iter().flat_map(|job| job.waits()).collect::<Vec<_>>() {
                 waits if !waits.is_empty() => return waits,
                 _ if self.delivery.is_stored => JobWait::Storing,
                 _ => JobWait::Client,

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
-use shoal_job::{Action, Event, Job, Pinned};
+use shoal_job::{Action, Event, Job, PinnedInputs};
 use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, Result, TaskSpec, TaskTerms};
 
-use super::run::{Order, Outcome};
-use super::{CoordinatorMsg, State, permissions};
+use super::run::{AttemptOutcome, TaskOrder};
+use super::{CoordinatorMsg, CoordinatorState, permissions};
 use crate::jobs::executors::{self, Executor};
-use crate::jobs::record::Progress;
+use crate::jobs::record::JobProgress;
 use crate::jobs::shared_pins;
 use crate::jobs::takeover::is_superseded;
 use crate::jobs::worker::TaskResult;
@@ -22,7 +22,7 @@ pub(super) const EXCLUDE_FOR: Duration = Duration::from_secs(2);
 /// A dead peer may still be listed as live for so long after a flow to it has broken.
 const DEATH_SHOWS_IN: Duration = Duration::from_millis(200);
 
-impl State {
+impl CoordinatorState {
     /// Updates the peers that can run tasks. No task has reached `unreached`, so none has killed it.
     pub(super) fn members(&mut self, unreached: Option<PeerId>) -> Vec<Action> {
         if self.job.is_none() {
@@ -88,12 +88,12 @@ impl State {
     }
 
     pub(super) fn terms(&self) -> TaskTerms {
-        let plan = if let Progress::Running { number, .. } = self.record.progress { number } else { 0 };
+        let plan = if let JobProgress::Running { number, .. } = self.record.progress { number } else { 0 };
         let (epoch, priority) = (self.record.epoch, self.record.options.priority);
         TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs() }
     }
 
-    pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: Pinned) -> Result<()> {
+    pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: PinnedInputs) -> Result<()> {
         let Some((fragment, bytes, buckets)) = self.stages.get(output.task.stage.0 as usize).cloned() else {
             return Ok(());
         };
@@ -104,7 +104,11 @@ impl State {
         let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
         let spec = self.with_shared_pins(spec, peer)?;
         let witness = if peer == self.jobs.me { self.note_for_witness().map(Box::new) } else { None };
-        self.give(output, peer, Order::Start { spec: Box::new(spec), terms: self.terms(), fragment: bytes, witness });
+        self.give(
+            output,
+            peer,
+            TaskOrder::Start { spec: Box::new(spec), terms: self.terms(), fragment: bytes, witness },
+        );
         Ok(())
     }
 
@@ -113,7 +117,7 @@ impl State {
         let stage = task.output.task.stage;
         let Some(pins) = self.job.as_ref().and_then(|job| job.shared_pins(stage)) else { return Ok(task) };
         if peer == self.jobs.me {
-            return Ok(TaskSpec { inputs: Pinned::clone(pins), ..task });
+            return Ok(TaskSpec { inputs: PinnedInputs::clone(pins), ..task });
         }
         let shared = match self.shared_pins.get(&stage) {
             Some((known, shared)) if Arc::ptr_eq(known, pins) => *shared,
@@ -125,10 +129,10 @@ impl State {
 
     /// Waits for a task that an earlier coordinator has started.
     pub(super) fn await_task(&mut self, output: OutputId, peer: PeerId) {
-        self.give(output, peer, Order::Await { epoch: self.record.epoch });
+        self.give(output, peer, TaskOrder::Await { epoch: self.record.epoch });
     }
 
-    fn give(&mut self, output: OutputId, peer: PeerId, order: Order) {
+    fn give(&mut self, output: OutputId, peer: PeerId, order: TaskOrder) {
         self.involved.insert(peer);
         let (cancel, cancelled) = oneshot::channel();
         self.running.insert(output, cancel);
@@ -140,9 +144,9 @@ impl State {
         });
     }
 
-    pub(super) fn task_ended(&mut self, output: OutputId, peer: PeerId, outcome: Outcome) -> Vec<Action> {
+    pub(super) fn task_ended(&mut self, output: OutputId, peer: PeerId, outcome: AttemptOutcome) -> Vec<Action> {
         self.running.remove(&output);
-        let Outcome { result, has_reached } = outcome;
+        let AttemptOutcome { result, has_reached } = outcome;
         match result {
             Ok(TaskResult { report, programs }) => {
                 let actions = self.report(Event::Finished { output, peer, report });

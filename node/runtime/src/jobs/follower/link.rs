@@ -14,12 +14,12 @@ use shoal_types::{FlowHeader, InputPin, JobEvent, JobId, PeerId, Result, wire};
 
 use crate::jobs::answer::AnswerEncoding;
 use crate::jobs::coordinator::CoordinatorMsg;
-use crate::jobs::record::Ending;
+use crate::jobs::record::JobEnding;
 use crate::jobs::{Jobs, messages};
 
 /// What a coordinator tells a follower.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Note {
+pub(crate) enum CoordinatorNote {
     /// Wall-clock ms, and the event.
     Event(u64, JobEvent),
     /// The outputs of the last stage, in their order. It comes again if some were made again.
@@ -30,12 +30,12 @@ pub(crate) enum Note {
     },
     /// A later submitter gets the answer.
     Displaced,
-    Ended(Arc<Ending>),
+    Ended(Arc<JobEnding>),
 }
 
 /// What a follower tells a coordinator.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Reply {
+pub(crate) enum FollowerReply {
     /// The answer was read to its end, or could not be.
     Read(Result<()>),
     /// The submitter has gone away.
@@ -48,46 +48,58 @@ pub(crate) enum Reply {
 pub(crate) struct FollowerId(u64);
 
 /// The coordinator's end.
-pub(crate) struct Seat {
+pub(crate) struct FollowerHandle {
     pub(crate) id: FollowerId,
     pub(crate) is_submitter: bool,
-    pub(crate) notes: UnboundedSender<Note>,
+    pub(crate) notes: UnboundedSender<CoordinatorNote>,
 }
 
 /// The follower's end. The notes end when the coordinator does, or cannot be reached.
-pub(super) struct Link {
-    pub(super) notes: UnboundedReceiver<Note>,
-    pub(super) reply: Box<dyn Fn(Reply) + Send + Sync>,
+pub(super) struct CoordinatorLink {
+    pub(super) notes: UnboundedReceiver<CoordinatorNote>,
+    pub(super) reply: Box<dyn Fn(FollowerReply) + Send + Sync>,
 }
 
-impl Link {
-    pub(super) fn to_actor(actor: ActorRef<CoordinatorMsg>, id: FollowerId, notes: UnboundedReceiver<Note>) -> Self {
+impl CoordinatorLink {
+    pub(super) fn to_actor(
+        actor: ActorRef<CoordinatorMsg>,
+        id: FollowerId,
+        notes: UnboundedReceiver<CoordinatorNote>,
+    ) -> Self {
         // The coordinator may have ended.
         Self { notes, reply: Box::new(move |reply| _ = actor.cast(CoordinatorMsg::Heard(id, reply))) }
     }
 }
 
 impl Jobs {
-    pub(crate) fn new_seat(&self, is_submitter: bool) -> (FollowerId, Seat, UnboundedReceiver<Note>) {
+    pub(crate) fn new_seat(
+        &self,
+        is_submitter: bool,
+    ) -> (FollowerId, FollowerHandle, UnboundedReceiver<CoordinatorNote>) {
         let (id, (notes, receiver)) = (FollowerId(self.next_number()), mpsc::unbounded());
-        (id, Seat { id, is_submitter, notes }, receiver)
+        (id, FollowerHandle { id, is_submitter, notes }, receiver)
     }
 
     /// Serves a follower on another peer.
     pub(crate) async fn serve_follower(&self, job: JobId, is_submitter: bool, flow: Flow) -> Result<()> {
-        let Link { notes, reply } = self.link_here(job, is_submitter)?;
+        let CoordinatorLink { notes, reply } = self.link_here(job, is_submitter)?;
         let result = self.bridge(flow, notes, &reply).await;
-        reply(Reply::Left);
+        reply(FollowerReply::Left);
         result
     }
 
-    pub(super) async fn link_to(self: &Arc<Self>, peer: PeerId, job: JobId, is_submitter: bool) -> Result<Link> {
+    pub(super) async fn link_to(
+        self: &Arc<Self>,
+        peer: PeerId,
+        job: JobId,
+        is_submitter: bool,
+    ) -> Result<CoordinatorLink> {
         if peer == self.me {
             return self.link_here(job, is_submitter);
         }
         let open = self.ports.transport.open(peer, wire::encode(&FlowHeader::JobFollow { job, is_submitter })?);
         let flow = self.timeout("following a job", self.config.timing.call, open).await?;
-        let ((note, notes), (reply, replies)) = (mpsc::unbounded::<Note>(), mpsc::unbounded());
+        let ((note, notes), (reply, replies)) = (mpsc::unbounded::<CoordinatorNote>(), mpsc::unbounded());
         let jobs = self.clone();
         // A send fails once the other end is gone, and then the bridge or the follower ends by itself.
         self.spawn("job follow", async move {
@@ -95,14 +107,14 @@ impl Jobs {
                 tracing::debug!(%error, %job, "lost the coordinator of a job");
             }
         });
-        Ok(Link { notes, reply: Box::new(move |it| _ = reply.unbounded_send(it)) })
+        Ok(CoordinatorLink { notes, reply: Box::new(move |it| _ = reply.unbounded_send(it)) })
     }
 
-    fn link_here(&self, job: JobId, is_submitter: bool) -> Result<Link> {
+    fn link_here(&self, job: JobId, is_submitter: bool) -> Result<CoordinatorLink> {
         let gone = || self.not_ready("it does not coordinate the job");
         let (actor, (id, seat, notes)) = (self.coordinator_of(job).ok_or_else(gone)?, self.new_seat(is_submitter));
         actor.cast(CoordinatorMsg::Follow(seat)).map_err(|_| gone())?;
-        Ok(Link::to_actor(actor, id, notes))
+        Ok(CoordinatorLink::to_actor(actor, id, notes))
     }
 
     /// Carries messages both ways until either side has no more.

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Error, ErrorClass, Etag, Format, Result};
 use tokio::sync::Mutex;
 
-use super::{JobRecord, Progress, UNTIL, name_of};
+use super::{JobProgress, JobRecord, UNTIL, name_of};
 use crate::jobs::Jobs;
 
 /// How often a write is tried, as long as the time limit of a name has not passed.
@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// The outcome of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Written {
+pub(crate) enum RecordWriteOutcome {
     Stored,
     /// Another coordinator has taken the job over.
     Superseded,
@@ -27,11 +27,11 @@ pub(crate) enum Written {
 
 /// The right of one coordinator to change a record.
 #[derive(Default)]
-pub(crate) struct RecordWriter(Mutex<Last>);
+pub(crate) struct RecordWriter(Mutex<LastVersion>);
 
 /// The version that the next write replaces.
 #[derive(Default)]
-struct Last {
+struct LastVersion {
     etag: Option<Etag>,
     /// Whether that version is of this job.
     is_ours: bool,
@@ -41,22 +41,22 @@ struct Last {
 impl RecordWriter {
     /// For a successor, which has read this version.
     pub(crate) fn after(etag: Etag) -> Self {
-        Self(Mutex::new(Last { etag: Some(etag), is_ours: true, step: (0, 0) }))
+        Self(Mutex::new(LastVersion { etag: Some(etag), is_ours: true, step: (0, 0) }))
     }
 
     /// Stores the record, unless a later state of the job is stored already.
     ///
     /// # Errors
     /// Of the store. The record may have changed all the same.
-    pub(crate) async fn write(&self, jobs: &Jobs, record: &JobRecord) -> Result<Written> {
+    pub(crate) async fn write(&self, jobs: &Jobs, record: &JobRecord) -> Result<RecordWriteOutcome> {
         let mut last = self.0.lock().await;
         let step = match &record.progress {
-            Progress::Planning { tries, .. } => (0, *tries),
-            Progress::Running { number, .. } => (1, *number),
-            Progress::Ended(_) => (2, 0),
+            JobProgress::Planning { tries, .. } => (0, *tries),
+            JobProgress::Running { number, .. } => (1, *number),
+            JobProgress::Ended(_) => (2, 0),
         };
         if step < last.step {
-            return Ok(Written::Stored);
+            return Ok(RecordWriteOutcome::Stored);
         }
         last.step = step;
         let (deadline, mut tries) = (jobs.ports.clock.now() + jobs.config.timing.name, 0);
@@ -78,9 +78,9 @@ impl RecordWriter {
     }
 }
 
-impl Last {
+impl LastVersion {
     /// One compare-and-set. `None` if it is to be tried again on the version that was found.
-    async fn replace(&mut self, jobs: &Jobs, record: &JobRecord) -> Result<Option<Written>> {
+    async fn replace(&mut self, jobs: &Jobs, record: &JobRecord) -> Result<Option<RecordWriteOutcome>> {
         let (name, body) = (name_of(record.job)?, stream::iter([record.encode()]).boxed());
         let stored = jobs.objects.store_unnamed_as(&name, Format::Bytes.into(), body).await?;
         let mut manifest = stored.content.clone();
@@ -98,14 +98,16 @@ impl Last {
             Some((there, etag)) if there.job == record.job => {
                 let is_as_read = self.etag.as_ref() == Some(&etag);
                 if !is_as_read && (there.epoch, there.coordinator) != (record.epoch, record.coordinator) {
-                    return Ok(Some(Written::Superseded));
+                    return Ok(Some(RecordWriteOutcome::Superseded));
                 }
                 let is_stored = etag == manifest.etag;
                 (self.etag, self.is_ours) = (Some(etag), true);
-                Ok(is_stored.then_some(Written::Stored))
+                Ok(is_stored.then_some(RecordWriteOutcome::Stored))
             }
-            _ if self.is_ours => Ok(Some(Written::Superseded)),
-            Some((there, _)) if !is_replaceable(&there, jobs.ports.clock.wall_ms()) => Ok(Some(Written::Taken)),
+            _ if self.is_ours => Ok(Some(RecordWriteOutcome::Superseded)),
+            Some((there, _)) if !is_replaceable(&there, jobs.ports.clock.wall_ms()) => {
+                Ok(Some(RecordWriteOutcome::Taken))
+            }
             other => {
                 self.etag = other.map(|(_, etag)| etag);
                 Ok(None)

@@ -29,14 +29,14 @@ pub struct RemoteCacheUsage {
 }
 
 /// Disjoint ranges by block. The least recently used leave first.
-pub(crate) struct RangeCache(Mutex<Inner>);
+pub(crate) struct RangeCache(Mutex<RangeCacheState>);
 
 /// A block, and the offset in its file at which a range starts.
 type Key = (ChunkId, u64);
 
 type Content = Shared<oneshot::Receiver<Result<Bytes>>>;
 
-struct Inner {
+struct RangeCacheState {
     entries: BTreeMap<Key, Entry>,
     by_use: BTreeMap<u64, Key>,
     uses: u64,
@@ -65,7 +65,7 @@ pub(super) struct Gap {
 impl Default for RangeCache {
     fn default() -> Self {
         let usage = RemoteCacheUsage { bytes: 0, bytes_max: BYTES_MAX };
-        Self(Mutex::new(Inner { entries: BTreeMap::new(), by_use: BTreeMap::new(), uses: 0, usage }))
+        Self(Mutex::new(RangeCacheState { entries: BTreeMap::new(), by_use: BTreeMap::new(), uses: 0, usage }))
     }
 }
 
@@ -114,7 +114,7 @@ impl RangeCache {
     }
 }
 
-impl Inner {
+impl RangeCacheState {
     /// Enters a range as the most recently used.
     fn touch(&mut self, key: Key, end: u64, content: Content) {
         self.remove(key);

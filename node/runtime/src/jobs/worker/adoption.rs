@@ -2,25 +2,25 @@
 
 use shoal_types::{Error, JobId, OutputId, PeerId, Result, Salvage};
 
-use super::{Report, State, TaskResult};
+use super::{ResultSender, TaskResult, WorkerState};
 use crate::jobs::takeover::superseded;
 
 /// What a worker knows of a job beyond its unfinished tasks.
 #[derive(Default)]
-pub(super) struct History {
+pub(super) struct JobHistory {
     /// The latest coordinator's. Lower ones are refused.
     pub(super) epoch: u32,
     /// Each with the number of its plan.
     finished: Vec<(u32, OutputId, TaskResult)>,
 }
 
-impl History {
+impl JobHistory {
     pub(super) fn add(&mut self, plan: u32, output: OutputId, result: &TaskResult) {
         self.finished.push((plan, output, result.clone()));
     }
 }
 
-impl State {
+impl WorkerState {
     /// A new coordinator has announced itself. Returns what is here of its plan.
     pub(super) fn adopt(&mut self, job: JobId, coordinator: PeerId, epoch: u32, plan: u32) -> Result<Vec<Salvage>> {
         if self.released.contains(&job) {
@@ -49,7 +49,8 @@ impl State {
             return if epoch < history.epoch { Err(superseded(job)) } else { Ok(()) };
         }
         history.epoch = epoch;
-        let mut reports: Vec<Report> = self.slots.remove(job, |_| true).into_iter().map(|task| task.report).collect();
+        let mut reports: Vec<ResultSender> =
+            self.slots.remove(job, |_| true).into_iter().map(|task| task.report).collect();
         let running = self.running.iter_mut().filter(|(output, _)| output.task.job == job);
         reports.extend(running.filter_map(|(_, task)| task.report.take()));
         for report in reports {
@@ -59,7 +60,7 @@ impl State {
     }
 
     /// A new coordinator waits for a task that an earlier one has started.
-    pub(super) fn attach(&mut self, output: OutputId, epoch: u32, report: Report) {
+    pub(super) fn attach(&mut self, output: OutputId, epoch: u32, report: ResultSender) {
         let job = output.task.job;
         let lost = Error::OutputLost { output, holder: self.jobs.me };
         let result = match (self.histories.get(&job), self.running.get_mut(&output)) {

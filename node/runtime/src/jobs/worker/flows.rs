@@ -7,7 +7,7 @@ use futures::future::{Either, select};
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{Error, OutputId, PeerId, Result, TaskSpec, TaskTerms, wire};
 
-use super::{Assignment, Report, TaskResult, WorkerMsg};
+use super::{Assignment, ResultSender, TaskResult, WorkerMsg};
 use crate::jobs::Jobs;
 
 impl Jobs {
@@ -32,7 +32,7 @@ impl Jobs {
     pub(crate) async fn order_task(
         &self,
         output: OutputId,
-        order: impl FnOnce(Report) -> WorkerMsg,
+        order: impl FnOnce(ResultSender) -> WorkerMsg,
         stop: impl Future<Output = bool>,
     ) -> Option<Result<TaskResult>> {
         let (report, result) = oneshot::channel();
@@ -52,7 +52,7 @@ impl Jobs {
     async fn serve_order(
         &self,
         output: OutputId,
-        order: impl FnOnce(Report) -> WorkerMsg,
+        order: impl FnOnce(ResultSender) -> WorkerMsg,
         mut flow: Flow,
     ) -> Result<()> {
         // The coordinator sends nothing more. It ends the flow to cancel, and breaks it by dying.

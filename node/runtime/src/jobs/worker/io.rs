@@ -16,14 +16,14 @@ use crate::jobs::Jobs;
 use crate::jobs::remote::RemoteFiles;
 
 /// Reads chunks and outputs of other tasks for a running task.
-pub(crate) struct Io {
+pub(crate) struct WorkerIo {
     jobs: Arc<Jobs>,
     remote: RemoteFiles,
     /// What the task's programs have reported, by their role.
     reports: Mutex<BTreeMap<&'static str, ProgramReport>>,
 }
 
-impl Io {
+impl WorkerIo {
     pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
         Self { remote: RemoteFiles::new(&jobs), jobs, reports: Mutex::default() }
     }
@@ -36,7 +36,7 @@ impl Io {
     }
 }
 
-impl TaskIo for Io {
+impl TaskIo for WorkerIo {
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
         let jobs = self.jobs.clone();
         async move {

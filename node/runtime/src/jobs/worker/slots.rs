@@ -21,10 +21,10 @@ pub(super) struct Slots<T> {
     taken: usize,
     waiting: usize,
     turns: u64,
-    jobs: BTreeMap<JobId, Share<T>>,
+    jobs: BTreeMap<JobId, JobShare<T>>,
 }
 
-struct Share<T> {
+struct JobShare<T> {
     terms: TaskTerms,
     waiting: VecDeque<T>,
     running: usize,
@@ -43,7 +43,7 @@ impl<T> Slots<T> {
     pub(super) fn push(&mut self, job: JobId, terms: TaskTerms, task: T) {
         self.turns += 1;
         let (waiting, reserved) = (VecDeque::new(), VecDeque::new());
-        let new = Share { terms, waiting, running: 0, reserved, served: Duration::ZERO, turn: self.turns };
+        let new = JobShare { terms, waiting, running: 0, reserved, served: Duration::ZERO, turn: self.turns };
         let share = self.jobs.entry(job).or_insert(new);
         share.reserved.pop_front();
         share.waiting.push_back(task);
@@ -58,8 +58,8 @@ impl<T> Slots<T> {
         let reserved: Vec<i32> =
             self.jobs.values().flat_map(|share| share.reserved.iter().map(|_| share.terms.priority)).collect();
         let free = self.slots.saturating_sub(self.taken);
-        let has_room = |share: &Share<T>| free > reserved.iter().filter(|it| **it > share.terms.priority).count();
-        let is_small = |share: &Share<T>| share.running == 0 && share.served < SMALL && !share.terms.runs_programs;
+        let has_room = |share: &JobShare<T>| free > reserved.iter().filter(|it| **it > share.terms.priority).count();
+        let is_small = |share: &JobShare<T>| share.running == 0 && share.served < SMALL && !share.terms.runs_programs;
         let shares =
             self.jobs.values_mut().filter(|share| !share.waiting.is_empty() && (has_room(share) || is_small(share)));
         let share = shares.min_by_key(|share| (Reverse(share.terms.priority), share.running, share.turn))?;

@@ -10,13 +10,13 @@ use futures::{TryStreamExt, future};
 use shoal_ports::{Endpoint, TableDelivery};
 use shoal_types::{Error, Live, Mark, ObjectName, Result};
 
-use super::{Pipe, Stop};
+use super::{Pipe, PipeStop};
 
 /// One commit to a table takes about so many bytes of the log.
 const COMMIT_BYTES_MAX: u64 = 256 << 20;
 
 impl Pipe {
-    pub(super) async fn deliver(&mut self, endpoint: &Endpoint) -> Result<(), Stop> {
+    pub(super) async fn deliver(&mut self, endpoint: &Endpoint) -> Result<(), PipeStop> {
         let mut writer = self.streams.connector()?.write(endpoint).await?;
         loop {
             let input = self.wait_for_appends().await?;
@@ -28,7 +28,7 @@ impl Pipe {
         }
     }
 
-    pub(super) async fn deliver_to_table(&mut self, folder: &str, interval: Duration) -> Result<(), Stop> {
+    pub(super) async fn deliver_to_table(&mut self, folder: &str, interval: Duration) -> Result<(), PipeStop> {
         if self.input()?.1.append == 0 {
             // The table is there before the first row is.
             self.write_table(folder, 0).await?;
@@ -60,7 +60,7 @@ impl Pipe {
     }
 
     /// The input, once it has appends that are not delivered.
-    async fn wait_for_appends(&mut self) -> Result<Arc<Live>, Stop> {
+    async fn wait_for_appends(&mut self) -> Result<Arc<Live>, PipeStop> {
         loop {
             let (name, read) = self.input()?;
             let input = self.streams.read_input(&self.name, &self.live, 0).await?;
@@ -72,7 +72,7 @@ impl Pipe {
         }
     }
 
-    async fn advance(&mut self, to: Mark) -> Result<(), Stop> {
+    async fn advance(&mut self, to: Mark) -> Result<(), PipeStop> {
         let advance = |sink: &mut Live| {
             (sink.read, sink.error) = (vec![to], None);
             Ok(())

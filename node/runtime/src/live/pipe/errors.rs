@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use shoal_ports::{Offsets, Records, Rejected};
+use shoal_ports::{Offsets, Records, RejectedRecord};
 use shoal_stream::Append;
 use shoal_types::{Error, Format, Live, LiveKind, ObjectName, Result};
 
-use super::{Pipe, Stop};
+use super::{Pipe, PipeStop};
 
 /// The characters that are kept of a record, and of a reason.
 const TEXT_CHARS_MAX: usize = 16 << 10;
@@ -27,20 +27,20 @@ pub(super) struct BadRecord {
 }
 
 impl BadRecord {
-    pub(super) fn of(origin: String, rejected: &Rejected) -> Self {
+    pub(super) fn of(origin: String, rejected: &RejectedRecord) -> Self {
         let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
         Self { origin, record: Some(cut(&rejected.record)), reason: cut(&rejected.reason) }
     }
 }
 
 /// `NAME.errors` as it was read.
-pub(super) struct Errors {
+pub(super) struct ErrorLog {
     name: ObjectName,
     live: Arc<Live>,
     source_id: u64,
 }
 
-impl Errors {
+impl ErrorLog {
     /// What the last call of [`Pipe::set_aside`] for this source has recorded.
     pub(super) fn covered(&self) -> Offsets {
         let offsets = &self.live.position.offsets;
@@ -49,7 +49,7 @@ impl Errors {
 }
 
 impl Pipe {
-    pub(super) async fn read_errors(&self) -> Result<Errors> {
+    pub(super) async fn read_errors(&self) -> Result<ErrorLog> {
         let name = ObjectName::new(format!("{}.errors", self.name))?;
         let is_plain = |it: &Arc<Live>| it.definition.kind == LiveKind::Source && it.definition.connector().is_none();
         let live = self.streams.read(&name).await?.filter(is_plain).ok_or_else(|| {
@@ -58,14 +58,19 @@ impl Pipe {
                 format!("CREATE SOURCE '{name}' (origin VARCHAR, record VARCHAR, reason VARCHAR)"),
             )
         })?;
-        Ok(Errors { name, live, source_id: self.live.id })
+        Ok(ErrorLog { name, live, source_id: self.live.id })
     }
 
-    pub(super) async fn set_aside(&self, errors: Errors, bad: &[BadRecord], mut covered: Offsets) -> Result<(), Stop> {
+    pub(super) async fn set_aside(
+        &self,
+        errors: ErrorLog,
+        bad: &[BadRecord],
+        mut covered: Offsets,
+    ) -> Result<(), PipeStop> {
         if bad.is_empty() {
             return Ok(());
         }
-        let (streams, Errors { name, live, source_id }) = (&self.streams, errors);
+        let (streams, ErrorLog { name, live, source_id }) = (&self.streams, errors);
         let mut lines = Vec::new();
         for record in bad {
             serde_json::to_writer(&mut lines, record).map_err(|error| Error::bug(error.to_string()))?;
@@ -81,7 +86,7 @@ impl Pipe {
             found.position.offsets.clone_from(&covered);
             streams.add_append(&name, found, &append).map(|()| is_unmoved)
         };
-        let written = streams.update(&name, live.id, &[stored], add).await?.ok_or(Stop::Overtaken)?;
+        let written = streams.update(&name, live.id, &[stored], add).await?.ok_or(PipeStop::Overtaken)?;
         streams.appended(&name, &written).await;
         Ok(())
     }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use shoal_ports::{Endpoint, Fetched, Intake, Offsets, PartitionRecords, Record, Records, Rejected};
+use shoal_ports::{Endpoint, FetchedRecords, Intake, Offsets, PartitionRecords, Record, Records, RejectedRecord};
 use shoal_stream::{Append, Partitions};
 use shoal_types::{Error, Format, Position, Result};
 
 use super::errors::BadRecord;
-use super::{Pipe, Stop};
+use super::{Pipe, PipeStop};
 
 /// Offsets that have moved without a record are committed no more often than this.
 const OFFSETS_EVERY: Duration = Duration::from_secs(10);
@@ -16,7 +16,7 @@ const OFFSETS_EVERY: Duration = Duration::from_secs(10);
 const SAMPLED_MESSAGES: usize = 8;
 
 impl Pipe {
-    pub(super) async fn feed(&mut self, endpoint: &Endpoint, format: Format) -> Result<(), Stop> {
+    pub(super) async fn feed(&mut self, endpoint: &Endpoint, format: Format) -> Result<(), PipeStop> {
         let mut reader = self.streams.connector()?.read(endpoint, self.live.position.offsets.clone()).await?;
         let mut partitions = Partitions::new(&self.live.definition);
         let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
@@ -61,7 +61,7 @@ impl Pipe {
                 Ok(intake) => {
                     all.latest_us = all.latest_us.max(intake.latest_us);
                     all.rejected
-                        .extend(intake.rejected.into_iter().map(|it| Rejected { place: first + it.place, ..it }));
+                        .extend(intake.rejected.into_iter().map(|it| RejectedRecord { place: first + it.place, ..it }));
                     rows.extend(Some(intake.rows).filter(|rows| rows.count > 0));
                 }
                 Err(Error::BadData { .. }) if records.len() > 1 => {
@@ -70,7 +70,7 @@ impl Pipe {
                 }
                 Err(Error::BadData { what, .. }) => {
                     let record = String::from_utf8_lossy(&records[0].payload).into_owned();
-                    all.rejected.push(Rejected { place: first, record, reason: what });
+                    all.rejected.push(RejectedRecord { place: first, record, reason: what });
                 }
                 Err(error) => return Err(error),
             }
@@ -85,7 +85,7 @@ impl Pipe {
     async fn observe(
         &self,
         partitions: &mut Partitions,
-        fetched: &Fetched,
+        fetched: &FetchedRecords,
         format: Format,
         all: &Intake,
     ) -> Result<()> {
@@ -104,7 +104,7 @@ impl Pipe {
     }
 
     /// Sets aside the bad records and the losses of a fetch, but for those that an earlier attempt has.
-    async fn set_aside_fetched(&self, fetched: &Fetched, intake: &Intake, to: &Offsets) -> Result<(), Stop> {
+    async fn set_aside_fetched(&self, fetched: &FetchedRecords, intake: &Intake, to: &Offsets) -> Result<(), PipeStop> {
         if intake.rejected.is_empty() && fetched.iter().all(|it| it.lost.is_none()) {
             return Ok(());
         }

@@ -13,7 +13,7 @@ use shoal_stream::Append;
 use shoal_types::{Error, Format, Position, Result, is_remote_url, wire};
 
 use super::errors::BadRecord;
-use super::{Pipe, Stop};
+use super::{Pipe, PipeStop};
 use crate::live::append::APPEND_BYTES_MAX;
 
 /// The most files in a folder. Each takes 24 bytes of the memo.
@@ -30,10 +30,10 @@ const TAKEN: &str = "files";
 const REMEMBERED: &str = "remembered";
 
 /// The hash of a file's name, and that of its version.
-type Memo = BTreeMap<[u8; 16], [u8; 8]>;
+type FileDigest = BTreeMap<[u8; 16], [u8; 8]>;
 
 /// What has become of one file.
-struct Taken {
+struct FileOutcome {
     file: StoredFile,
     /// The reason why it is not read, in place of its rows.
     outcome: Result<Intake, String>,
@@ -45,10 +45,10 @@ impl Pipe {
         folder: &str,
         format: Option<Format>,
         pause: Duration,
-    ) -> Result<(), Stop> {
-        let mut memo: Memo = match &self.live.position.memo {
+    ) -> Result<(), PipeStop> {
+        let mut memo: FileDigest = match &self.live.position.memo {
             Some(content) => wire::decode(&self.streams.load(content).await?)?,
-            None => Memo::new(),
+            None => FileDigest::new(),
         };
         let mut missed = BTreeSet::new();
         loop {
@@ -75,7 +75,7 @@ impl Pipe {
             while !rest.is_empty() {
                 let (batch, later) = rest.split_at(batch_length(rest));
                 let reads: Vec<_> = batch.iter().map(|file| self.take_file(&store, file, format, &memo)).collect();
-                let taken: Vec<Option<Taken>> = stream::iter(reads).buffered(READ_AT_ONCE).try_collect().await?;
+                let taken: Vec<Option<FileOutcome>> = stream::iter(reads).buffered(READ_AT_ONCE).try_collect().await?;
                 self.append_files(taken.into_iter().flatten().collect(), &mut memo).await?;
                 rest = later;
             }
@@ -90,8 +90,8 @@ impl Pipe {
         store: &Arc<dyn TableStore>,
         listed: &StoredFile,
         format: Option<Format>,
-        memo: &Memo,
-    ) -> Result<Option<Taken>> {
+        memo: &FileDigest,
+    ) -> Result<Option<FileOutcome>> {
         let name = &listed.file.name;
         // A listing of the mesh may show a put that is still under way. Reading the name settles it.
         let found = if is_remote_url(name) { Some(listed.clone()) } else { store.find(name).await? };
@@ -116,13 +116,13 @@ impl Pipe {
                 }
             }
         };
-        Ok(Some(Taken { file, outcome }))
+        Ok(Some(FileOutcome { file, outcome }))
     }
 
-    async fn append_files(&mut self, taken: Vec<Taken>, memo: &mut Memo) -> Result<(), Stop> {
+    async fn append_files(&mut self, taken: Vec<FileOutcome>, memo: &mut FileDigest) -> Result<(), PipeStop> {
         let (mut intakes, mut bad) = (Vec::new(), Vec::new());
         let mut count = self.live.position.offsets.get(TAKEN).copied().unwrap_or(0);
-        for Taken { file, outcome } in taken {
+        for FileOutcome { file, outcome } in taken {
             let name = file.file.name;
             count += u64::from(memo.insert(hash(&name), hash(&file.etag)).is_none());
             match outcome {

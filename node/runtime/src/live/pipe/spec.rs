@@ -23,7 +23,7 @@ const MESSAGE_FORMATS: [(&str, Format); 2] = [("json", Format::Json), ("csv", Fo
 const FILE_FORMATS: [(&str, Format); 4] =
     [("json", Format::Json), ("csv", Format::Csv), ("parquet", Format::Parquet), ("arrow", Format::Arrow)];
 
-pub(super) enum Spec {
+pub(super) enum PipeSpec {
     /// A source behind the port.
     Broker { endpoint: Endpoint, format: Format },
     /// A source of files. Without a format each has its own.
@@ -34,7 +34,7 @@ pub(super) enum Spec {
     Table { folder: String, interval: Duration },
 }
 
-impl Spec {
+impl PipeSpec {
     /// The port checks the options of its own connectors.
     pub(super) fn of(kind: LiveKind, options: &BTreeMap<String, String>, id: u64) -> Result<Self> {
         let mut options = options.clone();
@@ -79,11 +79,11 @@ impl Streams {
         if definition.connector().is_none() && definition.kind != LiveKind::Sink {
             return Ok(());
         }
-        match Spec::of(definition.kind, &definition.options, 0)? {
-            Spec::Files { folder, .. } => caller.check_read(&folder)?,
-            Spec::Table { folder, .. } => audit::check_write(caller, "deliver to a table", &folder)?,
-            Spec::Broker { endpoint, .. } => self.check_endpoint(caller, &endpoint, Direction::In)?,
-            Spec::Outlet(endpoint) => {
+        match PipeSpec::of(definition.kind, &definition.options, 0)? {
+            PipeSpec::Files { folder, .. } => caller.check_read(&folder)?,
+            PipeSpec::Table { folder, .. } => audit::check_write(caller, "deliver to a table", &folder)?,
+            PipeSpec::Broker { endpoint, .. } => self.check_endpoint(caller, &endpoint, Direction::In)?,
+            PipeSpec::Outlet(endpoint) => {
                 self.check_endpoint(caller, &endpoint, Direction::Out)?;
                 let names: Vec<&str> = definition.columns.iter().map(|(name, _)| name.as_str()).collect();
                 if let Some(key) = endpoint.options.get("key").filter(|key| !names.contains(&key.as_str())) {
@@ -97,13 +97,13 @@ impl Streams {
 
     /// Whether this peer has the connector, and its owner allows what that dials.
     pub(crate) fn may_connect(&self, kind: LiveKind, options: &BTreeMap<String, String>) -> Result<()> {
-        match Spec::of(kind, options, 0)? {
-            Spec::Broker { endpoint, .. } => self.connector()?.check_allowed(&endpoint, Direction::In),
-            Spec::Outlet(endpoint) => self.connector()?.check_allowed(&endpoint, Direction::Out),
-            Spec::Files { folder, .. } | Spec::Table { folder, .. } if is_remote_url(&folder) => {
+        match PipeSpec::of(kind, options, 0)? {
+            PipeSpec::Broker { endpoint, .. } => self.connector()?.check_allowed(&endpoint, Direction::In),
+            PipeSpec::Outlet(endpoint) => self.connector()?.check_allowed(&endpoint, Direction::Out),
+            PipeSpec::Files { folder, .. } | PipeSpec::Table { folder, .. } if is_remote_url(&folder) => {
                 self.jobs.remote_stores(&folder).map(drop)
             }
-            Spec::Files { .. } | Spec::Table { .. } => Ok(()),
+            PipeSpec::Files { .. } | PipeSpec::Table { .. } => Ok(()),
         }
     }
 

@@ -8,7 +8,7 @@ use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_types::{ClusterRecoveryStats, PeerCondition, PeerId, RecoveryStats, Request, Result, RoleChange, Status};
 
 use super::Peer;
-use crate::admin::disaster::{Recover, RecoveryUpdate};
+use crate::admin::disaster::{RecoveryCommand, RecoveryUpdate};
 use crate::admin::doctor::Examination;
 use crate::admin::health::CheckupUpdate;
 
@@ -27,7 +27,7 @@ impl Peer {
 
     /// Changes the role of a member: its zone or weight, or that it leaves. Returns
     /// once that member has stored it; the layout follows. A peer that has handed over
-    /// all data stops as [`Stopped::Left`].
+    /// all data stops as [`StopReason::Left`](crate::StopReason::Left).
     ///
     /// # Errors
     /// [`Error::Invalid`] for an impossible role, or if no other member could take over
@@ -49,7 +49,7 @@ impl Peer {
 
     /// Lets the survivors of a disaster go on without the lost members, or tells what
     /// that would cost. Dropping the stream ends a preview, but not a recovery.
-    pub fn recover(&self, asked: Recover) -> BoxStream<'static, Result<RecoveryUpdate>> {
+    pub fn recover(&self, asked: RecoveryCommand) -> BoxStream<'static, Result<RecoveryUpdate>> {
         if let Err(error) = self.check_admin("recover the mesh") {
             return stream::iter([Err(error)]).boxed();
         }

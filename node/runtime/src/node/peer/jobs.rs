@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
-use shoal_objects::objects::unnamed::Unnamed;
+use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
     JobDetails, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob, ProgramLog,
@@ -23,7 +23,7 @@ impl Peer {
     ///
     /// # Errors
     /// [`Error::Busy`] while the queue is full; [`Error::Invalid`] if the request's id was used for other work.
-    pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<Unnamed>) -> Result<Answer> {
+    pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<UnpublishedObject>) -> Result<Answer> {
         if self.services.jobs.calls_programs(&work) {
             self.check_exec()?;
         }
@@ -65,17 +65,22 @@ impl Peer {
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.
-    pub async fn run(&self, job: ProgramJob, files: Vec<Unnamed>) -> Result<Answer> {
+    pub async fn run(&self, job: ProgramJob, files: Vec<UnpublishedObject>) -> Result<Answer> {
         self.run_with(job, ProgramOptions::default(), files).await
     }
 
     /// Like [`Peer::run`], with further options.
-    pub async fn run_with(&self, job: ProgramJob, options: ProgramOptions, files: Vec<Unnamed>) -> Result<Answer> {
+    pub async fn run_with(
+        &self,
+        job: ProgramJob,
+        options: ProgramOptions,
+        files: Vec<UnpublishedObject>,
+    ) -> Result<Answer> {
         self.submit(JobWork::Program { job: Arc::new(job), options }, JobOptions::default(), files).await
     }
 
     /// Stores a file of a program without a name, for as long as what comes back lives.
-    pub async fn store_unnamed(&self, body: BoxStream<'static, Result<Bytes>>) -> Result<Unnamed> {
+    pub async fn store_unnamed(&self, body: BoxStream<'static, Result<Bytes>>) -> Result<UnpublishedObject> {
         self.caller.check_exec()?;
         self.services.require_layout()?;
         self.services.objects.store_unnamed(&ObjectName::new("programs/file")?, body).await

@@ -8,7 +8,7 @@ use futures::future::{Either, select};
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_objects::metadata::terms::{PutCondition, Terms};
+use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use shoal_ports::Connector;
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveDefinition, LiveStatus, ObjectName, RequestId, Result};
 
@@ -123,19 +123,24 @@ impl Peer {
     }
 
     /// Removes an object, or a live name that nothing reads.
-    pub(super) async fn remove_any(&self, name: &ObjectName, terms: &Terms, for_good: bool) -> Result<bool> {
-        let refusal = match self.services.metadata.remove(name, terms, for_good).await {
+    pub(super) async fn remove_any(
+        &self,
+        name: &ObjectName,
+        conditional: &ConditionalWrite,
+        for_good: bool,
+    ) -> Result<bool> {
+        let refusal = match self.services.metadata.remove(name, conditional, for_good).await {
             Err(refusal @ Error::Invalid { .. }) => refusal,
             removed => return removed,
         };
         let Some(live) = self.services.streams.read(name).await? else { return Err(refusal) };
         let etag = live.stand_in().etag;
-        match &terms.condition {
+        match &conditional.condition {
             PutCondition::IfAbsent => Err(refusal),
             PutCondition::IfMatch(wanted) if *wanted != etag => {
                 Err(Error::Conflict { name: name.to_string(), found: format!("it has ETag {etag}") })
             }
-            _ => self.services.streams.drop_live(&self.caller, name, live, false, terms.request).await,
+            _ => self.services.streams.drop_live(&self.caller, name, live, false, conditional.request).await,
         }
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_objects::metadata::terms::{PutCondition, Terms};
+use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use shoal_objects::metadata::versions::NoncurrentVersion;
-use shoal_objects::objects::put::Stored;
-use shoal_objects::objects::request::{CopyVersion, Said};
+use shoal_objects::objects::put::PutOutcome;
+use shoal_objects::objects::request::{ContentOptions, CopyVersion};
 use shoal_types::{
     ChunkId, Error, Etag, Format, Manifest, ObjectEntry, ObjectName, PeerInfo, RegisterPlace, RequestId, Result,
 };
@@ -23,13 +23,13 @@ impl Peer {
     pub async fn put(
         &self,
         name: ObjectName,
-        said: impl Into<Said>,
-        terms: impl Into<Terms>,
+        options: impl Into<ContentOptions>,
+        conditional: impl Into<ConditionalWrite>,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Stored> {
+    ) -> Result<PutOutcome> {
         self.check_write("put", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.put(name, said.into(), None, self.scoped(terms), body).await
+        self.services.objects.put(name, options.into(), None, self.scoped(conditional), body).await
     }
 
     /// Like [`Peer::put`], with the options by which queries read the object as a table
@@ -41,15 +41,15 @@ impl Peer {
     pub async fn put_read_as(
         &self,
         name: ObjectName,
-        said: impl Into<Said>,
+        options: impl Into<ContentOptions>,
         reading: String,
-        terms: impl Into<Terms>,
+        conditional: impl Into<ConditionalWrite>,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Stored> {
+    ) -> Result<PutOutcome> {
         self.check_write("put", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
         self.require_one_version()?;
-        self.services.objects.put(name, said.into(), Some(reading), self.scoped(terms), body).await
+        self.services.objects.put(name, options.into(), Some(reading), self.scoped(conditional), body).await
     }
 
     /// Refuses while a live peer runs another version.
@@ -112,12 +112,12 @@ impl Peer {
         from: ObjectName,
         to: ObjectName,
         version: CopyVersion,
-        terms: impl Into<Terms>,
+        conditional: impl Into<ConditionalWrite>,
     ) -> Result<Manifest> {
         self.check_read(from.as_str())?;
         self.check_write("copy", to.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.copy(&from.for_clients()?, &to.for_clients()?, &version, &self.scoped(terms)).await
+        self.services.objects.copy(&from.for_clients()?, &to.for_clients()?, &version, &self.scoped(conditional)).await
     }
 
     pub async fn stat(&self, name: ObjectName) -> Result<Manifest> {
@@ -170,10 +170,10 @@ impl Peer {
     ///
     /// # Errors
     /// [`Error::Conflict`] if it has another version.
-    pub async fn remove(&self, name: ObjectName, terms: impl Into<Terms>) -> Result<bool> {
+    pub async fn remove(&self, name: ObjectName, conditional: impl Into<ConditionalWrite>) -> Result<bool> {
         self.check_write("remove", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.remove_any(&name, &self.scoped(terms), false).await
+        self.remove_any(&name, &self.scoped(conditional), false).await
     }
 
     /// Removes a name with all of its versions; returns how many there were. Versions

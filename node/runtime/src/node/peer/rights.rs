@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use shoal_objects::metadata::terms::Terms;
+use shoal_objects::metadata::conditional_write::ConditionalWrite;
 use shoal_types::{Caller, KeyId, Result, SecretText};
 
 use super::Peer;
@@ -70,10 +70,10 @@ impl Peer {
         audit::log(&self.caller, "run programs", None, self.caller.check_exec())
     }
 
-    /// The terms with their request id [scoped](Caller::scoped) to the caller.
-    pub(crate) fn scoped(&self, terms: impl Into<Terms>) -> Terms {
-        let mut terms = terms.into();
-        terms.request = terms.request.map(|request| self.caller.scoped(request));
-        terms
+    /// The write with its request id [scoped](Caller::scoped) to the caller.
+    pub(crate) fn scoped(&self, conditional: impl Into<ConditionalWrite>) -> ConditionalWrite {
+        let mut conditional = conditional.into();
+        conditional.request = conditional.request.map(|request| self.caller.scoped(request));
+        conditional
     }
 }

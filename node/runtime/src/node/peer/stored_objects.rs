@@ -4,10 +4,10 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_objects::metadata::terms::{PutCondition, Terms};
+use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use shoal_objects::objects::read::Block;
-use shoal_objects::objects::request::Said;
-use shoal_objects::objects::staged::Staged;
+use shoal_objects::objects::request::ContentOptions;
+use shoal_objects::objects::staged::StagedObject;
 use shoal_types::{
     Attributes, BucketName, Error, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, Result, StoredObject,
 };
@@ -48,19 +48,24 @@ impl Peer {
     pub async fn stage(
         &self,
         name: ObjectName,
-        said: impl Into<Said>,
+        options: impl Into<ContentOptions>,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Staged> {
+    ) -> Result<StagedObject> {
         self.check_write("put", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.stage(name, said.into(), body).await
+        self.services.objects.stage(name, options.into(), body).await
     }
 
     /// Gives staged bytes their name and their attributes. Fails as [`Peer::put`] does.
-    pub async fn commit(&self, staged: Staged, given: Attributes, terms: impl Into<Terms>) -> Result<StoredObject> {
+    pub async fn commit(
+        &self,
+        staged: StagedObject,
+        given: Attributes,
+        conditional: impl Into<ConditionalWrite>,
+    ) -> Result<StoredObject> {
         self.caller.check_write(staged.name().as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.commit(staged, given, &self.scoped(terms)).await
+        self.services.objects.commit(staged, given, &self.scoped(conditional)).await
     }
 
     /// Puts the [marker](ObjectName::of_key) of a folder, unless it is there.
@@ -77,12 +82,12 @@ impl Peer {
         from: &StoredObject,
         to: ObjectName,
         given: Option<Attributes>,
-        terms: impl Into<Terms>,
+        conditional: impl Into<ConditionalWrite>,
     ) -> Result<StoredObject> {
         self.check_read(from.name.as_str())?;
         self.check_write("copy", to.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.copy_object(from, to, given, &self.scoped(terms)).await
+        self.services.objects.copy_object(from, to, given, &self.scoped(conditional)).await
     }
 
     /// Gives an object another name, if the condition on that name holds. It is a copy and a
@@ -114,10 +119,10 @@ impl Peer {
     }
 
     /// Like [`Peer::remove`], but it refuses a live name, which that would drop.
-    pub async fn remove_object(&self, name: ObjectName, terms: impl Into<Terms>) -> Result<bool> {
+    pub async fn remove_object(&self, name: ObjectName, conditional: impl Into<ConditionalWrite>) -> Result<bool> {
         self.check_write("remove", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.metadata.remove(&name, &self.scoped(terms), false).await
+        self.services.metadata.remove(&name, &self.scoped(conditional), false).await
     }
 
     /// Removes objects, each by itself; for each, in order, whether it existed.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_objects::metadata::terms::PutCondition;
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::multipart::Upload;
 use shoal_objects::objects::multipart::part::{Part, StagedPart};
 use shoal_objects::objects::request::ContentMd5;

@@ -23,7 +23,7 @@ const MERGE: &str = "MERGE INTO bench.lineitem t USING 'source/changes.parquet' 
 const TOTALS: &str = "SELECT count(*), sum(l_quantity) FROM bench.lineitem";
 
 /// The baselines, and the samples so far.
-pub(super) struct Writing {
+pub(super) struct WriteBenchmark {
     lineitem: PathBuf,
     changes: PathBuf,
     duckdb: PythonEngine,
@@ -33,7 +33,7 @@ pub(super) struct Writing {
     merges: Vec<Sample>,
 }
 
-impl Writing {
+impl WriteBenchmark {
     /// Starts the baselines, which write below `scratch`, and makes the changes to merge.
     pub(super) async fn start(python: &Path, lineitem: PathBuf, scratch: &Path) -> Result<Self, Failure> {
         let changes = scratch.join("changes.parquet");

@@ -16,7 +16,7 @@ use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
 
 use self::body::body;
 use self::splice::ExistingRows;
-use self::to_source::{Sent, SourceAppend};
+use self::to_source::{AppendTotals, SourceAppend};
 use super::streams::find_dotted;
 use crate::compression::HEAD_BYTES;
 use crate::failover::Failover;
@@ -123,7 +123,8 @@ impl AppendArgs {
         }
         let (inputs, id) = (self.inputs()?, self.id.map_or_else(random::request_id, Ok)?);
         let (failover, is_id_given) = (Failover::new(client), self.id.is_some());
-        let append = SourceAppend { failover, name, format: self.format, id, is_id_given, sent: Sent::default() };
+        let append =
+            SourceAppend { failover, name, format: self.format, id, is_id_given, sent: AppendTotals::default() };
         interruptible(append.run(inputs), async || {}).await
     }
 

@@ -122,7 +122,7 @@ struct Place {
 }
 
 #[derive(Serialize)]
-struct Listed {
+struct ListedCredential {
     #[serde(flatten)]
     credential: CredentialSummary,
     /// `mesh` or `local`.
@@ -194,11 +194,18 @@ impl ListArgs {
     async fn run(self) -> Result<(), Failure> {
         let mut listed = Vec::new();
         if let Some(client) = self.place.mesh()? {
-            listed
-                .extend(client.credentials().await?.into_iter().map(|credential| Listed { credential, place: "mesh" }));
+            listed.extend(
+                client
+                    .credentials()
+                    .await?
+                    .into_iter()
+                    .map(|credential| ListedCredential { credential, place: "mesh" }),
+            );
         }
         if let Some(file) = CredentialFile::locate(&Environment::of_process()) {
-            listed.extend(file.all()?.iter().map(|local| Listed { credential: local.summary(), place: "local" }));
+            listed.extend(
+                file.all()?.iter().map(|local| ListedCredential { credential: local.summary(), place: "local" }),
+            );
         }
         listed.sort_by(|a, b| a.credential.name.cmp(&b.credential.name));
         if self.json {
@@ -208,7 +215,7 @@ impl ListArgs {
             say("there are no credentials; store one with: shoal credentials add NAME SCOPE --from-env");
             return Ok(());
         }
-        let row = |Listed { credential, place }| {
+        let row = |ListedCredential { credential, place }| {
             vec![credential.name, credential.scope, String::from(place), credential.settings.join(", ")]
         };
         stdout::table(&["NAME", "SCOPE", "PLACE", "SETTINGS"], &listed.into_iter().map(row).collect::<Vec<_>>())

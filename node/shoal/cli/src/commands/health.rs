@@ -81,7 +81,7 @@ fn print(health: &HealthView) -> Result<(), Failure> {
 }
 
 fn row(member: &MemberHealthView) -> Vec<String> {
-    let said = &member.condition;
+    let condition = &member.condition;
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".into());
     vec![
         member.name.clone(),
@@ -90,13 +90,13 @@ fn row(member: &MemberHealthView) -> Vec<String> {
             (true, _) => "away".into(),
             (false, state) => state.as_str().into(),
         },
-        or_dash(said.disk.map(|disk| disk.as_str().into())),
-        or_dash(said.free_bytes.map(units::bytes)),
-        or_dash(said.chunks.map(units::count)),
-        or_dash(said.chunk_bytes.map(units::bytes)),
+        or_dash(condition.disk.map(|disk| disk.as_str().into())),
+        or_dash(condition.free_bytes.map(units::bytes)),
+        or_dash(condition.chunks.map(units::count)),
+        or_dash(condition.chunk_bytes.map(units::bytes)),
         units::count(member.copies_missing),
-        or_dash(said.bad_copies.map(units::count)),
-        match (said.disk, said.last_scrub) {
+        or_dash(condition.bad_copies.map(units::count)),
+        match (condition.disk, condition.last_scrub) {
             (None, _) => "-".into(),
             (Some(_), None) => "not yet".into(),
             (Some(_), Some(last)) => units::time(last.ended_ms),

@@ -6,7 +6,7 @@ use clap::Args;
 use futures::stream::{self, StreamExt};
 use indicatif::ProgressBar;
 use shoal_gateway::{Client, ClientError};
-use shoal_runtime::{ContentMd5, PutCondition, Said};
+use shoal_runtime::{ContentMd5, ContentOptions, PutCondition};
 use shoal_types::{Error, Etag, Format, RequestId};
 
 use self::plan::{Plan, Put, plan};
@@ -114,9 +114,9 @@ impl PutArgs {
         let can_go_on = puts.iter().all(|put| put.source.can_be_read_again());
         let _ = tally.expected().set(files as u64);
         let md5 = if self.md5 { ContentMd5::Kept } else { ContentMd5::Left };
-        let (said, id, resume) = (Said { format: self.format, md5 }, self.id, self.resume);
+        let (options, id, resume) = (ContentOptions { format: self.format, md5 }, self.id, self.resume);
         let (read, progress_of_all) = (self.read, progress.clone());
-        let to = Uploader { client, said, read, condition, id, resume, is_alone, progress: progress_of_all };
+        let to = Uploader { client, options, read, condition, id, resume, is_alone, progress: progress_of_all };
         let room = TransferLimit::new(self.jobs);
         let store_one = async |put: Put| {
             let _room = room.take(put.source.known_len()).await;
@@ -157,7 +157,7 @@ const RESUME_HINT: &str = "what was stored stays; run the same again with --resu
 /// Stores objects with the options of one `shoal put`.
 struct Uploader {
     client: Client,
-    said: Said,
+    options: ContentOptions,
     read: Option<String>,
     condition: PutCondition,
     id: Option<RequestId>,
@@ -178,11 +178,11 @@ impl Uploader {
             Some(id) => id,
             None => random::request_id()?,
         };
-        let terms = self.condition.clone().asked_as(id);
+        let conditional = self.condition.clone().asked_as(id);
         let reading = Upload::new(put.source.clone());
         let send = async || {
             let body = reading.open(self.progress.clone()).await?;
-            self.client.put_read_as(&put.name, self.said, self.read.as_deref(), terms.clone(), body).await
+            self.client.put_read_as(&put.name, self.options, self.read.as_deref(), conditional.clone(), body).await
         };
         let stored = match put.source.can_be_read_again() {
             true => transfer::retry_until_known(send).await,
@@ -210,11 +210,11 @@ impl Uploader {
             Err(ClientError::Shoal(Error::NotFound { .. })) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        let format = match self.said.format {
+        let format = match self.options.format {
             Some(format) => format,
             None => Format::of(put.name.as_str(), &transfer::read_head(path, Format::HEAD_BYTES).await?),
         };
-        let lacks_md5 = self.said.md5 == ContentMd5::Kept && there.md5.is_none();
+        let lacks_md5 = self.options.md5 == ContentMd5::Kept && there.md5.is_none();
         if bytes != there.bytes || there.format != format || there.read != self.read || lacks_md5 {
             return Ok(None);
         }

@@ -53,8 +53,8 @@ impl ScrubArgs {
         let work = async {
             let scrub = client.scrub(who, self.rate).await?;
             let mut members = BTreeMap::new();
-            let report = scrub.report(|said: &MemberScrubView| {
-                members.insert(said.id.clone(), said.clone());
+            let report = scrub.report(|update: &MemberScrubView| {
+                members.insert(update.id.clone(), update.clone());
                 bar.set_message(progress(members.values()));
             });
             Ok::<_, Failure>(report.await?)

@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use super::place::Place;
-use super::stores::Copied;
+use super::stores::FinishedCopy;
 
 /// A BLAKE3 hash, so that the file holds no URL with a token.
 type Digest = [u8; 32];
@@ -61,7 +61,7 @@ impl Receipts {
         self.known.get(&digest(from.text(), to.text())).copied().map(Receipt)
     }
 
-    pub(super) fn add(&self, from: &Place, to: &Place, copied: &Copied) {
+    pub(super) fn add(&self, from: &Place, to: &Place, copied: &FinishedCopy) {
         let Some(mut log) = self.log.as_ref().filter(|_| !copied.to_version.is_empty()) else { return };
         let receipt = [digest(from.text(), to.text()), digest(&copied.from_version, &copied.to_version)];
         if let Err(error) = log.write_all(receipt.as_flattened()) {
@@ -91,7 +91,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let open = || Receipts::open_at(dir.path(), "log").unwrap();
         let (from, to) = (Place::Url("s3://b/x".into()), Place::Mesh("b/x".into()));
-        let copied = |version: &str| Copied { bytes: 1, from_version: version.into(), to_version: "c".into() };
+        let copied = |version: &str| FinishedCopy { bytes: 1, from_version: version.into(), to_version: "c".into() };
         let receipts = open();
         receipts.add(&from, &to, &copied("1"));
         receipts.add(&from, &to, &copied("2"));

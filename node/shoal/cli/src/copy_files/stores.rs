@@ -9,7 +9,7 @@ use indicatif::ProgressBar;
 use shoal_gateway::Client;
 use shoal_gateway::view::TransferView;
 use shoal_ports::{ByteStream, RemoteStores};
-use shoal_runtime::{PutCondition, Said};
+use shoal_runtime::{ContentOptions, PutCondition};
 use shoal_types::{Error, ObjectName, RemoteFile};
 
 use super::place::Place;
@@ -32,7 +32,7 @@ impl From<RemoteFile> for SourceFile {
 }
 
 /// A finished copy, with the version that it read and the one that it wrote.
-pub(super) struct Copied {
+pub(super) struct FinishedCopy {
     pub(super) bytes: u64,
     pub(super) from_version: String,
     pub(super) to_version: String,
@@ -113,7 +113,7 @@ impl Stores {
     }
 
     /// Copies the current version of a file. The copy appears whole or not at all.
-    pub(super) async fn copy(&self, from: &Place, to: &Place, progress: &ProgressBar) -> Result<Copied, Failure> {
+    pub(super) async fn copy(&self, from: &Place, to: &Place, progress: &ProgressBar) -> Result<FinishedCopy, Failure> {
         match self {
             Self::Peers(client) => copy_by_peers(client, from, to, progress).await,
             Self::Here { remote, .. } => self.copy_here(&**remote, from, to, progress).await,
@@ -126,7 +126,7 @@ impl Stores {
         from: &Place,
         to: &Place,
         progress: &ProgressBar,
-    ) -> Result<Copied, Failure> {
+    ) -> Result<FinishedCopy, Failure> {
         let (from_version, content) = self.open(remote, from).await?;
         let hash = Arc::new(Mutex::new(blake3::Hasher::new()));
         let (hashing, progress) = (hash.clone(), progress.clone());
@@ -137,7 +137,7 @@ impl Stores {
         let to_version = self.write(remote, to, content.boxed()).await?;
         let hash = hash.lock().unwrap_or_else(PoisonError::into_inner);
         let or_hash = |version: Option<String>| version.unwrap_or_else(|| hash.finalize().to_hex().to_string());
-        Ok(Copied { bytes: hash.count(), from_version: or_hash(from_version), to_version: or_hash(to_version) })
+        Ok(FinishedCopy { bytes: hash.count(), from_version: or_hash(from_version), to_version: or_hash(to_version) })
     }
 
     /// The version of a file that is not local, and the bytes of exactly one version.
@@ -172,7 +172,13 @@ impl Stores {
         Ok(match place {
             Place::Mesh(name) => {
                 let name = ObjectName::new(name.as_str())?;
-                Some(self.client()?.put(&name, Said::from(None), PutCondition::Always, content).await?.object.etag)
+                Some(
+                    self.client()?
+                        .put(&name, ContentOptions::from(None), PutCondition::Always, content)
+                        .await?
+                        .object
+                        .etag,
+                )
             }
             Place::Url(url) => Some(remote.upload(url, content).await?.version),
             Place::Local(path) => {
@@ -191,7 +197,12 @@ impl Stores {
     }
 }
 
-async fn copy_by_peers(client: &Client, from: &Place, to: &Place, progress: &ProgressBar) -> Result<Copied, Failure> {
+async fn copy_by_peers(
+    client: &Client,
+    from: &Place,
+    to: &Place,
+    progress: &ProgressBar,
+) -> Result<FinishedCopy, Failure> {
     // An attempt on another peer counts from 0 again, and the bar does not go back.
     let mut shown = 0;
     let mut advance = |bytes: u64| {
@@ -201,5 +212,5 @@ async fn copy_by_peers(client: &Client, from: &Place, to: &Place, progress: &Pro
     let transfer = client.transfer(from.text(), to.text()).await?;
     let TransferView { bytes, from_version, to_version, .. } = transfer.report(|so_far| advance(so_far.bytes)).await?;
     advance(bytes);
-    Ok(Copied { bytes, from_version, to_version })
+    Ok(FinishedCopy { bytes, from_version, to_version })
 }

@@ -7,13 +7,13 @@ use crate::failure::Failure;
 
 /// The bytes of an answer that were passed on.
 #[derive(Default)]
-pub(super) struct Received {
+pub(super) struct ReceivedBytes {
     passed: Hasher,
     /// The bytes that have come again, until they are as many.
     repeated: Option<Hasher>,
 }
 
-impl Received {
+impl ReceivedBytes {
     pub(super) fn is_empty(&self) -> bool {
         self.passed.count() == 0
     }
@@ -58,7 +58,7 @@ mod tests {
 
     /// What is passed on of answers that each begin anew.
     fn passed(answers: &[&[&'static str]]) -> Result<String, Failure> {
-        let (mut received, mut whole) = (Received::default(), Vec::new());
+        let (mut received, mut whole) = (ReceivedBytes::default(), Vec::new());
         for answer in answers {
             received.expect_repeat();
             for frame in *answer {

@@ -3,7 +3,7 @@
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::program_report::{logs_text, report_text, tell};
-use shoal_cli::submission::Trouble;
+use shoal_cli::submission::SubmissionError;
 use shoal_cli::units;
 use shoal_gateway::ClientError;
 use shoal_gateway::view::{JobView, LogView, RunReport};
@@ -18,8 +18,11 @@ pub(super) enum EndedJob<'a> {
 
 impl EndedJob<'_> {
     /// Prints the logs if the job has failed by the fault of its programs.
-    pub(super) async fn tell_logs_of_failure(&self, received: Result<JobView, Trouble>) -> Result<JobView, Trouble> {
-        if let Err(Trouble::Peer(ClientError::Shoal(error))) = &received
+    pub(super) async fn tell_logs_of_failure(
+        &self,
+        received: Result<JobView, SubmissionError>,
+    ) -> Result<JobView, SubmissionError> {
+        if let Err(SubmissionError::Peer(ClientError::Shoal(error))) = &received
             && error.class() == ErrorClass::User
         {
             // The error has the log of the process that failed.

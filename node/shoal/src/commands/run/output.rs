@@ -13,14 +13,14 @@ use crate::commands::sql::source::Receiver;
 /// The objects or files that were written.
 #[derive(Debug, Default)]
 pub(super) struct Output {
-    objects: Vec<Written>,
+    objects: Vec<WrittenFile>,
     /// Whether the answer lists what was written, and is not the output itself.
     is_written: bool,
     has_printed: bool,
 }
 
 #[derive(Debug, Serialize)]
-struct Written {
+struct WrittenFile {
     name: String,
     bytes: i64,
 }
@@ -30,7 +30,7 @@ struct Written {
 struct OutputJson<'a> {
     output: &'a str,
     bytes: i64,
-    objects: &'a [Written],
+    objects: &'a [WrittenFile],
     job: &'a JobView,
     report: &'a RunReport,
 }
@@ -53,7 +53,7 @@ impl Receiver for Output {
         }
         let bytes = rows.column(1).as_primitive_opt::<Int64Type>().ok_or_else(strange)?;
         let written =
-            (0..rows.num_rows()).map(|at| Written { name: names.value(at).to_owned(), bytes: bytes.value(at) });
+            (0..rows.num_rows()).map(|at| WrittenFile { name: names.value(at).to_owned(), bytes: bytes.value(at) });
         self.objects.extend(written);
         Ok(())
     }

@@ -158,8 +158,8 @@ fn is_stdin(table: &str) -> bool {
     STDIN.contains(&table)
 }
 
-/// Chooses a file extension from the first bytes. `said` overrides the detected format.
-fn guess_extension(head: &[u8], said: Option<PipeFormat>) -> String {
+/// Chooses a file extension from the first bytes. `declared` overrides the detected format.
+fn guess_extension(head: &[u8], declared: Option<PipeFormat>) -> String {
     let magic = detect_format(head);
     let packed = match magic {
         Some(Format::Gzip) => ".gz",
@@ -167,7 +167,7 @@ fn guess_extension(head: &[u8], said: Option<PipeFormat>) -> String {
         Some(Format::Bzip2) => ".bz2",
         _ => "",
     };
-    let format = said.unwrap_or_else(|| match magic {
+    let format = declared.unwrap_or_else(|| match magic {
         Some(Format::Parquet) => PipeFormat::Parquet,
         Some(Format::Avro) => PipeFormat::Avro,
         Some(Format::Arrow) => PipeFormat::Arrow,

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use shoal_cli::answer::Sink;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
-use shoal_cli::submission::{JobFlags, JobRequest, Submission, Trouble};
+use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
 use shoal_engine::ScriptStatement;
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
@@ -139,13 +139,13 @@ impl Session {
     ) -> Result<JobView, Failure> {
         match self.receive(statement, receiver).await {
             Ok(job) => Ok(job),
-            Err(Trouble::Here(failure)) => Err(failure),
-            Err(Trouble::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
+            Err(SubmissionError::Here(failure)) => Err(failure),
+            Err(SubmissionError::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
                 if hint.contains("--allow-remote") =>
             {
                 Err(Error::invalid(what, format!("{hint}; with --local, this process reads it instead")).into())
             }
-            Err(Trouble::Peer(error)) => {
+            Err(SubmissionError::Peer(error)) => {
                 let is_missing = matches!(&error, ClientError::Shoal(Error::NotFound { .. }));
                 let failure = Failure::from(error);
                 match is_missing {
@@ -180,7 +180,11 @@ impl Session {
         }
     }
 
-    async fn receive(&self, statement: &ScriptStatement, receiver: &mut impl Receiver) -> Result<JobView, Trouble> {
+    async fn receive(
+        &self,
+        statement: &ScriptStatement,
+        receiver: &mut impl Receiver,
+    ) -> Result<JobView, SubmissionError> {
         let options = self.next_options()?;
         if let Some(client) = self.peer_for(statement) {
             return Source::Peer(&mut self.submit(client, statement, options).await?).receive(receiver).await;
@@ -200,7 +204,7 @@ impl Session {
         client: &Client,
         statement: &ScriptStatement,
         options: JobOptions,
-    ) -> Result<Submission, Trouble> {
+    ) -> Result<Submission, SubmissionError> {
         let failover = self.failover.get_or_init(|| Failover::new(client.clone()));
         let request = JobRequest::Sql { query: self.query(statement), only_reads: statement.only_reads() };
         Submission::start(failover.clone(), request, options).await

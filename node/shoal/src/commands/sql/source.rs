@@ -7,7 +7,7 @@ use futures::stream::BoxStream;
 use shoal_cli::answer::{Progress, Sink};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
-use shoal_cli::submission::{Arrival, Submission, Trouble};
+use shoal_cli::submission::{Submission, SubmissionError, SubmissionUpdate};
 use shoal_engine::AnswerReader;
 use shoal_gateway::SqlUpdate;
 use shoal_gateway::view::{EventView, JobStateView, JobView, TimedEvent};
@@ -36,11 +36,11 @@ pub(crate) trait Receiver {
 
 impl Source<'_> {
     /// Passes the answer to `receiver` and shows progress. Returns the summary of a job that is done.
-    pub(crate) async fn receive(mut self, receiver: &mut impl Receiver) -> Result<JobView, Trouble> {
+    pub(crate) async fn receive(mut self, receiver: &mut impl Receiver) -> Result<JobView, SubmissionError> {
         let received = self.pass_on(receiver).await;
         let is_cut = match &received {
-            Err(Trouble::Here(failure)) => failure.is_mesh_error(),
-            Err(Trouble::Peer(error)) => error.is_peer_lost(),
+            Err(SubmissionError::Here(failure)) => failure.is_mesh_error(),
+            Err(SubmissionError::Peer(error)) => error.is_peer_lost(),
             Ok(_) => false,
         };
         if is_cut && matches!(&self, Self::Peer(submission) if submission.has_rows()) && !receiver.restart() {
@@ -49,15 +49,15 @@ impl Source<'_> {
         received
     }
 
-    async fn pass_on(&mut self, receiver: &mut impl Receiver) -> Result<JobView, Trouble> {
+    async fn pass_on(&mut self, receiver: &mut impl Receiver) -> Result<JobView, SubmissionError> {
         let (mut reader, mut progress, mut has_begun) = (AnswerReader::new(), Progress::new(), false);
         while let Some(arrival) = progress.while_waiting(self.next()).await? {
             match arrival {
-                Arrival::Update(SqlUpdate::Event(event)) => {
+                SubmissionUpdate::Update(SqlUpdate::Event(event)) => {
                     progress.event(&event.event);
                     receiver.event(event.event);
                 }
-                Arrival::Update(SqlUpdate::Frame(frame)) => {
+                SubmissionUpdate::Update(SqlUpdate::Frame(frame)) => {
                     progress.clear();
                     let batch = reader.push(frame)?;
                     if !has_begun && let Some(schema) = reader.schema() {
@@ -68,7 +68,7 @@ impl Source<'_> {
                         receiver.write(&batch)?;
                     }
                 }
-                Arrival::Update(SqlUpdate::Summary(job)) => {
+                SubmissionUpdate::Update(SqlUpdate::Summary(job)) => {
                     progress.clear();
                     return match (job.state, job.error.clone()) {
                         (JobStateView::Failed, Some(error)) => Err(error.into_error().into()),
@@ -80,7 +80,7 @@ impl Source<'_> {
                     };
                 }
                 // Starting over also works for an answer that differs from run to run.
-                Arrival::Moved => {
+                SubmissionUpdate::Moved => {
                     if let Self::Peer(submission) = self
                         && receiver.restart()
                     {
@@ -93,13 +93,13 @@ impl Source<'_> {
         Err(Error::bug("an answer without a summary").into())
     }
 
-    async fn next(&mut self) -> Result<Option<Arrival>, Trouble> {
+    async fn next(&mut self) -> Result<Option<SubmissionUpdate>, SubmissionError> {
         let updates = match self {
             Self::Peer(submission) => return submission.next().await,
             Self::Here(updates) => updates,
         };
         Ok(updates.next().await.transpose()?.map(|update| {
-            Arrival::Update(match update {
+            SubmissionUpdate::Update(match update {
                 Update::Event(at_ms, event) => SqlUpdate::Event(TimedEvent { at_ms, event: EventView::from(&event) }),
                 Update::Frame(frame) => SqlUpdate::Frame(frame),
                 Update::Summary(job) => SqlUpdate::Summary(Box::new(JobView::from(&*job))),

@@ -11,7 +11,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 use shoal_cli::stdout;
 use shoal_engine::ScriptStatement;
-use shoal_gateway::{Client, Step};
+use shoal_gateway::{Client, ProgressUpdate};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
@@ -82,7 +82,7 @@ impl Changes {
         let (sender, notices) = mpsc::channel(1);
         tokio::spawn(async move {
             let Ok(mut changes) = client.changes(&sql).await else { return };
-            while let Ok(Step::Progress(_)) = changes.next().await {
+            while let Ok(ProgressUpdate::Progress(_)) = changes.next().await {
                 // If the queue is full, a notice waits already.
                 let _ = sender.try_send(());
             }

@@ -120,13 +120,13 @@ fn poll_exit(child: &mut Child) -> Result<Option<ExitStatus>, Failure> {
 
 /// Prints the error of a peer that failed to start, and takes over its exit code.
 fn start_failure(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -> Failure {
-    let mut said = Vec::new();
-    let read = log.seek(SeekFrom::Start(begins)).and_then(|_| log.take(START_LOG_BYTES_MAX).read_to_end(&mut said));
-    let said = String::from_utf8_lossy(&said);
+    let mut logged = Vec::new();
+    let read = log.seek(SeekFrom::Start(begins)).and_then(|_| log.take(START_LOG_BYTES_MAX).read_to_end(&mut logged));
+    let logged = String::from_utf8_lossy(&logged);
     let code = status.code().and_then(|code| u8::try_from(code).ok()).filter(|code| *code != 0);
-    match (read, said.rfind("error: "), code) {
+    match (read, logged.rfind("error: "), code) {
         (Ok(_), Some(at), Some(code)) => {
-            eprintln!("{}", said[at..].trim_end());
+            eprintln!("{}", logged[at..].trim_end());
             Failure::Silent(code)
         }
         _ => Failure::request(format!("the peer ended while it started ({status})"), format!("see {}", path.display())),

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use shoal_cli::failure::Failure;
 use shoal_cli::home::Home;
 use shoal_gateway::{Api, LocalAccess};
-use shoal_host::{Running, host_name};
+use shoal_host::{RunningPeer, host_name};
 use shoal_listener::{Limits, Listener, Protocol, Serving, Tls};
 use shoal_runtime::Peer;
 use shoal_types::Faces;
@@ -120,7 +120,7 @@ impl FaceArgs {
     }
 
     /// Opens the sockets and reads the user's certificate, so that mistakes show before the peer starts.
-    pub(super) async fn bind(&self) -> Result<Bound, Failure> {
+    pub(super) async fn bind(&self) -> Result<BoundFaces, Failure> {
         let (tls, mut faces) = (Tls::default(), Vec::new());
         let api = Api::new(self.local_access)?;
         for face in self.wanted(api.clone()) {
@@ -145,12 +145,12 @@ impl FaceArgs {
         if let Some(tls) = &tls {
             api.show_authority_of(tls.clone());
         }
-        Ok(Bound { api, faces, tls, files, public_hosts: self.public_host.clone() })
+        Ok(BoundFaces { api, faces, tls, files, public_hosts: self.public_host.clone() })
     }
 }
 
 /// Faces that listen and do not serve yet.
-pub(super) struct Bound {
+pub(super) struct BoundFaces {
     pub(super) api: Api,
     faces: Vec<(Face, Listener)>,
     tls: Option<Tls>,
@@ -158,14 +158,14 @@ pub(super) struct Bound {
     public_hosts: Vec<String>,
 }
 
-impl Bound {
+impl BoundFaces {
     /// Serves each face, and publishes their URLs to the other members.
-    pub(super) fn serve(self, running: &Running, home: &Home) -> Served {
+    pub(super) fn serve(self, running: &RunningPeer, home: &Home) -> ServedFaces {
         let mut hosts = self.public_hosts.clone();
         hosts.extend(running.addresses.iter().filter_map(|address| parse_host(address.rsplit_once(':')?.0).ok()));
         hosts.extend(parse_host(&host_name()));
         hosts.extend(["localhost", "127.0.0.1", "::1"].map(String::from));
-        let mut served = Served { urls: Faces::new(), servings: Vec::new() };
+        let mut served = ServedFaces { urls: Faces::new(), servings: Vec::new() };
         for (face, listener) in self.faces {
             let (ip, is_tls) = (listener.address().ip(), listener.is_tls());
             let is_public = ip.is_unspecified() || (is_tls && !self.public_hosts.is_empty());
@@ -190,12 +190,12 @@ impl Bound {
 }
 
 /// Faces that serve.
-pub(super) struct Served {
+pub(super) struct ServedFaces {
     pub(super) urls: Faces,
     servings: Vec<Serving>,
 }
 
-impl Served {
+impl ServedFaces {
     /// Waits at most `grace` for the requests under way.
     pub(super) async fn stop(self, grace: Duration) {
         join_all(self.servings.into_iter().map(|serving| serving.stop(grace))).await;

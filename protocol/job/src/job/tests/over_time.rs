@@ -145,7 +145,7 @@ fn a_task_that_has_killed_a_coordinator_is_a_suspect_to_the_next() {
 fn a_patient_job_waits_for_a_lost_chunk_and_says_so() {
     let chunk = ChunkId::from_bytes([7; 32]);
     let mut timed = Timed::new(1, &FIVE[..1]);
-    timed.job.set_patience(Patience::Endless);
+    timed.job.set_patience(FailureTolerance::Endless);
     for _ in 0..2_000 {
         assert_eq!(timed.fail(Error::ChunkLost { chunk }), None);
         assert!(matches!(timed.job.waits()[..], [JobWait::Chunk { chunk: named, .. }] if named == chunk));

@@ -11,7 +11,7 @@ use shoal_types::{
     Attributes, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId, Result, StoredObject, UploadId,
 };
 
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 use crate::objects::multipart::Upload;
 use crate::objects::multipart::part::Part;
@@ -44,8 +44,8 @@ impl Objects {
                 (joined, lease)
             };
             let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
-            let terms = condition.asked_as(request_of(upload.id));
-            let object = self.write_object(StoredObject { name, manifest, attributes }, &terms, lease).await?;
+            let conditional = condition.asked_as(request_of(upload.id));
+            let object = self.write_object(StoredObject { name, manifest, attributes }, &conditional, lease).await?;
             self.remove_record(upload).await?;
             let (objects, id) = (self.clone(), upload.id);
             self.spawn("remove parts", async move {

@@ -10,10 +10,10 @@ use shoal_types::{
 };
 
 use crate::gc::lease::Lease;
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 use crate::objects::multipart::{PAGE, Upload};
-use crate::objects::request::{ContentMd5, Said};
+use crate::objects::request::{ContentMd5, ContentOptions};
 
 /// The folder of the parts, in the mesh's own bucket.
 pub(super) const PARTS: &str = "parts/";
@@ -86,7 +86,8 @@ impl Objects {
             return Err(Error::invalid(format!("an upload has no part {number}"), hint));
         }
         let md5 = if md5 == ContentMd5::Left { ContentMd5::Kept } else { md5 };
-        let (stored, lease) = self.take_in(&upload.name, Said { format: Some(Format::Bytes), md5 }, None, body).await?;
+        let (stored, lease) =
+            self.take_in(&upload.name, ContentOptions { format: Some(Format::Bytes), md5 }, None, body).await?;
         let part = Part { number, checksum: None, content: stored.manifest };
         Ok(StagedPart { upload: upload.id, name: upload.name.clone(), part, lease })
     }

@@ -48,12 +48,12 @@ impl Repair {
 
     fn scrub_member(self: Arc<Self>, peer: PeerId, rate: u64) -> impl Stream<Item = ScrubUpdate> + Send {
         // `None` once it is over, `Some(None)` before it has begun.
-        stream::unfold(Some(None), move |state: Option<Option<Source>>| {
+        stream::unfold(Some(None), move |state: Option<Option<ScrubSource>>| {
             let repair = self.clone();
             async move {
                 let source = match state? {
                     Some(source) => Ok(source),
-                    None => Source::open(repair, peer, rate).await,
+                    None => ScrubSource::open(repair, peer, rate).await,
                 };
                 let (outcome, source) = match source {
                     Ok(mut source) => (source.next().await, Some(source)),
@@ -67,38 +67,38 @@ impl Repair {
 
     /// Scrubs on behalf of another peer.
     pub async fn serve_scrub(self: &Arc<Self>, rate: u64, mut writer: Box<dyn FlowWriter>) -> Result<()> {
-        let mut pass = match Pass::begin(self.clone(), rate) {
+        let mut pass = match ScrubPass::begin(self.clone(), rate) {
             Ok(pass) => pass,
             Err(error) => return send_error(writer, error).await,
         };
         loop {
-            let said = pass.step().await;
-            if is_over(&said) {
+            let update = pass.step().await;
+            if is_over(&update) {
                 // A peer that learns that it is over may start the next one.
                 drop(pass);
-                writer.send(wire::encode(&said)?).await?;
+                writer.send(wire::encode(&update)?).await?;
                 return writer.finish().await;
             }
             // The asking peer has gone: the scrub ends.
-            writer.send(wire::encode(&said)?).await?;
+            writer.send(wire::encode(&update)?).await?;
         }
     }
 }
 
-fn is_over(said: &Result<ScrubProgress>) -> bool {
-    said.as_ref().map_or(true, |progress| progress.is_done)
+fn is_over(update: &Result<ScrubProgress>) -> bool {
+    update.as_ref().map_or(true, |progress| progress.is_done)
 }
 
 /// A running scrub, here or on another peer.
-enum Source {
-    Here(Pass),
+enum ScrubSource {
+    Here(ScrubPass),
     There { repair: Arc<Repair>, peer: PeerId, reader: Box<dyn FlowReader> },
 }
 
-impl Source {
+impl ScrubSource {
     async fn open(repair: Arc<Repair>, peer: PeerId, rate: u64) -> Result<Self> {
         if peer == repair.me {
-            return Pass::begin(repair, rate).map(Self::Here);
+            return ScrubPass::begin(repair, rate).map(Self::Here);
         }
         let header = wire::encode(&FlowHeader::Scrub { bytes_per_second: rate })?;
         let open = repair.ports.transport.open(peer, header);
@@ -122,7 +122,7 @@ impl Source {
 
 /// A running scrub of this peer. There is one at a time: two would compete for the
 /// disk.
-struct Pass {
+struct ScrubPass {
     repair: Arc<Repair>,
     rate: u64,
     began: Duration,
@@ -132,7 +132,7 @@ struct Pass {
     found: LastScrub,
 }
 
-impl Pass {
+impl ScrubPass {
     fn begin(repair: Arc<Repair>, rate: u64) -> Result<Self> {
         if repair.is_scrubbing.swap(true, Ordering::Relaxed) {
             let name = repair.info().name.clone();
@@ -183,7 +183,7 @@ impl Pass {
     }
 }
 
-impl Drop for Pass {
+impl Drop for ScrubPass {
     fn drop(&mut self) {
         self.repair.is_scrubbing.store(false, Ordering::Relaxed);
     }

@@ -37,12 +37,12 @@ pub(super) struct SourceAppend {
     pub(super) id: RequestId,
     /// Whether the user named the id. Then a pipe too is cut by size alone, so that a repeat has the same batches.
     pub(super) is_id_given: bool,
-    pub(super) sent: Sent,
+    pub(super) sent: AppendTotals,
 }
 
 /// What has been appended so far.
 #[derive(Default)]
-pub(super) struct Sent {
+pub(super) struct AppendTotals {
     batches: u64,
     rows: u64,
     repeated_rows: u64,

@@ -14,14 +14,14 @@ use s3s::{Body, S3Request, S3Response, S3Result, s3_error};
 use crate::access::Keys;
 use crate::{copy_source, header, unsupported};
 
-pub(crate) struct Detour {
+pub(crate) struct HeaderRewrite {
     pub(crate) keys: Keys,
     /// The operations, without a check of signatures.
     pub(crate) service: S3Service,
 }
 
 #[async_trait]
-impl S3Route for Detour {
+impl S3Route for HeaderRewrite {
     fn is_match(&self, method: &Method, _: &Uri, headers: &HeaderMap, _: &mut Extensions) -> bool {
         match *method {
             Method::PUT => copy_source::has_wide_name(headers),

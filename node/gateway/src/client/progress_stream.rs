@@ -12,7 +12,7 @@ use crate::view::{HealthProgressView, HealthView, MemberScrubView, RecoveryProgr
 
 /// Progress, then a report. Dropping it ends the work.
 #[derive(Debug)]
-pub struct Watched<P, R> {
+pub struct ProgressStream<P, R> {
     client: Client,
     response: Response,
     decoder: LineDecoder,
@@ -21,20 +21,20 @@ pub struct Watched<P, R> {
 
 /// What a step of watched work gives.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Step<P, R> {
+pub enum ProgressUpdate<P, R> {
     Progress(P),
     /// The last one.
     Report(R),
 }
 
-impl<P: DeserializeOwned, R: DeserializeOwned> Watched<P, R> {
+impl<P: DeserializeOwned, R: DeserializeOwned> ProgressStream<P, R> {
     /// The next step. [`ClientError::Cut`] when the peer went away before the
     /// report.
-    pub async fn next(&mut self) -> Result<Step<P, R>> {
+    pub async fn next(&mut self) -> Result<ProgressUpdate<P, R>> {
         loop {
             match self.decoder.next_line::<Line<P, R>>()? {
-                Some(Line::Progress(progress)) => return Ok(Step::Progress(progress)),
-                Some(Line::Report(report)) => return Ok(Step::Report(report)),
+                Some(Line::Progress(progress)) => return Ok(ProgressUpdate::Progress(progress)),
+                Some(Line::Report(report)) => return Ok(ProgressUpdate::Report(report)),
                 Some(Line::Error(error)) => return Err(error.into_error().into()),
                 None => {}
             }
@@ -53,8 +53,8 @@ impl<P: DeserializeOwned, R: DeserializeOwned> Watched<P, R> {
     pub async fn report(mut self, mut progress: impl FnMut(&P)) -> Result<R> {
         loop {
             match self.next().await? {
-                Step::Progress(step) => progress(&step),
-                Step::Report(report) => return Ok(report),
+                ProgressUpdate::Progress(step) => progress(&step),
+                ProgressUpdate::Report(report) => return Ok(report),
             }
         }
     }
@@ -63,31 +63,35 @@ impl<P: DeserializeOwned, R: DeserializeOwned> Watched<P, R> {
 impl Client {
     /// Looks whether everything is at full replication; a quick look believes
     /// what peers count themselves.
-    pub async fn health(&self, is_quick: bool) -> Result<Watched<HealthProgressView, HealthView>> {
+    pub async fn health(&self, is_quick: bool) -> Result<ProgressStream<HealthProgressView, HealthView>> {
         let mut url = self.url(&["health"]);
         url.query_pairs_mut().append_pair("quick", if is_quick { "true" } else { "false" });
         let response = self.send(self.request(Method::GET, url)).await?;
-        Ok(self.watched(response))
+        Ok(self.progress_stream(response))
     }
 
     /// Has members read all of their copies, each so many bytes a second at
     /// most: `self`, `all`, or one by its name or the beginning of its id.
-    pub async fn scrub(&self, who: &str, bytes_per_second: u64) -> Result<Watched<MemberScrubView, ScrubView>> {
+    pub async fn scrub(&self, who: &str, bytes_per_second: u64) -> Result<ProgressStream<MemberScrubView, ScrubView>> {
         let body = ScrubRequest { who: who.to_owned(), bytes_per_second: Some(bytes_per_second) };
         let response = self.send(self.request(Method::POST, self.url(&["scrub"])).json(&body)).await?;
-        Ok(self.watched(response))
+        Ok(self.progress_stream(response))
     }
 
     /// Tells what it costs to go on without the `lost` members, by default all that do not answer. With `confirm` it
     /// gives them up; then all must be named, and dropping the work does not end it.
-    pub async fn recover(&self, lost: &[String], confirm: bool) -> Result<Watched<RecoveryProgressView, RecoveryView>> {
+    pub async fn recover(
+        &self,
+        lost: &[String],
+        confirm: bool,
+    ) -> Result<ProgressStream<RecoveryProgressView, RecoveryView>> {
         let body = RecoverRequest { lost: lost.to_vec(), confirm };
         let response = self.send(self.request(Method::POST, self.url(&["recover"])).json(&body)).await?;
-        Ok(self.watched(response))
+        Ok(self.progress_stream(response))
     }
 
-    pub(super) fn watched<P, R>(&self, response: Response) -> Watched<P, R> {
+    pub(super) fn progress_stream<P, R>(&self, response: Response) -> ProgressStream<P, R> {
         let (client, decoder) = (self.clone(), LineDecoder::default());
-        Watched { client, response, decoder, kind: PhantomData }
+        ProgressStream { client, response, decoder, kind: PhantomData }
     }
 }

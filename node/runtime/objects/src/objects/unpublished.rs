@@ -7,12 +7,12 @@ use futures::stream::BoxStream;
 use shoal_types::{Manifest, ObjectName, Result};
 
 use crate::gc::holds::Hold;
-use crate::metadata::terms::PutCondition;
+use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
-use crate::objects::request::Said;
+use crate::objects::request::ContentOptions;
 
-/// Bytes without a name. Their chunks are kept for as long as this lives.
-pub struct Unnamed {
+/// Stored bytes that have no name yet. Their chunks are kept for as long as this lives.
+pub struct UnpublishedObject {
     pub content: Manifest,
     _hold: Hold,
 }
@@ -23,20 +23,20 @@ impl Objects {
         self: &Arc<Self>,
         name: &ObjectName,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Unnamed> {
-        self.store_unnamed_as(name, Said::default(), body).await
+    ) -> Result<UnpublishedObject> {
+        self.store_unnamed_as(name, ContentOptions::default(), body).await
     }
 
     /// Like [`Objects::store_unnamed`], with a given format.
     pub async fn store_unnamed_as(
         self: &Arc<Self>,
         name: &ObjectName,
-        said: Said,
+        options: ContentOptions,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Unnamed> {
-        let (stored, _) = self.take_in(name, said, None, body).await?;
+    ) -> Result<UnpublishedObject> {
+        let (stored, _) = self.take_in(name, options, None, body).await?;
         let chunks = stored.manifest.chunks.iter().map(|chunk| chunk.id).collect();
-        Ok(Unnamed { content: stored.manifest, _hold: self.gc.holds.hold(chunks) })
+        Ok(UnpublishedObject { content: stored.manifest, _hold: self.gc.holds.hold(chunks) })
     }
 
     /// Gives stored bytes a name, whatever had it before.

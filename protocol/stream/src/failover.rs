@@ -1,20 +1,20 @@
-//! Which peer does the work of a view. It is a habit and no lock: two at once break nothing.
+//! Decides when a lower-ranked keeper takes over a view. It is not a lock: two keepers at once break nothing.
 
 use std::time::Duration;
 
 /// The peer of rank *r* steps in when work has waited *r* times as long.
 pub const PATIENCE: Duration = Duration::from_secs(4);
 
-/// What one peer has seen of a view's progress.
+/// Tells a keeper when to step in, from the progress that it has seen of a view.
 #[derive(Debug, Default)]
-pub struct Turn {
+pub struct KeeperFailover {
     progress: u64,
     waiting_since: Option<Duration>,
     /// It goes on until somebody else moves the view.
     has_stepped_in: bool,
 }
 
-impl Turn {
+impl KeeperFailover {
     /// Whether the peer of this rank among the living works on the view now. `progress` is any
     /// number that each step changes.
     pub fn is_mine(&mut self, rank: usize, progress: u64, has_work: bool, now: Duration) -> bool {

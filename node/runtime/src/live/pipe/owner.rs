@@ -13,29 +13,29 @@ use crate::live::Streams;
 /// How often a keeper asks those before it.
 const ASK_EVERY: Duration = Duration::from_secs(2);
 
-pub(super) enum Turn {
-    Mine,
-    Others,
+pub(super) enum ConnectorOwner {
+    ThisPeer,
+    OtherPeer,
     /// No keeper may run it, and this one is to say so.
-    Nobodys(Error),
+    Nobody(Error),
 }
 
 impl Streams {
-    pub(super) async fn turn(&self, name: &ObjectName, definition: &LiveDefinition) -> Turn {
+    pub(super) async fn connector_owner(&self, name: &ObjectName, definition: &LiveDefinition) -> ConnectorOwner {
         let keepers = self.keepers(name);
-        let Some(rank) = keepers.iter().position(|peer| *peer == self.me) else { return Turn::Others };
-        let (asked, turn) = match self.may_connect(definition.kind, &definition.options) {
-            Ok(()) => (&keepers[..rank], Turn::Mine),
-            Err(error) if rank == 0 => (&keepers[1..], Turn::Nobodys(error)),
-            Err(_) => return Turn::Others,
+        let Some(rank) = keepers.iter().position(|peer| *peer == self.me) else { return ConnectorOwner::OtherPeer };
+        let (asked, owner) = match self.may_connect(definition.kind, &definition.options) {
+            Ok(()) => (&keepers[..rank], ConnectorOwner::ThisPeer),
+            Err(error) if rank == 0 => (&keepers[1..], ConnectorOwner::Nobody(error)),
+            Err(_) => return ConnectorOwner::OtherPeer,
         };
-        if self.is_any_willing(asked, definition).await { Turn::Others } else { turn }
+        if self.is_any_willing(asked, definition).await { ConnectorOwner::OtherPeer } else { owner }
     }
 
-    pub(super) async fn until_turn_passes(&self, name: &ObjectName, definition: &LiveDefinition) {
+    pub(super) async fn until_owner_changes(&self, name: &ObjectName, definition: &LiveDefinition) {
         loop {
             self.until_ranks_may_change().await;
-            if !matches!(self.turn(name, definition).await, Turn::Mine) {
+            if !matches!(self.connector_owner(name, definition).await, ConnectorOwner::ThisPeer) {
                 return;
             }
         }

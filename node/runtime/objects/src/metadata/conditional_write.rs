@@ -15,7 +15,7 @@ pub enum PutCondition {
 
 /// The condition and the id of a write or removal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Terms {
+pub struct ConditionalWrite {
     pub condition: PutCondition,
     /// The id of this write. A repeated write with the same id is neither made twice
     /// nor refused because of itself, as long as [`AppliedRequests`](shoal_types::AppliedRequests)
@@ -25,18 +25,18 @@ pub struct Terms {
 
 impl PutCondition {
     /// This condition with the id of a request.
-    pub fn asked_as(self, request: RequestId) -> Terms {
-        Terms { condition: self, request: Some(request) }
+    pub fn asked_as(self, request: RequestId) -> ConditionalWrite {
+        ConditionalWrite { condition: self, request: Some(request) }
     }
 }
 
-impl From<PutCondition> for Terms {
+impl From<PutCondition> for ConditionalWrite {
     fn from(condition: PutCondition) -> Self {
         Self { condition, request: None }
     }
 }
 
-impl From<&PutCondition> for Terms {
+impl From<&PutCondition> for ConditionalWrite {
     fn from(condition: &PutCondition) -> Self {
         condition.clone().into()
     }

@@ -4,7 +4,7 @@ use crate::straw::Straw;
 /// How good a straw must be to be examined. A member that does not reach the bar is worse than
 /// all that do and are within the horizon.
 #[derive(Debug, Clone)]
-pub(super) struct Bar {
+pub(super) struct StrawThreshold {
     /// About how many members reach it.
     pub(super) expected: usize,
     /// For each class, the hash above which its members reach it.
@@ -14,7 +14,7 @@ pub(super) struct Bar {
     pub(super) horizon: Option<Straw>,
 }
 
-impl Bar {
+impl StrawThreshold {
     /// How many members should reach the first bar, per replica. More cost more to rank, fewer
     /// are more often too few.
     pub(super) const EXPECTED_PER_REPLICA: usize = 2;
