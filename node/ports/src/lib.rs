@@ -8,12 +8,12 @@ mod clock;
 mod compute;
 mod connector;
 mod disk;
-mod live;
 mod programs;
 mod remote;
 mod rng;
 mod spawner;
 mod store;
+mod streams;
 mod table_store;
 mod transport;
 
@@ -30,14 +30,14 @@ pub use connector::{
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
-pub use live::{
-    Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
-};
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
 pub use store::{RegisterPut, Store, StoreUsage};
+pub use streams::{
+    Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
+};
 pub use table_store::{STAGING_FOLDER, StoredFile, TableStore};
 pub use transport::{Flow, FlowReader, FlowWriter, Inbound, Reply, Transport, TransportStats};
 

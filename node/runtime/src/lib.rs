@@ -7,7 +7,7 @@
 //! ```text
 //! keys        recognizes clients, and logs what they change
 //! jobs        runs queries
-//! live        keeps sources, materialized views and sinks
+//! streams     keeps sources, materialized views and sinks
 //! transfers   copies files from and to URLs
 //! admin       what operators see
 //! node        starts the services and hands requests to them
@@ -28,9 +28,9 @@
 mod admin;
 mod jobs;
 mod keys;
-mod live;
 mod node;
 mod services;
+mod streams;
 mod transfers;
 
 #[cfg(test)]
@@ -41,9 +41,6 @@ pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
 pub use jobs::remote::RemoteCacheUsage;
-pub use live::append::APPEND_BYTES_MAX;
-pub use live::tail::LogRows;
-pub use live::watch::LiveVersion;
 pub use node::peer::Peer;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
 pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};
@@ -66,6 +63,9 @@ pub use shoal_objects::objects::staged::StagedObject;
 pub use shoal_objects::objects::unpublished::UnpublishedObject;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 pub use shoal_ports::{DescriptionDetail, SourceDescription};
+pub use streams::append::APPEND_BYTES_MAX;
+pub use streams::tail::LogRows;
+pub use streams::watch::LiveVersion;
 
 /// The former name of [`NoncurrentVersion`].
 #[deprecated(note = "use `NoncurrentVersion`")]

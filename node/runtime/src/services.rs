@@ -20,8 +20,8 @@ use shoal_ports::Ports;
 
 use crate::jobs::Jobs;
 use crate::keys::Keys;
-use crate::live::Streams;
 use crate::services::faces::KnownFaces;
+use crate::streams::Streams;
 use crate::transfers::Transfers;
 
 /// Each service knows only those that it uses. This is for `admin` and `node`,

@@ -22,7 +22,6 @@ mod job;
 mod key;
 mod layout;
 mod listing;
-mod live;
 mod merkle_tree;
 mod object;
 mod peer;
@@ -36,6 +35,7 @@ mod role;
 mod rpc;
 mod secret;
 mod slice;
+mod streams;
 mod transfer;
 pub mod wire;
 
@@ -56,10 +56,6 @@ pub use job::{
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Rights};
 pub use layout::{Layout, LayoutId, Member};
 pub use listing::{ListEntry, ListPage, ListQuery, ObjectSummary};
-pub use live::{
-    AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,
-    Segment, ViewMode, WatermarkRule,
-};
 pub use merkle_tree::MerkleTree;
 pub use object::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectEntry, ObjectName};
 pub use peer::{Faces, Health, MemberStatus, PeerInfo, Status};
@@ -79,4 +75,8 @@ pub use role::RoleChange;
 pub use rpc::{ExamineReply, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
 pub use secret::{SecretText, Secrets};
 pub use slice::SliceProof;
+pub use streams::{
+    AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,
+    Segment, ViewMode, WatermarkRule,
+};
 pub use transfer::{Location, Transfer, TransferOutcome, TransferUpdate};

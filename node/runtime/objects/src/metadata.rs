@@ -9,12 +9,12 @@ pub(crate) mod delimited_listing;
 pub(crate) mod key_locks;
 pub(crate) mod lifecycle;
 pub(crate) mod listing;
-pub mod live;
 pub(crate) mod name_write;
 pub(crate) mod names;
 pub(crate) mod read_repair;
 pub mod salvage;
 pub(crate) mod scan_here;
+pub mod streams;
 pub(crate) mod tombstone_gc;
 pub(crate) mod versioned_write;
 pub mod versions;
@@ -73,4 +73,9 @@ impl Deref for Metadata {
 #[deprecated(note = "use `conditional_write`")]
 pub mod terms {
     pub use super::conditional_write::{ConditionalWrite as Terms, PutCondition};
+}
+
+#[deprecated(note = "use `streams`")]
+pub mod live {
+    pub use super::streams::{LiveChange, LiveChangeOutcome as Changed, Occupant};
 }

@@ -6,13 +6,13 @@ pub mod bucket_records;
 pub(crate) mod copy;
 pub(crate) mod format_detection;
 pub(crate) mod ingest;
-pub mod live;
 pub(crate) mod md5_hasher;
 pub mod multipart;
 pub mod put;
 pub mod read;
 pub mod request;
 pub mod staged;
+pub mod streams;
 pub(crate) mod tail_merge;
 pub mod unpublished;
 pub(crate) mod upload;
@@ -66,4 +66,9 @@ impl Deref for Objects {
 #[deprecated(note = "use `unpublished`")]
 pub mod unnamed {
     pub use super::unpublished::UnpublishedObject as Unnamed;
+}
+
+#[deprecated(note = "use `streams`")]
+pub mod live {
+    pub use super::streams::UnlistedBlock as Unlisted;
 }

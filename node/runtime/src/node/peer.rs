@@ -5,11 +5,11 @@ mod buckets;
 mod faces;
 mod jobs;
 mod keys;
-mod live;
 mod objects;
 mod remote;
 mod rights;
 mod stored_objects;
+mod streams;
 mod uploads;
 
 use std::sync::Arc;

@@ -32,16 +32,16 @@ use futures::TryStreamExt;
 use shoal_cluster::common::node::Node;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
-use shoal_objects::metadata::live::{LiveChangeOutcome, Occupant};
+use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_objects::objects::Objects;
-use shoal_objects::objects::live::UnlistedBlock;
+use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, LiveCompute, Rows};
 use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result};
 
 use crate::jobs::Jobs;
-use crate::live::append::AppendAdmission;
-use crate::live::gather::AppendQueues;
-use crate::live::registry::KeeperRegistry;
+use crate::streams::append::AppendAdmission;
+use crate::streams::gather::AppendQueues;
+use crate::streams::registry::KeeperRegistry;
 
 /// The longest error that a register keeps, in characters.
 const ERROR_CHARS_MAX: usize = 1_000;

@@ -10,13 +10,13 @@
 use std::sync::Arc;
 
 use shoal_cluster::common::ServiceFuture;
-use shoal_objects::metadata::live::Occupant;
+use shoal_objects::metadata::streams::Occupant;
 use shoal_types::{Caller, Error, Live, LiveKind, LiveRef, ObjectName, Result};
 
 use crate::keys::audit;
-use crate::live::Streams;
-use crate::live::catalog::{check_rows, require_unread};
-use crate::live::registry::marker_of;
+use crate::streams::Streams;
+use crate::streams::catalog::{check_rows, require_unread};
+use crate::streams::registry::marker_of;
 
 impl Streams {
     /// Gives a live name another name. If it `replaces`, a live name of the same kind there is dropped.

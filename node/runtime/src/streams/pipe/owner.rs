@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::{join_all, select};
 use shoal_types::{Error, LiveDefinition, ObjectName, PeerId, Request, Result};
 
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// How often a keeper asks those before it.
 const ASK_EVERY: Duration = Duration::from_secs(2);

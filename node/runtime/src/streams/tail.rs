@@ -7,8 +7,8 @@ use futures::stream::{self, BoxStream};
 use shoal_ports::Rows;
 use shoal_types::{Error, Live, LiveKind, Mark, ObjectName, Result};
 
-use crate::live::Streams;
-use crate::live::keeper::STOPPED;
+use crate::streams::Streams;
+use crate::streams::keeper::STOPPED;
 
 /// About so many bytes are read at once, and one segment at least.
 const BATCH_BYTES_MAX: u64 = 8 << 20;

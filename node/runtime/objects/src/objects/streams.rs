@@ -8,7 +8,7 @@ use shoal_types::{ChunkId, Etag, Format, Manifest, ObjectName, RequestId, Result
 
 use crate::gc::holds::Hold;
 use crate::gc::lease::Lease;
-use crate::metadata::live::{LiveChange, LiveChangeOutcome, Occupant};
+use crate::metadata::streams::{LiveChange, LiveChangeOutcome, Occupant};
 use crate::objects::Objects;
 use crate::objects::upload::ChunkUpload;
 
@@ -93,6 +93,3 @@ impl Objects {
 fn ids_of(content: &Manifest) -> Vec<ChunkId> {
     content.chunks.iter().map(|chunk| chunk.id).collect()
 }
-
-#[deprecated(note = "use `UnlistedBlock`")]
-pub type Unlisted = UnlistedBlock;

@@ -10,7 +10,7 @@ use shoal_ports::{Intake, Records};
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveKind, ObjectName, RequestId, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// The longest body of one append to a source.
 pub const APPEND_BYTES_MAX: usize = 64 << 20;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use shoal_cluster::common::ServiceFuture;
-use shoal_objects::metadata::live::Occupant;
+use shoal_objects::metadata::streams::Occupant;
 use shoal_types::{Caller, Error, Live, LiveDefinition, LiveKind, LiveRef, Mark, ObjectName, RequestId, Result, wire};
 
 use crate::keys::audit;
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// The longest definition. It travels with every change of its name.
 const DEFINITION_BYTES_MAX: usize = 128 << 10;

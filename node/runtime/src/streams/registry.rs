@@ -21,8 +21,8 @@ use shoal_types::{
     BucketName, Error, Format, NameValue, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterSpan, Result, wire,
 };
 
-use crate::live::Streams;
-use crate::live::keeper::Keeper;
+use crate::streams::Streams;
+use crate::streams::keeper::Keeper;
 
 /// The folder of the markers.
 const MARKERS: &str = "live/";

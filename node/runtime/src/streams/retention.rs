@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use shoal_types::{Live, LiveRef, ObjectName, Result, ViewMode};
 
-use crate::live::Streams;
-use crate::live::hints::POLL;
+use crate::streams::Streams;
+use crate::streams::hints::POLL;
 
 /// What a keeper remembers from one look at the retention to the next.
 #[derive(Default)]

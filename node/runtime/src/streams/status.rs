@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{Caller, Live, LiveStatus, ObjectName, Result};
 
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// Names that are read at the same time.
 const READ_AT_ONCE: usize = 16;

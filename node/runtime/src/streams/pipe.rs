@@ -23,15 +23,15 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{Either, select};
-use shoal_objects::objects::live::UnlistedBlock;
+use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, Intake};
 use shoal_stream::Append;
 use shoal_types::{Error, Live, ObjectName, Position, Result};
 
 use self::owner::ConnectorOwner;
 use self::spec::PipeSpec;
-use crate::live::Streams;
-use crate::live::registry::TaskGuard;
+use crate::streams::Streams;
+use crate::streams::registry::TaskGuard;
 
 /// The pause after a first failure. It doubles with each further one.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);

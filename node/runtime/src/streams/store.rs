@@ -11,8 +11,8 @@ use shoal_types::{Error, Live, LiveDefinition, LiveKind, ObjectName, RequestId, 
 
 use crate::jobs::tables::PlannedJob;
 use crate::keys::audit;
-use crate::live::Streams;
-use crate::live::catalog::check_rows;
+use crate::streams::Streams;
+use crate::streams::catalog::check_rows;
 
 #[derive(Clone)]
 struct StatementStore {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::select;
 use shoal_types::{Live, ObjectName, Request};
 
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// The longest wait for a hint.
 pub(super) const POLL: Duration = Duration::from_secs(1);

@@ -15,10 +15,10 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_stream::{Append, KeeperFailover, PATIENCE};
 use shoal_types::{Error, ErrorClass, Etag, Live, LiveKind, ObjectName, Result, ViewMode};
 
-use crate::live::Streams;
-use crate::live::hints::POLL;
-use crate::live::registry::{KeeperHandle, TaskGuard, marker_of};
-use crate::live::retention::Retention;
+use crate::streams::Streams;
+use crate::streams::hints::POLL;
+use crate::streams::registry::{KeeperHandle, TaskGuard, marker_of};
+use crate::streams::retention::Retention;
 
 /// The least time between two looks, unless output is awaited: hints come with every append.
 const PACE: Duration = Duration::from_millis(50);

@@ -115,6 +115,3 @@ impl Metadata {
         }
     }
 }
-
-#[deprecated(note = "use `LiveChangeOutcome`")]
-pub type Changed = LiveChangeOutcome;

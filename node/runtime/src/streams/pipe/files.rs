@@ -14,7 +14,7 @@ use shoal_types::{Error, Format, Position, Result, is_remote_url, wire};
 
 use super::errors::BadRecord;
 use super::{Pipe, PipeStop};
-use crate::live::append::APPEND_BYTES_MAX;
+use crate::streams::append::APPEND_BYTES_MAX;
 
 /// The most files in a folder. Each takes 24 bytes of the memo.
 const FILES_MAX: usize = 100_000;

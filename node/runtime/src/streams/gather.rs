@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use futures::channel::oneshot;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
-use shoal_objects::metadata::live::{LiveChangeOutcome, Occupant};
+use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_ports::{Intake, Rows};
 use shoal_stream::{Append, append_of};
 use shoal_types::{AppendReceipt, Error, Live, ObjectName, RequestId, Result};
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// Requests are gathered up to so many bytes of rows.
 const GATHERED_BYTES_MAX: usize = 8 << 20;

@@ -10,7 +10,7 @@ use shoal_types::{
 };
 
 use crate::keys::audit;
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// How often a folder is listed by default. Other stores charge for each listing.
 const LISTING_INTERVAL: Duration = Duration::from_secs(1);
@@ -70,7 +70,7 @@ impl PipeSpec {
 
 impl Streams {
     /// Refuses a definition with wrong options, with more than its caller's rights, or that no keeper may run.
-    pub(in crate::live) async fn check_connector(
+    pub(in crate::streams) async fn check_connector(
         &self,
         caller: &Caller,
         name: &ObjectName,

@@ -7,13 +7,13 @@ use futures::future::try_join_all;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
-use shoal_objects::objects::live::UnlistedBlock;
+use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, StepOutput};
 use shoal_stream::StepResult;
 use shoal_types::{Block, JobPlan, Live, ObjectName, Result};
 
 use crate::jobs::tables::Tables;
-use crate::live::Streams;
+use crate::streams::Streams;
 
 /// A step takes about so many bytes of each input, so that a view that catches up commits often.
 const STEP_BYTES_MAX: u64 = 32 << 20;

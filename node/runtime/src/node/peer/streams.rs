@@ -13,9 +13,9 @@ use shoal_ports::Connector;
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveDefinition, LiveStatus, ObjectName, RequestId, Result};
 
 use super::Peer;
-use crate::live::catalog::check_rows;
-use crate::live::tail::LogRows;
-use crate::live::watch::LiveVersion;
+use crate::streams::catalog::check_rows;
+use crate::streams::tail::LogRows;
+use crate::streams::watch::LiveVersion;
 
 /// How often a request without an end checks its key.
 const KEY_CHECK_EVERY: Duration = Duration::from_secs(2);

@@ -6,9 +6,9 @@ use futures::FutureExt;
 use futures::future::select_all;
 use shoal_types::{Caller, Live, ObjectName, Result, ViewMode};
 
-use crate::live::Streams;
-use crate::live::catalog::check_rows;
-use crate::live::hints::POLL;
+use crate::streams::Streams;
+use crate::streams::catalog::check_rows;
+use crate::streams::hints::POLL;
 
 /// How far the tables of a query were at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use futures::future::try_join_all;
 use shoal_ports::{Merge, Rows};
 use shoal_types::{Error, Live, ObjectName, Result, Segment};
 
-use crate::live::Streams;
-use crate::live::step::StepContext;
+use crate::streams::Streams;
+use crate::streams::step::StepContext;
 
 impl Streams {
     /// Compacts until nothing is due, or another peer was faster.
