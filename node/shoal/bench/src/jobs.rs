@@ -15,6 +15,7 @@ use shoal_types::{JobOptions, Query};
 
 use super::latency::{Latency, time_query};
 use super::median;
+use crate::options::OutputOptions;
 
 /// Empty tasks a second, what a killed worker or coordinator costs, and a small query beside a large job.
 #[derive(Debug, Args)]
@@ -34,8 +35,8 @@ pub(super) struct JobsArgs {
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(2..=5_000))]
     tasks: u16,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -109,7 +110,7 @@ impl JobsArgs {
             small_alone,
             small_beside,
         };
-        if self.json { stdout::json(&report) } else { report.print() }
+        self.output.print(&report, Report::print)
     }
 
     async fn on_new_mesh<T>(

@@ -14,6 +14,7 @@ use shoal_types::{ObjectName, Query};
 
 use super::percentile;
 use super::tpch::generate;
+use crate::options::{OutputOptions, PeerOptions};
 
 /// Milliseconds that a small query takes on a running mesh, beside a mesh of another release.
 #[derive(Debug, Args)]
@@ -21,9 +22,8 @@ use super::tpch::generate;
   shoal bench latency
   shoal bench latency --peers 3 --versus old/shoal --json")]
 pub(super) struct LatencyArgs {
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// Counted runs of each query.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
@@ -33,8 +33,8 @@ pub(super) struct LatencyArgs {
     #[arg(long, value_name = "PATH")]
     versus: Option<PathBuf>,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -72,7 +72,7 @@ const TURN_RUNS: u32 = 50;
 
 impl LatencyArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let options = |program| MeshOptions { peers: self.peers, program, ..MeshOptions::default() };
+        let options = |program| MeshOptions { program, ..self.mesh.mesh_options() };
         let mut meshes = vec![crate::start_mesh(&options(None)).await?];
         if self.versus.is_some() {
             meshes.push(crate::start_mesh(&options(self.versus.clone())).await?);
@@ -82,7 +82,7 @@ impl LatencyArgs {
             mesh.stop().await;
         }
         let report = outcome?;
-        if self.json { stdout::json(&report) } else { report.print() }
+        self.output.print(&report, Report::print)
     }
 
     async fn measure(&self, meshes: &[LocalMesh]) -> Result<Report, Failure> {
@@ -106,7 +106,7 @@ impl LatencyArgs {
             let (mesh, versus) = (latencies[0], latencies.get(1).copied());
             queries.push(Row { query, mesh, versus, ratio: versus.map(|versus| mesh.p50_ms / versus.p50_ms) });
         }
-        Ok(Report { peers: self.peers, cores: cores(), runs: self.runs, queries })
+        Ok(Report { peers: self.mesh.peers, cores: cores(), runs: self.runs, queries })
     }
 }
 

@@ -16,6 +16,8 @@ use shoal_host::cores;
 use self::latency::Latencies;
 use self::throughput::{QUERIES, Throughput};
 
+use crate::options::OutputOptions;
+
 /// Events a second by query, beside Spark; the time from a push to a query and to a sink; a keeper's death.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -43,8 +45,8 @@ pub(super) struct NexmarkArgs {
     #[arg(long, default_value_t = 200)]
     pushes: u32,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -68,7 +70,7 @@ impl NexmarkArgs {
             pushes => Some(on_new_mesh(3, async |mesh| latency::measure(mesh, pushes).await).await?),
         };
         let report = Report { peers: self.peers, cores: cores(), events: self.events, queries, latencies };
-        if self.json { stdout::json(&report) } else { report.print() }
+        self.output.print(&report, Report::print)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The options that the benchmarks of queries share.
+//! The options that several benchmarks share.
 
 use std::path::{Path, PathBuf};
 
@@ -25,6 +25,12 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 
+    #[command(flatten)]
+    pub(crate) output: OutputOptions,
+}
+
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct OutputOptions {
     /// Print the report as JSON.
     #[arg(long)]
     json: bool,
@@ -41,10 +47,12 @@ impl RunOptions {
     pub(crate) fn data_dir(&self, temporary: &Path, data_set: &str) -> PathBuf {
         self.data.clone().unwrap_or_else(|| temporary.join("data")).join(data_set)
     }
+}
 
+impl OutputOptions {
     /// Prints a report as JSON, or by `for_people`.
     pub(crate) fn print<R: Serialize>(
-        &self,
+        self,
         report: &R,
         for_people: impl FnOnce(&R) -> Result<(), Failure>,
     ) -> Result<(), Failure> {

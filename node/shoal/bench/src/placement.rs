@@ -8,6 +8,8 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
 
+use crate::options::OutputOptions;
+
 /// Compare the placement of chunks with a hash ring: how even, how steady and how fast each is.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -31,8 +33,8 @@ pub(super) struct PlacementArgs {
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     chunks: u32,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -45,10 +47,10 @@ struct Report {
 impl PlacementArgs {
     /// Keeps one core busy for some seconds.
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let json = self.json;
+        let output = self.output;
         let measured = tokio::task::spawn_blocking(move || self.measure()).await;
         let report = measured.map_err(|error| Failure::request(error, ""))?;
-        if json { stdout::json(&report) } else { print(&report) }
+        output.print(&report, print)
     }
 
     fn measure(&self) -> Report {

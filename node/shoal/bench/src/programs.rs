@@ -19,6 +19,7 @@ use shoal_types::{Format, ObjectName};
 use tokio::process::Command;
 
 use super::median;
+use crate::options::{OutputOptions, PeerOptions};
 use crate::sample_text;
 
 /// A word count with shell tools, as a job and as a local pipeline. Also tiny Python functions per second.
@@ -31,9 +32,8 @@ pub(super) struct ProgramsArgs {
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=16_384))]
     mb: u16,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// Counted runs, after one that is not counted; the median is shown.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -47,8 +47,8 @@ pub(super) struct ProgramsArgs {
     #[arg(long, value_name = "PATH")]
     python: Option<PathBuf>,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -83,26 +83,11 @@ print(20_000 / (time.perf_counter() - started))
 
 impl ProgramsArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let options = MeshOptions { peers: self.peers, allow_exec: true, ..MeshOptions::default() };
+        let options = MeshOptions { allow_exec: true, ..self.mesh.mesh_options() };
         let mesh = crate::start_mesh(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        let report = outcome?;
-        if self.json {
-            return stdout::json(&report);
-        }
-        eprintln!(
-            "word count of {:.0} MB, {} peers, {} cores, median of {} runs, equal: {}",
-            report.megabytes, report.peers, report.cores, report.runs, report.equal
-        );
-        if let Some(functions) = report.functions_per_second {
-            eprintln!("{functions:.0} Python functions a second");
-        }
-        let row = |who: &str, seconds: f64| {
-            vec![who.into(), format!("{seconds:.2}"), format!("{:.2}", seconds / report.pipeline_seconds)]
-        };
-        let rows = vec![row("mesh", report.mesh_seconds), row("pipeline", report.pipeline_seconds)];
-        stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)
+        self.output.print(&outcome?, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
@@ -138,7 +123,7 @@ impl ProgramsArgs {
         let (mesh_seconds, pipeline_seconds) = (median(ours), median(theirs));
         Ok(Report {
             megabytes: bytes as f64 / 1e6,
-            peers: self.peers,
+            peers: self.mesh.peers,
             cores: cores(),
             runs: self.runs,
             mesh_seconds,
@@ -147,6 +132,23 @@ impl ProgramsArgs {
             equal,
             functions_per_second,
         })
+    }
+}
+
+impl Report {
+    fn print(&self) -> Result<(), Failure> {
+        eprintln!(
+            "word count of {:.0} MB, {} peers, {} cores, median of {} runs, equal: {}",
+            self.megabytes, self.peers, self.cores, self.runs, self.equal
+        );
+        if let Some(functions) = self.functions_per_second {
+            eprintln!("{functions:.0} Python functions a second");
+        }
+        let row = |who: &str, seconds: f64| {
+            vec![who.into(), format!("{seconds:.2}"), format!("{:.2}", seconds / self.pipeline_seconds)]
+        };
+        let rows = vec![row("mesh", self.mesh_seconds), row("pipeline", self.pipeline_seconds)];
+        stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)
     }
 }
 

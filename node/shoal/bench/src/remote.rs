@@ -60,7 +60,7 @@ impl RemoteArgs {
         let mesh = start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        self.options.print(&outcome?, Report::print)
+        self.options.output.print(&outcome?, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {

@@ -14,7 +14,6 @@ use clap::{Args, ValueEnum};
 use object_store::aws::AwsCredential;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_cli::stdout;
 use shoal_host::memory_bytes;
 use shoal_types::{KeyName, Rights};
 
@@ -22,6 +21,7 @@ use self::client::Bucket;
 use self::report::{Report, Row};
 use self::workloads::{LARGE_BYTES, Load, Workload};
 use crate::median;
+use crate::options::OutputOptions;
 
 /// Names that each server gets before the next one has its turn.
 const FILLED_AT_ONCE: usize = 2_000;
@@ -75,8 +75,8 @@ pub(super) struct S3Args {
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -95,7 +95,7 @@ impl S3Args {
         let outcome = self.compare(&mesh, dir.path()).await;
         mesh.stop().await;
         let report = outcome?;
-        if self.json { stdout::json(&report) } else { report.print() }
+        self.output.print(&report, Report::print)
     }
 
     async fn compare(&self, mesh: &LocalMesh, dir: &Path) -> Result<Report, Failure> {

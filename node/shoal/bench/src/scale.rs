@@ -97,7 +97,7 @@ impl ScaleArgs {
             geometric_mean: geometric_mean(rows.iter().map(|row| row.gain)),
             queries: rows,
         };
-        self.options.print(&report, Report::print)
+        self.options.output.print(&report, Report::print)
     }
 
     /// Starts a mesh with the tables. The peers of both meshes are alike: one core, one slot, the same memory.

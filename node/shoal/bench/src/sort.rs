@@ -24,6 +24,7 @@ use tokio::process::Command;
 use super::median;
 use super::processes::peak_bytes;
 use super::versus::HINT;
+use crate::options::OutputOptions;
 
 /// A TeraSort: lines of 100 bytes with random keys, sorted by the mesh and by `sort` or DuckDB.
 #[derive(Debug, Args)]
@@ -59,8 +60,8 @@ pub(super) struct SortArgs {
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     runs: u16,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -97,20 +98,7 @@ impl SortArgs {
         let mesh = crate::start_mesh(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        let report = outcome?;
-        if self.json {
-            return stdout::json(&report);
-        }
-        eprintln!(
-            "a sort of {:.0} MB, {} peers, {} cores, median of {} runs",
-            report.megabytes, report.peers, report.cores, report.runs
-        );
-        eprintln!("no peer used more than {} of memory", bytes(report.peak_bytes));
-        let row = |who: &str, seconds: f64| {
-            vec![who.into(), format!("{seconds:.1}"), format!("{:.2}", seconds / report.sort_seconds)]
-        };
-        let rows = vec![row("mesh", report.mesh_seconds), row(report.versus, report.sort_seconds)];
-        stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)
+        self.output.print(&outcome?, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
@@ -146,6 +134,21 @@ impl SortArgs {
             sort_seconds,
             ratio: mesh_seconds / sort_seconds,
         })
+    }
+}
+
+impl Report {
+    fn print(&self) -> Result<(), Failure> {
+        eprintln!(
+            "a sort of {:.0} MB, {} peers, {} cores, median of {} runs",
+            self.megabytes, self.peers, self.cores, self.runs
+        );
+        eprintln!("no peer used more than {} of memory", bytes(self.peak_bytes));
+        let row = |who: &str, seconds: f64| {
+            vec![who.into(), format!("{seconds:.1}"), format!("{:.2}", seconds / self.sort_seconds)]
+        };
+        let rows = vec![row("mesh", self.mesh_seconds), row(self.versus, self.sort_seconds)];
+        stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)
     }
 }
 

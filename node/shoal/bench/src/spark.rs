@@ -6,12 +6,13 @@ use std::time::Instant;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
+use shoal_cli::local_mesh::LocalMesh;
 use shoal_cli::stdout;
 use shoal_engine::tpch_query;
 use shoal_host::{cores, memory_bytes};
 
 use crate::generate::parse_scale;
+use crate::options::{OutputOptions, PeerOptions};
 use crate::tpch::generate;
 use crate::versus::{PythonEngine, put_tables, query_on_mesh};
 use crate::{median, tpch_data};
@@ -31,9 +32,8 @@ pub(super) struct SparkArgs {
     #[arg(long, default_value_t = 1.0, value_parser = parse_scale)]
     sf: f64,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// What to compare with; the option alone stands for nothing.
     #[arg(long, value_enum, value_delimiter = ',', num_args = 0.., default_value = "spark,sail")]
@@ -55,8 +55,8 @@ pub(super) struct SparkArgs {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -93,11 +93,11 @@ struct Times {
 
 impl SparkArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let options = MeshOptions { peers: self.peers, ..MeshOptions::default() };
+        let options = self.mesh.mesh_options();
         let mesh = LocalMesh::start_with_faces(&options, &["spark"], memory_bytes()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        if self.json { stdout::json(&outcome?) } else { outcome?.print() }
+        self.output.print(&outcome?, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
@@ -134,7 +134,7 @@ impl SparkArgs {
             }
             eprintln!("Q{number} is done");
         }
-        Ok(Report { sf: self.sf, peers: self.peers, cores: cores(), runs: self.runs, queries, engines: times })
+        Ok(Report { sf: self.sf, peers: self.mesh.peers, cores: cores(), runs: self.runs, queries, engines: times })
     }
 
     /// Starts the engines one by one. Shoal's start is that of `shoal spark`; its queries then go to the mesh.

@@ -100,7 +100,7 @@ impl SuiteArgs {
             from_python: self.from_python,
             comparisons: self.versus.iter().zip(rows).map(|(versus, rows)| Comparison::new(*versus, rows)).collect(),
         };
-        self.options.print(&report, Report::print)
+        self.options.output.print(&report, Report::print)
     }
 
     /// Runs a query on all in turn, and returns a row for each other engine. Their first runs are not counted.

@@ -10,7 +10,6 @@ use arrow::array::RecordBatch;
 use clap::Args;
 use serde::Serialize;
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::MeshOptions;
 use shoal_cli::stdout;
 use shoal_cli::units::bytes;
 use shoal_gateway::Client;
@@ -18,6 +17,7 @@ use shoal_host::cores;
 
 use self::writing::WriteBenchmark;
 use crate::generate::parse_scale;
+use crate::options::{OutputOptions, PeerOptions};
 use crate::processes::peak_bytes;
 use crate::versus::query_on_mesh;
 use crate::{median, start_mesh, tpch};
@@ -36,9 +36,8 @@ pub(super) struct TablesArgs {
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(10..=100_000))]
     commits: u32,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// The Python that has the packages deltalake, duckdb and pyarrow.
     #[arg(long, value_name = "PATH", default_value = "python3")]
@@ -52,8 +51,8 @@ pub(super) struct TablesArgs {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -89,7 +88,7 @@ struct Sample {
 impl TablesArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let report = self.measure().await?;
-        if self.json { stdout::json(&report) } else { report.print() }
+        self.output.print(&report, Report::print)
     }
 
     async fn measure(&self) -> Result<Report, Failure> {
@@ -98,7 +97,7 @@ impl TablesArgs {
         let data = self.data.as_deref().unwrap_or(scratch.path()).join(format!("tpch-sf{}", self.sf));
         let lineitem = tpch::generate("lineitem", self.sf, &data).await?;
         let mut writing = WriteBenchmark::start(&self.python, lineitem, scratch.path()).await?;
-        let options = MeshOptions { peers: self.peers, ..MeshOptions::default() };
+        let options = self.mesh.mesh_options();
         let mut peak = 0;
         // A new mesh for each run: a peer would keep the decoded columns, which the others decode each time.
         for _ in 0..self.runs {
@@ -113,7 +112,7 @@ impl TablesArgs {
         let outcome = long_log::measure(&mesh, self.commits).await;
         mesh.stop().await;
         rows.push(outcome?);
-        Ok(Report { sf: self.sf, peers: self.peers, cores: cores(), runs: self.runs, peak_bytes: peak, rows })
+        Ok(Report { sf: self.sf, peers: self.mesh.peers, cores: cores(), runs: self.runs, peak_bytes: peak, rows })
     }
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 use futures::stream;
 use serde::Serialize;
 use shoal_cli::failure::Failure;
-use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
+use shoal_cli::local_mesh::LocalMesh;
 use shoal_cli::stdout;
 use shoal_engine::AnswerReader;
 use shoal_gateway::{Client, SqlUpdate};
@@ -16,6 +16,7 @@ use shoal_runtime::PutCondition;
 use shoal_types::{Format, ObjectName, Query};
 
 use super::median;
+use crate::options::{OutputOptions, PeerOptions};
 use crate::sample_text;
 
 /// Word count: MB/s on the mesh, and of a plain loop in one thread over the same text in memory.
@@ -28,9 +29,8 @@ pub(super) struct TextArgs {
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=16_384))]
     mb: u16,
 
-    /// How many peers, on this machine: they share its cores.
-    #[arg(short = 'n', long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    peers: u16,
+    #[command(flatten)]
+    mesh: PeerOptions,
 
     /// Counted runs, after one that is not counted; the median is shown.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -40,8 +40,8 @@ pub(super) struct TextArgs {
     #[arg(long, value_name = "DIR")]
     text: Option<PathBuf>,
 
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 #[derive(Debug, Serialize)]
@@ -63,22 +63,10 @@ const SQL: &str = "SELECT word, count(*) AS n FROM words('text/*.txt') GROUP BY 
 
 impl TextArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = crate::start_mesh(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let mesh = crate::start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        let report = outcome?;
-        if self.json {
-            return stdout::json(&report);
-        }
-        let rows = vec![
-            vec!["mesh".into(), format!("{:.0}", report.mesh_mb_per_second), format!("{:.2}", report.ratio)],
-            vec!["plain loop".into(), format!("{:.0}", report.loop_mb_per_second), "1.00".into()],
-        ];
-        eprintln!(
-            "word count of {:.0} MB, {} distinct words, {} peers, {} cores, median of {} runs, equal: {}",
-            report.megabytes, report.distinct_words, report.peers, report.cores, report.runs, report.equal
-        );
-        stdout::table(&["WHO", "MB_PER_S", "RATIO"], &rows)
+        self.output.print(&outcome?, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
@@ -117,7 +105,7 @@ impl TextArgs {
         let (mesh, plain) = (megabytes / median(ours), megabytes / median(theirs));
         Ok(Report {
             megabytes,
-            peers: self.peers,
+            peers: self.mesh.peers,
             cores: cores(),
             runs: self.runs,
             mesh_mb_per_second: mesh,
@@ -126,6 +114,20 @@ impl TextArgs {
             distinct_words: counts.0,
             equal,
         })
+    }
+}
+
+impl Report {
+    fn print(&self) -> Result<(), Failure> {
+        let rows = vec![
+            vec!["mesh".into(), format!("{:.0}", self.mesh_mb_per_second), format!("{:.2}", self.ratio)],
+            vec!["plain loop".into(), format!("{:.0}", self.loop_mb_per_second), "1.00".into()],
+        ];
+        eprintln!(
+            "word count of {:.0} MB, {} distinct words, {} peers, {} cores, median of {} runs, equal: {}",
+            self.megabytes, self.distinct_words, self.peers, self.cores, self.runs, self.equal
+        );
+        stdout::table(&["WHO", "MB_PER_S", "RATIO"], &rows)
     }
 }
 

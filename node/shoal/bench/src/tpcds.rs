@@ -42,7 +42,7 @@ impl TpcdsArgs {
         let mesh = crate::start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        self.options.print(&outcome?, |report| report.print("TPC-DS", Versus::Duckdb))
+        self.options.output.print(&outcome?, |report| report.print("TPC-DS", Versus::Duckdb))
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {

@@ -65,7 +65,7 @@ impl TpchArgs {
         mesh.stop().await;
         let report = outcome?;
         let title = if self.cold { "TPC-H, a new process for each run," } else { "TPC-H" };
-        self.options.print(&report, |report| report.print(title, self.versus))
+        self.options.output.print(&report, |report| report.print(title, self.versus))
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
