@@ -37,6 +37,8 @@ mod secret;
 mod slice;
 mod streams;
 mod transfer;
+#[doc(hidden)]
+pub mod units;
 pub mod wire;
 
 pub use applied_requests::AppliedRequests;

@@ -2,6 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use chrono::NaiveDate;
+
 /// Parses a time into milliseconds since the epoch.
 ///
 /// It is a UTC timestamp (`2026-03-01`, `2026-03-01 14:05`, `2026-03-01T14:05:09Z`) or an age
@@ -54,7 +56,7 @@ fn age_ms(text: &str) -> Option<u64> {
     number.parse::<u64>().ok()?.checked_mul(seconds * 1_000)
 }
 
-/// Parses a date with an optional time of day into milliseconds since the epoch.
+/// Parses a date from 1970 on, with an optional time of day, into milliseconds since the epoch.
 fn timestamp_ms(text: &str) -> Option<u64> {
     let text = text.trim_end_matches('Z');
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
@@ -64,34 +66,14 @@ fn timestamp_ms(text: &str) -> Option<u64> {
         [hour, minute, second] => (hour, minute, second),
         _ => return None,
     };
-    let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    let days_of_month = match month {
-        4 | 6 | 9 | 11 => 30,
-        2 => 28 + u64::from(leap),
-        _ => 31,
-    };
-    let is_one = (1970..=9999).contains(&year)
-        && (1..=12).contains(&month)
-        && (1..=days_of_month).contains(&day)
-        && hour < 24
-        && minute < 60
-        && second < 60;
-    is_one.then(|| (((days_from_civil(year, month, day) * 24 + hour) * 60 + minute) * 60 + second) * 1000)
+    let time = NaiveDate::from_ymd_opt(year.try_into().ok()?, month, day)?.and_hms_opt(hour, minute, second)?;
+    time.and_utc().timestamp_millis().try_into().ok()
 }
 
 /// Splits `text` into numbers of at most four digits.
-fn numbers(text: &str, separator: char) -> Option<Vec<u64>> {
+fn numbers(text: &str, separator: char) -> Option<Vec<u32>> {
     let is_number = |part: &str| (1..=4).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
     text.split(separator).map(|part| is_number(part).then(|| part.parse().ok()).flatten()).collect()
-}
-
-/// Days since the epoch of a date from 1970 on (Hinnant, "chrono-compatible
-/// low-level date algorithms", `days_from_civil`).
-fn days_from_civil(year: u64, month: u64, day: u64) -> u64 {
-    let year = year - u64::from(month <= 2);
-    let (era, year_of_era) = (year / 400, year % 400);
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
 }
 
 #[cfg(test)]

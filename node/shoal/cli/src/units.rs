@@ -1,19 +1,7 @@
 //! Formats and parses sizes, counts and times for people.
 
-/// Formats `1536` as `1.5 KiB`.
-pub fn bytes(bytes: u64) -> String {
-    const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    let mut value = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    while value >= 1023.95 && unit + 1 < UNITS.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    format!("{value:.1} {}", UNITS[unit])
-}
+use chrono::DateTime;
+pub use shoal_types::units::{bytes, count};
 
 /// Formats seconds in one rough unit: `45 s`, `12 min`, `3 h`, `9 d`.
 pub fn age(seconds: f64) -> String {
@@ -49,19 +37,6 @@ pub fn counted(number: u64, one: &str, several: &str) -> String {
     format!("{} {}", count(number), if number == 1 { one } else { several })
 }
 
-/// Formats `1234567` as `1,234,567`.
-pub fn count(count: u64) -> String {
-    let digits = count.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
 /// Formats milliseconds as `12 ms`, `3.4 s`, `2 min 5 s` or `1 h 2 min`.
 pub fn duration(ms: u64) -> String {
     match ms {
@@ -74,24 +49,10 @@ pub fn duration(ms: u64) -> String {
 
 /// Formats milliseconds since the epoch in UTC: `2026-03-01 14:05:09`.
 pub fn time(ms: u64) -> String {
-    let seconds = ms / 1000;
-    let (year, month, day) = civil_from_days(seconds / 86_400);
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}")
-}
-
-/// Days since the epoch as year, month and day (Hinnant, "chrono-compatible
-/// low-level date algorithms", `civil_from_days`).
-fn civil_from_days(days: u64) -> (u64, u64, u64) {
-    let days = days + 719_468;
-    let era = days / 146_097;
-    let day_of_era = days % 146_097;
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted + 2) / 5 + 1;
-    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
-    (year_of_era + era * 400 + u64::from(month <= 2), month, day)
+    match i64::try_from(ms).ok().and_then(DateTime::from_timestamp_millis) {
+        Some(time) => time.format("%Y-%m-%d %H:%M:%S").to_string(),
+        None => format!("{ms} ms after 1970"),
+    }
 }
 
 #[cfg(test)]
@@ -123,6 +84,7 @@ mod tests {
         assert_eq!(time(0), "1970-01-01 00:00:00");
         assert_eq!(time(951_782_400_000), "2000-02-29 00:00:00");
         assert_eq!(time(1_772_373_909_999), "2026-03-01 14:05:09");
+        assert_eq!(time(u64::MAX), "18446744073709551615 ms after 1970");
         assert_eq!(duration(999), "999 ms");
         assert_eq!(duration(61_000), "1 min 1 s");
         assert_eq!(duration(3_720_000), "1 h 2 min");
