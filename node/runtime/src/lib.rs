@@ -42,6 +42,7 @@ pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
 pub use jobs::remote::RemoteCacheUsage;
 pub use node::peer::Peer;
+pub use node::peer::jobs::JobListOptions;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
 pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};
 pub use shoal_cluster::common::gauge::Gauge;

@@ -3,6 +3,7 @@ use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
+use shoal_runtime::JobListOptions;
 use shoal_types::{Error, JobId, PeerId, ProgramLog};
 
 use super::sql;
@@ -27,7 +28,7 @@ pub(crate) async fn list(
     QueryString(asked): QueryString<Listing>,
     AsCaller(peer): AsCaller,
 ) -> Result<Json<Vec<ListedJobView>>, ErrorReply> {
-    let jobs = if asked.recent { peer.recent_jobs_with_keys().await } else { peer.jobs_with_keys().await };
+    let jobs = peer.list_jobs(JobListOptions::default().recent_only(asked.recent)).await;
     let listed = jobs
         .iter()
         .map(|(job, key)| ListedJobView { job: JobView::brief(job), key: key.as_ref().map(ToString::to_string) });

@@ -3,7 +3,7 @@
 mod admin;
 mod buckets;
 mod faces;
-mod jobs;
+pub(crate) mod jobs;
 mod keys;
 mod objects;
 mod remote;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use shoal_runtime::{Peer, PutCondition};
+use shoal_runtime::{JobListOptions, Peer, PutCondition};
 use shoal_types::{Error, ErrorClass, JobOptions, JobWork, Query, RequestId, Result, Rights};
 
 use super::asking::{Mesh, SECOND, mesh_of};
@@ -104,9 +104,10 @@ fn a_job_stays_that_of_its_key_through_a_takeover_and_is_shown_to_no_other() {
             mesh.ask(async move {
                 assert_eq!(own.job_details(job).await.unwrap().takeovers, 1);
                 assert!(matches!(other.cancel(job).await, Err(Error::NotFound { .. })));
-                assert_eq!(own.jobs().await.unwrap().iter().map(|it| it.id).collect::<Vec<_>>(), [job]);
+                let all = JobListOptions::default();
+                assert_eq!(own.list_jobs(all).await.iter().map(|(it, _)| it.id).collect::<Vec<_>>(), [job]);
                 assert_eq!(owner.job_key(job).await.unwrap().unwrap().as_str(), "ada");
-                assert_eq!(owner.jobs().await.unwrap().len(), 2);
+                assert_eq!(owner.list_jobs(all).await.len(), 2);
             })
             .await;
             for host in [1, 2].map(HostId) {

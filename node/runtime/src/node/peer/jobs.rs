@@ -17,6 +17,23 @@ use crate::jobs::answer::Answer;
 use crate::jobs::lookup::no_such_job;
 use crate::keys::audit;
 
+/// Which jobs [`Peer::list_jobs`] lists. By default it lists all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct JobListOptions {
+    /// Leaves out the jobs that only a record knows. That is cheap enough for polling.
+    pub is_recent_only: bool,
+}
+
+impl JobListOptions {
+    /// Sets [`JobListOptions::is_recent_only`].
+    #[must_use]
+    pub fn recent_only(mut self, is_recent_only: bool) -> Self {
+        self.is_recent_only = is_recent_only;
+        self
+    }
+}
+
 impl Peer {
     /// Submits a job. This peer coordinates it, unless its request has a job already. `files`
     /// are those that go along with programs. A detached job has no updates.
@@ -119,27 +136,33 @@ impl Peer {
         self.services.ports.compute.tables(sql).await
     }
 
-    /// The jobs of all peers that answer, and the newest recorded ones, newest first. It lists all records.
+    /// The jobs of all peers that answer, and the newest recorded ones, newest first. Each comes with the name of
+    /// the key that has submitted it. It lists all records, unless the options say otherwise.
+    pub async fn list_jobs(&self, options: JobListOptions) -> Vec<(JobSummary, Option<KeyName>)> {
+        let jobs = &self.services.jobs;
+        let all = if options.is_recent_only { jobs.recent_with_keys().await } else { jobs.recent_and_recorded().await };
+        let visible = all.into_iter().filter(|(_, key)| self.sees(key.as_ref()));
+        visible.map(|(job, key)| (job, key.map(|key| key.name))).collect()
+    }
+
+    #[deprecated(note = "use `list_jobs`")]
     pub async fn jobs(&self) -> Result<Vec<JobSummary>> {
-        Ok(self.jobs_with_keys().await.into_iter().map(|(job, _)| job).collect())
+        Ok(self.list_jobs(JobListOptions::default()).await.into_iter().map(|(job, _)| job).collect())
     }
 
-    /// Like [`Peer::jobs`], without those that only a record knows. Cheap enough for polling.
+    #[deprecated(note = "use `list_jobs` with `JobListOptions::recent_only`")]
     pub async fn recent_jobs(&self) -> Result<Vec<JobSummary>> {
-        if self.caller.is_admin() {
-            return Ok(self.services.jobs.recent().await);
-        }
-        Ok(self.recent_jobs_with_keys().await.into_iter().map(|(job, _)| job).collect())
+        Ok(self.list_jobs(JobListOptions::default().recent_only(true)).await.into_iter().map(|(job, _)| job).collect())
     }
 
-    /// Like [`Peer::jobs`], each with the name of the key that has submitted it.
+    #[deprecated(note = "use `list_jobs`")]
     pub async fn jobs_with_keys(&self) -> Vec<(JobSummary, Option<KeyName>)> {
-        self.visible(self.services.jobs.recent_and_recorded().await)
+        self.list_jobs(JobListOptions::default()).await
     }
 
-    /// Like [`Peer::recent_jobs`], each with the name of the key that has submitted it.
+    #[deprecated(note = "use `list_jobs` with `JobListOptions::recent_only`")]
     pub async fn recent_jobs_with_keys(&self) -> Vec<(JobSummary, Option<KeyName>)> {
-        self.visible(self.services.jobs.recent_with_keys().await)
+        self.list_jobs(JobListOptions::default().recent_only(true)).await
     }
 
     /// The name of the key that has submitted a job; `None` if it came without one.
@@ -195,11 +218,6 @@ impl Peer {
     /// The job of another is answered like one that does not exist.
     async fn check_job(&self, id: JobId) -> Result<()> {
         if self.caller.is_admin() { Ok(()) } else { self.job_key(id).await.map(drop) }
-    }
-
-    fn visible(&self, jobs: Vec<(JobSummary, Option<KeyLabel>)>) -> Vec<(JobSummary, Option<KeyName>)> {
-        let visible = jobs.into_iter().filter(|(_, key)| self.sees(key.as_ref()));
-        visible.map(|(job, key)| (job, key.map(|key| key.name))).collect()
     }
 
     /// Whether the caller sees the jobs of this submitter.
