@@ -1,40 +1,15 @@
 //! The HTTP API as a whole, which several listeners may serve.
 
-use std::str::FromStr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use serde::{Deserialize, Serialize};
 use shoal_listener::{Limits, Tls};
 use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 
 use crate::requests::RequestMeters;
-use crate::routes;
-
-/// Who may use the gateway on loopback without a key.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LocalAccess {
-    /// Every account of the machine.
-    #[default]
-    All,
-    /// The account that the peer runs as, and root, which could read its secret anyway.
-    Owner,
-}
-
-impl FromStr for LocalAccess {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text {
-            "all" => Ok(Self::All),
-            "owner" => Ok(Self::Owner),
-            _ => Err("'all' or 'owner' is wanted"),
-        }
-    }
-}
+use crate::{LocalAccess, routes};
 
 /// The settings and counters of a peer's HTTP API. Clones share them.
 #[derive(Clone, Default)]

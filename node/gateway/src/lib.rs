@@ -69,6 +69,7 @@ mod exposition;
 mod guard;
 mod job_options;
 mod lines;
+mod local_access;
 mod log_parts;
 mod private;
 mod query;
@@ -80,11 +81,12 @@ mod routes;
 mod server;
 pub mod view;
 
-pub use api::{Api, LocalAccess};
+pub use api::Api;
 pub use client::{
     Client, ClientError, Download, ListPage, Login, ProgressStream, ProgressUpdate, Rows, SqlUpdate, Tail, Trust,
 };
 pub use job_options::{parse_priority, parse_request_id};
+pub use local_access::LocalAccess;
 pub use private::PrivateGateway;
 pub use record::{RECORD_BYTES_MAX, Record, RecordDecoder};
 pub use server::{Gateway, Serving};

@@ -45,10 +45,6 @@ pub(crate) use transfers::{RemoteListRequest, TransferRequest};
 use crate::requests::measure;
 use crate::{Api, caller, guard, reply};
 
-/// The longest body of a `/v1/sql` request, in bytes. Long lists of literals
-/// are written by programs; larger ones belong into a table.
-pub(crate) const SQL_BYTES_MAX: usize = 1 << 20;
-
 /// The longest change of a member's part, in bytes.
 const ROLE_BYTES_MAX: usize = 4 << 10;
 
@@ -115,10 +111,10 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/jobs/{id}/result", get(jobs::result))
         .route("/v1/jobs/{id}/logs", get(jobs::logs))
         .route("/v1/jobs/{id}/report", get(jobs::report))
-        .route("/v1/sql", post(sql::sql).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
+        .route("/v1/sql", post(sql::sql).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/run", post(run::run))
-        .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
-        .route("/v1/sql/watch", post(streams::watch).layer(DefaultBodyLimit::max(SQL_BYTES_MAX)))
+        .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
+        .route("/v1/sql/watch", post(streams::watch).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/streams", get(streams::list))
         .route("/v1/streams/{*name}", get(streams::show))
         .route("/v1/appends/{*name}", get(appends::tail).post(appends::append))

@@ -25,8 +25,12 @@ use crate::job_options::JobParameters;
 use crate::query::{NoParameters, QueryString};
 use crate::record::Record;
 use crate::reply::ErrorReply;
-use crate::routes::{SQL_BYTES_MAX, rows};
+use crate::routes::rows;
 use crate::view::{ErrorView, EventView, JobView, TimedEvent};
+
+/// The longest body of a `/v1/sql` request, in bytes. Long lists of literals
+/// are written by programs; larger ones belong into a table.
+pub(super) const SQL_BYTES_MAX: usize = 1 << 20;
 
 /// The engine's front end for SQL with parameters. It reads `sql` and `params` of a request's body.
 const WITH_PARAMETERS: &str = "sql-with-parameters";

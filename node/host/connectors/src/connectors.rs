@@ -1,30 +1,17 @@
 //! [`Connectors`] implements the [`Connector`] port.
 
 use bytes::Bytes;
-use futures::future::{BoxFuture, FutureExt, ready};
+use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::{Connector, Direction, Endpoint, FetchedRecords, Offsets, RecordReader, RowWriter};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 
+use crate::configured::ConfiguredConnector;
 use crate::options::Options;
 
 /// All connectors of this build. It starts nothing until it is used.
 pub struct Connectors {
     dialer: Dialer,
-}
-
-/// A connector with the options of one source or sink.
-pub(crate) trait ConfiguredConnector: Send {
-    /// What it dials first.
-    fn urls(&self) -> &[String];
-
-    fn read(self: Box<Self>, _: Dialer, _from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
-        ready(Err(Error::bug("a sink's connector was asked to read"))).boxed()
-    }
-
-    fn write(self: Box<Self>, _: Dialer) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
-        ready(Err(Error::bug("a source's connector was asked to write"))).boxed()
-    }
 }
 
 type Configure = fn(&Options<'_>, Direction) -> Result<Box<dyn ConfiguredConnector>>;

@@ -6,7 +6,7 @@ use shoal_ports::{Direction, RowWriter};
 use shoal_remote::Dialer;
 use shoal_types::{Result, is_web_url, shown_url};
 
-use crate::connectors::ConfiguredConnector;
+use crate::configured::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 use crate::rows::{self, Row};
 

@@ -28,7 +28,7 @@ use shoal_types::Result;
 
 use self::cluster::Cluster;
 use crate::brokers::Brokers;
-use crate::connectors::ConfiguredConnector;
+use crate::configured::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 
 const COMPRESSIONS: [(&str, Compression); 5] = [

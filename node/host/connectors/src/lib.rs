@@ -6,6 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `connectors` | chooses the kind, and runs it on the threads for other systems |
+//! | `configured` | what each kind implements |
 //! | `options` | reads the options of a statement, and refuses unknown ones |
 //! | `brokers` | dials brokers through the guard, with or without TLS |
 //! | `rows` | turns the rows for a sink into JSON, each with its id |
@@ -18,6 +19,7 @@
 )]
 
 mod brokers;
+mod configured;
 mod connectors;
 #[cfg(feature = "http")]
 mod http;

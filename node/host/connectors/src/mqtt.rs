@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::brokers::{ANSWER_TIME_MAX, Broker, Brokers, FETCH_BYTES, FETCH_WAIT};
-use crate::connectors::ConfiguredConnector;
+use crate::configured::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 
 /// The messages that the broker may send before any is acknowledged.

@@ -12,7 +12,7 @@ use shoal_remote::Dialer;
 use shoal_types::Result;
 
 use crate::brokers::{ANSWER_TIME_MAX, Broker, Brokers, CONNECT_TIME_MAX};
-use crate::connectors::ConfiguredConnector;
+use crate::configured::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 use crate::rows;
 

@@ -13,6 +13,7 @@
 //! [`Dialer`] lends the guard, the credentials and the threads to the connectors of streams.
 
 mod backoff;
+mod body;
 mod config;
 mod context;
 mod credentials;

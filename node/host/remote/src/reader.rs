@@ -6,19 +6,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
-use futures::stream::BoxStream;
 use shoal_types::{RemoteFile, Result};
 
 use crate::Remote;
 use crate::backoff::Backoff;
+use crate::body::Body;
 use crate::fault::Fault;
 use crate::location::{Location, Service};
 
 /// The most memory that is reserved before bytes arrive. A length may come from a damaged log.
 const RESERVED_BYTES_MAX: u64 = 64 << 20;
-
-/// The bytes of a range as a server sends them. They may end early.
-pub(crate) type Body = BoxStream<'static, Result<Bytes, Fault>>;
 
 pub(crate) struct RangeReader {
     remote: Remote,

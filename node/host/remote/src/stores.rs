@@ -21,11 +21,11 @@ use reqwest::StatusCode;
 use shoal_types::{RemoteFile, Result};
 use tokio::sync::OnceCell;
 
+use crate::body::Body;
 use crate::context::Context;
 use crate::credentials::Settings;
 use crate::fault::{Fault, Refusal};
 use crate::location::{Location, Service};
-use crate::reader::Body;
 
 /// The clients that are kept. Beyond it all are dropped, and made again as needed.
 const KEPT_MAX: usize = 256;

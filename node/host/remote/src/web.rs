@@ -18,12 +18,12 @@ use reqwest::header::{ACCEPT_ENCODING, AUTHORIZATION, HeaderValue, LOCATION, RAN
 use shoal_types::{Error, RemoteFile, Result, shown_url};
 use url::Url;
 
+use crate::body::Body;
 use crate::context::Context;
 use crate::credentials::Settings;
 use crate::fault::{Fault, Refusal};
 use crate::http::BodyMode;
 use crate::location::{Location, Service};
-use crate::reader::Body;
 use answer::WebResponse;
 use spool::{BY_HASH, Download, Spool};
 

@@ -14,8 +14,9 @@ use shoal_host::cores;
 use shoal_types::{JobOptions, Query};
 
 use super::latency::{Latency, time_query};
-use super::median;
+use crate::bench_mesh::start_mesh;
 use crate::options::OutputOptions;
+use crate::statistics::median;
 
 /// Empty tasks a second, what a killed worker or coordinator costs, and a small query beside a large job.
 #[derive(Debug, Args)]
@@ -117,7 +118,7 @@ impl JobsArgs {
         &self,
         measure: impl AsyncFnOnce(&mut LocalMesh) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let mut mesh = crate::start_mesh(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
+        let mut mesh = start_mesh(&MeshOptions { peers: self.peers, ..MeshOptions::default() }).await?;
         let outcome = measure(&mut mesh).await;
         mesh.stop().await;
         outcome

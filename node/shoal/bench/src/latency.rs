@@ -12,9 +12,10 @@ use shoal_host::cores;
 use shoal_runtime::PutCondition;
 use shoal_types::{ObjectName, Query};
 
-use super::percentile;
 use super::tpch::generate;
+use crate::bench_mesh::start_mesh;
 use crate::options::{OutputOptions, PeerOptions};
+use crate::statistics::percentile;
 
 /// Milliseconds that a small query takes on a running mesh, beside a mesh of another release.
 #[derive(Debug, Args)]
@@ -73,9 +74,9 @@ const TURN_RUNS: u32 = 50;
 impl LatencyArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let options = |program| MeshOptions { program, ..self.mesh.mesh_options() };
-        let mut meshes = vec![crate::start_mesh(&options(None)).await?];
+        let mut meshes = vec![start_mesh(&options(None)).await?];
         if self.versus.is_some() {
-            meshes.push(crate::start_mesh(&options(self.versus.clone())).await?);
+            meshes.push(start_mesh(&options(self.versus.clone())).await?);
         }
         let outcome = self.measure(&meshes).await;
         for mesh in meshes {

@@ -6,6 +6,7 @@
 //!
 //! This crate exists for the binary and promises no stable interface.
 
+mod bench_mesh;
 pub mod generate;
 mod jobs;
 mod latency;
@@ -20,6 +21,7 @@ pub mod sample_text;
 mod scale;
 mod sort;
 mod spark;
+mod statistics;
 mod store;
 mod suite;
 mod tables;
@@ -29,14 +31,12 @@ mod tpch;
 pub mod tpch_data;
 mod versus;
 
-use std::time::Duration;
-
 use clap::{Args, Subcommand};
 use shoal_cli::CommandFuture;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
-use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_host::{memory_bytes, slots};
+
+pub use bench_mesh::{repeat_while_in_trouble, start_mesh};
 
 /// Measure a mesh on this machine against a baseline, on the same data and in the same run.
 #[derive(Debug, Args)]
@@ -118,48 +118,4 @@ impl BenchArgs {
         };
         interruptible(work, async || {}).await
     }
-}
-
-/// Starts a local mesh. Peers with a memory limit get no more slots than fit into it.
-pub async fn start_mesh(options: &MeshOptions) -> Result<LocalMesh, Failure> {
-    let fitting = options.memory_bytes.map(|bytes| slots(options.default_slots() as usize, bytes));
-    LocalMesh::start(&MeshOptions { slots: options.slots.or(fitting), ..options.clone() }, memory_bytes()).await
-}
-
-/// Repeats a request while the mesh recovers from a death, for a minute at most.
-pub async fn repeat_while_in_trouble<T>(request: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
-    let began = std::time::Instant::now();
-    loop {
-        match request().await {
-            Err(failure) if failure.is_mesh_error() && began.elapsed() < Duration::from_secs(60) => {}
-            answer => return answer,
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-}
-
-/// A directory that goes with the run.
-fn temporary_dir() -> Result<tempfile::TempDir, Failure> {
-    let dir = tempfile::Builder::new().prefix("shoal-bench-").tempdir();
-    dir.map_err(|error| {
-        Failure::request(format!("cannot make a temporary directory: {error}"), "name a place in TMPDIR")
-    })
-}
-
-/// The geometric mean of ratios, or NaN if there are none.
-fn geometric_mean(ratios: impl ExactSizeIterator<Item = f64>) -> f64 {
-    let count = ratios.len() as f64;
-    (ratios.map(f64::ln).sum::<f64>() / count).exp()
-}
-
-/// The nearest-rank percentile of sorted times. `None` if there are none.
-fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
-    let rank = (sorted.len() * percent).div_ceil(100).max(1);
-    sorted.get(rank - 1).copied()
-}
-
-/// The median of the times, or NaN if there are none.
-fn median(mut times: Vec<f64>) -> f64 {
-    times.sort_by(f64::total_cmp);
-    times.get(times.len() / 2).copied().unwrap_or(f64::NAN)
 }

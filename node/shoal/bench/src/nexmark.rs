@@ -15,7 +15,7 @@ use shoal_host::cores;
 
 use self::latency::Latencies;
 use self::throughput::{QUERIES, Throughput};
-
+use crate::bench_mesh::start_mesh;
 use crate::options::OutputOptions;
 
 /// Events a second by query, beside Spark; the time from a push to a query and to a sink; a keeper's death.
@@ -96,7 +96,7 @@ async fn on_new_mesh<T>(
     peers: u16,
     measure: impl AsyncFnOnce(&mut LocalMesh) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let mut mesh = crate::start_mesh(&MeshOptions { peers, ..MeshOptions::default() }).await?;
+    let mut mesh = start_mesh(&MeshOptions { peers, ..MeshOptions::default() }).await?;
     let outcome = measure(&mut mesh).await;
     mesh.stop().await;
     outcome

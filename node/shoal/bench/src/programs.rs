@@ -18,9 +18,10 @@ use shoal_runtime::PutCondition;
 use shoal_types::{Format, ObjectName};
 use tokio::process::Command;
 
-use super::median;
+use crate::bench_mesh::start_mesh;
 use crate::options::{OutputOptions, PeerOptions};
 use crate::sample_text;
+use crate::statistics::median;
 
 /// A word count with shell tools, as a job and as a local pipeline. Also tiny Python functions per second.
 #[derive(Debug, Args)]
@@ -84,7 +85,7 @@ print(20_000 / (time.perf_counter() - started))
 impl ProgramsArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let options = MeshOptions { allow_exec: true, ..self.mesh.mesh_options() };
-        let mesh = crate::start_mesh(&options).await?;
+        let mesh = start_mesh(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         self.output.print(&outcome?, Report::print)

@@ -16,8 +16,8 @@ use shoal_gateway::Client;
 use self::report::{Cost, Report, Row, Sample};
 use self::s3_server::{BUCKET, S3Server};
 use self::table_urls::with_urls;
+use crate::bench_mesh::start_mesh;
 use crate::options::{PeerOptions, RunOptions};
-use crate::start_mesh;
 use crate::tpch::TpchOptions;
 use crate::versus::{PythonEngine, put_tables, query_on_mesh};
 

@@ -20,8 +20,8 @@ use shoal_types::{KeyName, Rights};
 use self::client::Bucket;
 use self::report::{Report, Row};
 use self::workloads::{LARGE_BYTES, Load, Workload};
-use crate::median;
 use crate::options::OutputOptions;
+use crate::statistics::median;
 
 /// Names that each server gets before the next one has its turn.
 const FILLED_AT_ONCE: usize = 2_000;

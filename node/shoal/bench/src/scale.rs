@@ -14,10 +14,11 @@ use shoal_engine::fingerprint;
 use shoal_host::memory_bytes;
 
 use self::pinning::{choose_cores, pin};
+use crate::bench_mesh::{start_mesh, temporary_dir};
 use crate::options::RunOptions;
+use crate::statistics::{geometric_mean, median};
 use crate::suite::{DataOptions, GROUPBY, NamedQuery, WEBLOG, choose_queries, time_on_mesh};
 use crate::versus::{put_tables, yes_or_no};
-use crate::{geometric_mean, median, start_mesh, temporary_dir};
 
 /// What more peers gain: one peer against several, each pinned to a core of its own.
 #[derive(Debug, Args)]

@@ -21,10 +21,11 @@ use shoal_runtime::PutCondition;
 use shoal_types::{Format, ObjectName, Query};
 use tokio::process::Command;
 
-use super::median;
 use super::processes::peak_bytes;
 use super::versus::HINT;
+use crate::bench_mesh::start_mesh;
 use crate::options::OutputOptions;
+use crate::statistics::median;
 
 /// A TeraSort: lines of 100 bytes with random keys, sorted by the mesh and by `sort` or DuckDB.
 #[derive(Debug, Args)]
@@ -95,7 +96,7 @@ const SQL: &str = "SELECT line FROM lines('sort/lines.txt') ORDER BY line";
 impl SortArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let options = MeshOptions { peers: self.peers, memory_bytes: self.memory, ..MeshOptions::default() };
-        let mesh = crate::start_mesh(&options).await?;
+        let mesh = start_mesh(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         self.output.print(&outcome?, Report::print)

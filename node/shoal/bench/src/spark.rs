@@ -13,9 +13,10 @@ use shoal_host::{cores, memory_bytes};
 
 use crate::generate::parse_scale;
 use crate::options::{OutputOptions, PeerOptions};
+use crate::statistics::median;
 use crate::tpch::generate;
+use crate::tpch_data;
 use crate::versus::{PythonEngine, put_tables, query_on_mesh};
-use crate::{median, tpch_data};
 
 const PROGRAM: &str = include_str!("spark/pyspark_queries.py");
 

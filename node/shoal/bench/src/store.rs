@@ -5,6 +5,7 @@ mod mesh;
 mod repair;
 mod scratch;
 mod scrub;
+mod setup;
 mod small;
 mod table;
 mod throughput;
@@ -16,12 +17,10 @@ use clap::{Args, ValueEnum};
 use machine::Machine;
 use mesh::MeshRow;
 use scratch::{OBJECT_BYTES, Scratch};
+use setup::{Load, MeshConfig};
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::WriteMode;
 use shoal_cli::{stdout, units};
-
-/// Concurrent large transfers, and concurrent file copies in the baseline.
-const LARGE_AT_ONCE: usize = 4;
 
 /// The replication factors to measure, on meshes with enough peers.
 const REPLICAS: [u16; 2] = [1, REPLICAS_MOST];
@@ -104,22 +103,6 @@ impl SyncMode {
     }
 }
 
-/// The configuration of one measured mesh.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct MeshConfig {
-    peers: u16,
-    replicas: u16,
-    writing: WriteMode,
-}
-
-/// The load that each mesh gets.
-#[derive(Debug, Clone, Copy)]
-struct Load {
-    time: Duration,
-    jobs: u16,
-    names: u32,
-}
-
 impl StoreArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let objects = usize::try_from(self.bytes / OBJECT_BYTES).unwrap_or(usize::MAX).max(1);
@@ -158,11 +141,6 @@ fn meshes(peers: &[u16], sync: &[SyncMode]) -> Vec<MeshConfig> {
     shapes.filter(|shape| shape.replicas <= shape.peers).collect()
 }
 
-/// Millions of bytes per second.
-fn mb_per_second(bytes: u64, time: Duration) -> f64 {
-    bytes as f64 / 1e6 / time.as_secs_f64()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -181,10 +159,5 @@ mod tests {
         };
         let all = [&usual[..], &compared(SyncMode::Direct), &compared(SyncMode::Off)].concat();
         assert_eq!(of(&[SyncMode::Off, SyncMode::On, SyncMode::Direct]), all);
-    }
-
-    #[test]
-    fn a_megabyte_is_a_million_bytes() {
-        assert_eq!(mb_per_second(3_000_000, Duration::from_millis(1_500)), 2.0);
     }
 }

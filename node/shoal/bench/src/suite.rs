@@ -18,9 +18,10 @@ use self::mesh_client::MeshClient;
 pub(crate) use self::mesh_client::time_on_mesh;
 pub(crate) use self::queries::{GROUPBY, NamedQuery, WEBLOG, choose_queries};
 use self::report::{Comparison, Report, Row};
+use crate::bench_mesh::{start_mesh, temporary_dir};
 use crate::options::{PeerOptions, RunOptions};
+use crate::statistics::median;
 use crate::versus::{BaselineEngine, Versus, put_tables};
-use crate::{median, start_mesh, temporary_dir};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

@@ -16,11 +16,13 @@ use shoal_gateway::Client;
 use shoal_host::cores;
 
 use self::writing::WriteBenchmark;
+use crate::bench_mesh::start_mesh;
 use crate::generate::parse_scale;
 use crate::options::{OutputOptions, PeerOptions};
 use crate::processes::peak_bytes;
+use crate::statistics::median;
+use crate::tpch;
 use crate::versus::query_on_mesh;
-use crate::{median, start_mesh, tpch};
 
 /// Delta tables: writing TPC-H's lineitem, a MERGE of 1 %, and a small query after many commits.
 #[derive(Debug, Args)]

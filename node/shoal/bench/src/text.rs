@@ -15,9 +15,10 @@ use shoal_host::cores;
 use shoal_runtime::PutCondition;
 use shoal_types::{Format, ObjectName, Query};
 
-use super::median;
+use crate::bench_mesh::start_mesh;
 use crate::options::{OutputOptions, PeerOptions};
 use crate::sample_text;
+use crate::statistics::median;
 
 /// Word count: MB/s on the mesh, and of a plain loop in one thread over the same text in memory.
 #[derive(Debug, Args)]
@@ -63,7 +64,7 @@ const SQL: &str = "SELECT word, count(*) AS n FROM words('text/*.txt') GROUP BY 
 
 impl TextArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = crate::start_mesh(&self.mesh.mesh_options()).await?;
+        let mesh = start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         self.output.print(&outcome?, Report::print)

@@ -7,6 +7,7 @@ use tokio::process::Command;
 
 use super::processes::peak_bytes;
 use super::versus::{Comparison, HINT, Report, Versus};
+use crate::bench_mesh::start_mesh;
 use crate::generate::parse_scale;
 use crate::options::{PeerOptions, RunOptions};
 
@@ -39,7 +40,7 @@ pub(super) struct TpcdsArgs {
 
 impl TpcdsArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let mesh = crate::start_mesh(&self.mesh.mesh_options()).await?;
+        let mesh = start_mesh(&self.mesh.mesh_options()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         self.options.output.print(&outcome?, |report| report.print("TPC-DS", Versus::Duckdb))

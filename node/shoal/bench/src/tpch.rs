@@ -8,6 +8,7 @@ use shoal_engine::tpch_query;
 
 use super::processes::peak_bytes;
 use super::versus::{Comparison, Report, Versus};
+use crate::bench_mesh::start_mesh;
 use crate::generate::parse_scale;
 use crate::options::{PeerOptions, RunOptions};
 use crate::tpch_data;
@@ -60,7 +61,7 @@ pub(super) struct TpchOptions {
 impl TpchArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let options = MeshOptions { memory_bytes: self.memory, ..self.mesh.mesh_options() };
-        let mesh = crate::start_mesh(&options).await?;
+        let mesh = start_mesh(&options).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         let report = outcome?;

@@ -18,11 +18,12 @@ use shoal_types::{ObjectName, Query};
 pub(super) use self::baseline::{BaselineEngine, Versus};
 pub(super) use self::python::{HINT, PythonEngine};
 pub(super) use self::summary::ResultSummary;
-use super::median;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
 use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::units::bytes;
+
+use crate::statistics::median;
 
 /// A mesh and another engine that have the same tables.
 pub(super) struct Comparison {

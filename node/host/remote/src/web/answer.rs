@@ -8,8 +8,8 @@ use object_store::client::{HttpError, HttpResponse};
 use reqwest::StatusCode;
 use shoal_types::{RemoteFile, shown_url};
 
+use crate::body::Body;
 use crate::fault::Fault;
-use crate::reader::Body;
 
 pub(super) struct WebResponse {
     /// The URL that was asked for, before any redirect.

@@ -19,8 +19,8 @@ use tokio::task::block_in_place;
 use tokio_util::io::StreamReader;
 
 use super::answer::WebResponse;
+use crate::body::Body;
 use crate::fault::Fault;
-use crate::reader::Body;
 
 /// Marks a version that is the hash of the content.
 pub(super) const BY_HASH: &str = "blake3:";

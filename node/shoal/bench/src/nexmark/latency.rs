@@ -11,8 +11,8 @@ use shoal_gateway::{Client, parse_request_id};
 use shoal_types::{Format, ObjectName};
 use tokio::sync::mpsc;
 
+use crate::bench_mesh::repeat_while_in_trouble;
 use crate::latency::{Latency, time_query};
-use crate::repeat_while_in_trouble;
 
 /// The log is made this many times as long before the sink is timed again.
 const LONG_LOG_FACTOR: u32 = 10;

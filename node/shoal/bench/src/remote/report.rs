@@ -7,7 +7,7 @@ use shoal_cli::units::bytes;
 use shoal_host::cores;
 
 use super::RemoteArgs;
-use crate::median;
+use crate::statistics::median;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Report {

@@ -11,8 +11,8 @@ use shoal_gateway::Client;
 use shoal_runtime::PutCondition;
 use shoal_types::ObjectName;
 
-use super::LARGE_AT_ONCE;
 use super::scratch::{OBJECT_BYTES, Scratch};
+use crate::store::setup::LARGE_AT_ONCE;
 
 /// Puts every file of `scratch` through the peers in turn. Returns the time taken.
 pub(super) async fn put(clients: &[Client], scratch: &Scratch) -> Result<Duration, Failure> {

@@ -12,9 +12,10 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_host::cores;
 
-use super::LARGE_AT_ONCE;
 use super::scratch::{Scratch, blocking};
 use super::throughput::Throughput;
+use crate::statistics::mb_per_second;
+use crate::store::setup::LARGE_AT_ONCE;
 
 /// The duration of the hash and loopback measurements.
 const MEMORY_TIME: Duration = Duration::from_millis(500);
@@ -54,10 +55,10 @@ impl Machine {
                 cores: cores(),
                 bytes,
                 at_once: LARGE_AT_ONCE,
-                copy_mb_per_second: super::mb_per_second(bytes, times.copy),
-                read_mb_per_second: super::mb_per_second(bytes, times.read),
-                checked_copy_mb_per_second: super::mb_per_second(bytes, times.checked_copy),
-                checked_read_mb_per_second: super::mb_per_second(bytes, times.checked_read),
+                copy_mb_per_second: mb_per_second(bytes, times.copy),
+                read_mb_per_second: mb_per_second(bytes, times.read),
+                checked_copy_mb_per_second: mb_per_second(bytes, times.checked_copy),
+                checked_read_mb_per_second: mb_per_second(bytes, times.checked_read),
                 blake3_mb_per_second: hashes::blake3_mb_per_second(MEMORY_TIME),
                 loopback_mb_per_second: loopback::mb_per_second(MEMORY_TIME)?,
                 sync: disk::syncs(&dir, time)?,

@@ -16,8 +16,11 @@ use super::repair::{self, Repair};
 use super::scratch::{Scratch, blocking};
 use super::small::{self, Get, Put, Swap};
 use super::throughput::{Throughput, repeat};
-use super::{Load, MeshConfig, large, list_names, mb_per_second, scrub};
+use super::{large, list_names, scrub};
+use crate::bench_mesh::start_mesh;
 use crate::processes;
+use crate::statistics::mb_per_second;
+use crate::store::setup::{Load, MeshConfig};
 
 /// The results of one mesh. `null` means not measured.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -88,7 +91,7 @@ impl MeshRow {
         };
         let progress = |what: &str| eprintln!("peers {peers}, replicas {replicas}{how}: {what}");
         progress("starting");
-        let mut mesh = crate::start_mesh(&options).await?;
+        let mut mesh = start_mesh(&options).await?;
         let outcome = Self::of(&mut mesh, scratch, machine, load, shape, progress).await;
         mesh.stop().await;
         let row = outcome?;

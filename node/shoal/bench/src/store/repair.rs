@@ -19,7 +19,8 @@ use tokio::time::Instant;
 
 use super::small::{Get, Put};
 use super::throughput::{Counts, Throughput, repeat_and_count};
-use super::{Load, mb_per_second};
+use crate::statistics::mb_per_second;
+use crate::store::setup::Load;
 
 /// The interval between checks of the repair's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

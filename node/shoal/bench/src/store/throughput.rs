@@ -6,7 +6,7 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use tokio::task::JoinSet;
 
-use crate::percentile;
+use crate::statistics::percentile;
 
 /// How long a refused operation is still retried after the measuring time is over.
 const OVERTIME_MAX: Duration = Duration::from_secs(60);

@@ -6,7 +6,7 @@ use shoal_cli::stdout;
 use shoal_cli::units::{count, counted};
 
 use super::queries::NamedQuery;
-use crate::geometric_mean;
+use crate::statistics::geometric_mean;
 use crate::versus::{Versus, yes_or_no};
 
 #[derive(Debug, Serialize)]

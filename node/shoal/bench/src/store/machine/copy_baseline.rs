@@ -7,8 +7,9 @@ use std::time::Duration;
 use shoal_cli::failure::Failure;
 
 use super::super::scratch::{Scratch, blocking};
-use super::super::{LARGE_AT_ONCE, mb_per_second};
 use super::disk;
+use crate::statistics::mb_per_second;
+use crate::store::setup::LARGE_AT_ONCE;
 
 /// Timed copies of the files of a [`Scratch`].
 ///

@@ -3,6 +3,8 @@
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
+use crate::statistics::mb_per_second;
+
 /// The size of the buffer, which exceeds a core's caches.
 const BUFFER_BYTES: usize = 16 << 20;
 
@@ -22,7 +24,7 @@ pub(super) fn blake3_mb_per_second(time: Duration) -> f64 {
         }
     }
     black_box(hash.finalize());
-    super::super::mb_per_second(bytes, started.elapsed())
+    mb_per_second(bytes, started.elapsed())
 }
 
 #[cfg(test)]

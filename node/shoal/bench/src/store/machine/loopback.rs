@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use shoal_cli::failure::Failure;
 
+use crate::statistics;
+
 /// The size of one write or read.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -36,7 +38,7 @@ fn stream(time: Duration) -> io::Result<f64> {
     }
     let elapsed = started.elapsed();
     sending.join().map_err(|_| io::Error::other("the sender panicked"))??;
-    Ok(super::super::mb_per_second(bytes, elapsed))
+    Ok(statistics::mb_per_second(bytes, elapsed))
 }
 
 #[cfg(test)]
