@@ -1,0 +1,177 @@
+//! Manifests, and the chunks that they list.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{ChunkId, Error, Etag, Format, ObjectName, RegisterOp};
+
+/// A chunk as a manifest lists it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChunkRef {
+    pub id: ChunkId,
+    pub bytes: u32,
+}
+
+impl ChunkRef {
+    /// In a frame: the id and its length, and the bytes as a varint.
+    const ENCODED_BYTES_MAX: usize = 32 + 1 + 5;
+}
+
+/// An object: an ordered list of chunks whose concatenation is its bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    pub bytes: u64,
+    pub etag: Etag,
+    /// The MD5 of the content, in hex, if the put asked for it. It costs more than everything
+    /// else that a put computes. An append removes it.
+    #[serde(with = "empty_is_none")]
+    pub md5: Option<String>,
+    pub format: Format,
+    /// Wall-clock time of the put, in ms since the epoch. For people only.
+    pub modified_ms: u64,
+    pub chunks: Vec<ChunkRef>,
+    /// The content of a short object, which has no chunks. Every object of at most
+    /// [`Manifest::INLINE_BYTES_MAX`] bytes has it.
+    pub inline: Option<Bytes>,
+    /// The reader's options that the put set for a CSV, JSON or text file, in the words of SQL:
+    /// `delim => ';', header => false`. They are no part of an encoded manifest, but stand
+    /// beside it in the value of the name.
+    #[serde(skip)]
+    pub reading: Option<String>,
+}
+
+impl Manifest {
+    /// Objects up to this size live in their manifest.
+    pub const INLINE_BYTES_MAX: usize = 3 * 1024;
+
+    /// The longest [`Manifest::reading`].
+    pub const READING_BYTES_MAX: usize = 1000;
+
+    /// The most chunks of an object. So many fit into the register of its name, with everything
+    /// else there. With chunks of the usual length that is some 427 GiB.
+    pub const CHUNKS_MAX: usize = (RegisterOp::VALUE_BYTES_MAX - Self::REST_BYTES_MAX) / ChunkRef::ENCODED_BYTES_MAX;
+
+    /// An upper bound for the rest of a name's value, mostly the remembered requests.
+    const REST_BYTES_MAX: usize = 4 << 10;
+
+    /// Checks that an object can have this number of chunks.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`], with what to do instead.
+    pub fn check_chunks(chunks: usize) -> Result<(), Error> {
+        if chunks <= Self::CHUNKS_MAX {
+            return Ok(());
+        }
+        Err(Error::invalid(
+            format!("an object has at most {} chunks, and this one has more", Self::CHUNKS_MAX),
+            "put it as several objects, under one prefix",
+        ))
+    }
+
+    /// Each chunk with the offset at which it begins.
+    pub fn offsets(&self) -> impl Iterator<Item = (u64, &ChunkRef)> {
+        self.chunks.iter().scan(0u64, |at, chunk| {
+            let start = *at;
+            *at += u64::from(chunk.bytes);
+            Some((start, chunk))
+        })
+    }
+}
+
+/// On disk and on the wire an empty string stands for `None`.
+mod empty_is_none {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(text: &Option<String>, serializer: S) -> Result<S::Ok, S::Error> {
+        text.as_deref().unwrap_or_default().serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+        Ok(Some(String::deserialize(deserializer)?).filter(|text| !text.is_empty()))
+    }
+}
+
+/// A line of `shoal ls`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectEntry {
+    pub name: ObjectName,
+    pub manifest: Manifest,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        AppliedRequests, Ballot, LayoutId, MeshId, NameValue, PeerId, PrepareReply, RegisterEntry, RegisterKey,
+        RegisterReply, Request, RequestId, Response, wire,
+    };
+
+    #[test]
+    fn an_md5_that_is_not_there_takes_a_byte_and_reads_back_as_none() {
+        let manifest = |md5: Option<&str>| Manifest {
+            bytes: 0,
+            etag: Etag(String::new()),
+            md5: md5.map(str::to_owned),
+            format: Format::Bytes,
+            modified_ms: 0,
+            chunks: Vec::new(),
+            inline: None,
+            reading: None,
+        };
+        let [with, without] = [manifest(Some("ab")), manifest(None)];
+        let bytes = [&with, &without].map(|manifest| wire::encode(manifest).unwrap());
+        assert_eq!(bytes[0].len(), bytes[1].len() + 2);
+        assert_eq!(bytes.map(|bytes| wire::decode::<Manifest>(&bytes).unwrap()), [with, without]);
+    }
+
+    /// Without a bound, the acceptor of the peer that put an object of 500 GiB kept a value
+    /// that fits no frame. The name was unreadable from then on, and no layout change could
+    /// finish.
+    #[test]
+    fn a_manifest_of_as_many_chunks_as_there_may_be_fits_a_frame_with_all_that_goes_with_it() {
+        let appends =
+            (0..200).fold(AppliedRequests::default(), |appends, n| appends.and(RequestId::from_bytes([n; 16])));
+        let appends = (0..200).fold(appends, |appends, n| appends.put_by(Some(RequestId::drawn(n))));
+        let manifest = Manifest {
+            bytes: u64::MAX,
+            etag: Etag::of_append(&Etag("a".repeat(64)), &[1; 32], u64::MAX),
+            md5: Some("a".repeat(32)),
+            format: Format::Bzip2,
+            modified_ms: u64::MAX,
+            chunks: vec![ChunkRef { id: ChunkId::from_bytes([255; 32]), bytes: u32::MAX }; Manifest::CHUNKS_MAX],
+            inline: None,
+            reading: None,
+        };
+        let told = Manifest { reading: Some("x".repeat(Manifest::READING_BYTES_MAX)), ..manifest.clone() };
+        let name = ObjectName::new(format!("{}/{}", "b".repeat(63), "k".repeat(ObjectName::KEY_BYTES_MAX))).unwrap();
+        let ballot = Ballot { counter: u64::MAX, proposer: PeerId::from_bytes([255; 32]) };
+        let layout = LayoutId { mesh: MeshId::from_bytes([255; 16]), version: u64::MAX };
+        for value in [
+            NameValue::of(told, appends.clone()),
+            NameValue::Appended { manifest: manifest.clone(), appends },
+            NameValue::Noncurrent { manifest, replaced_ms: u64::MAX },
+        ] {
+            let value = wire::encode(&value).unwrap();
+            assert!(value.len() <= RegisterOp::VALUE_BYTES_MAX, "{}", value.len());
+        }
+        let value = Some(Bytes::from(vec![0; RegisterOp::VALUE_BYTES_MAX]));
+        let key = RegisterKey::Version(name, u64::MAX);
+        let op = RegisterOp::Accept { ballot, value: value.clone() };
+        let promised = PrepareReply::Promised { accepted: ballot, value: value.clone() };
+        let entry = RegisterEntry { key: key.clone(), promised: ballot, accepted: ballot, value: value.clone() };
+        for frame in [
+            wire::encode(&Request::Register { layout, key, op }).unwrap(),
+            answer(Response::Register(RegisterReply::Prepare(promised))),
+            answer(Response::Register(RegisterReply::Read { accepted: ballot, value })),
+            answer(Response::Entries { entries: vec![entry], more: true }),
+        ] {
+            assert!(frame.len() <= wire::FRAME_BYTES_MAX, "{}", frame.len());
+        }
+        assert!(Manifest::check_chunks(Manifest::CHUNKS_MAX).is_ok());
+        assert!(Manifest::check_chunks(Manifest::CHUNKS_MAX + 1).unwrap_err().hint().contains("several objects"));
+    }
+
+    fn answer(response: Response) -> Bytes {
+        wire::encode(&Ok::<_, Error>(response)).unwrap()
+    }
+}
