@@ -7,6 +7,8 @@
 //! reads: an output that is made again never mixes with the first. An output that was lost with
 //! its holder is made again only if it is still needed. A slow task gets a rival on
 //! another peer, and a new coordinator adopts the outputs that its predecessor has left.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod graph;
 mod job;

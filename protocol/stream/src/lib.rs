@@ -13,6 +13,8 @@
 //! failover    which peer does the work
 //! status      what users are told
 //! ```
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod append;
 mod compaction;

@@ -7,6 +7,8 @@
 //!
 //! The listener checks no keys: that is each face's task. It logs no URI and no
 //! header, since either may hold a key.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod account;
 mod activity;

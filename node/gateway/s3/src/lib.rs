@@ -9,6 +9,8 @@
 //!              and bodies  signa-  and what  for each
 //!                          ture    is absent group
 //! ```
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod access;
 mod attributes;

@@ -8,6 +8,8 @@
 //!
 //! `/BUCKET/KEY` is the object `BUCKET/KEY`. A folder exists while a name lies in it, and an empty
 //! one has the marker that S3 uses. [`router`] is served by a listener of `shoal-listener`.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod blocks;
 mod checksum;

@@ -11,6 +11,8 @@
 //! | `brokers` | dials brokers through the guard, with or without TLS |
 //! | `rows` | turns the rows for a sink into JSON, each with its id |
 //! | `kafka`, `nats`, `mqtt`, `http` | one kind each |
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 // What the kinds share is unused in a build without some of them.
 #![cfg_attr(

@@ -31,6 +31,8 @@
 //! Deliberately absent: relays and hole punching, pubsub, a DHT, `identify`,
 //! `ping` (the kernel's keepalive and SWIM above do that), and any stream that
 //! opens before admission.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod address;
 mod admission;

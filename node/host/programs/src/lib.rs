@@ -11,6 +11,8 @@
 //! inherit. Limits hold for the family as a whole. When the process ends, is ended, or
 //! nobody wants its output any more, the family is killed and its folder removed. If the
 //! peer is killed, its [`watchdog`] kills the families.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod census;
 mod copies;

@@ -11,6 +11,8 @@
 //! resumes a body that breaks, and `fault` turns what is left into an error with a remedy.
 //!
 //! [`Dialer`] lends the guard, the credentials and the threads to the connectors of streams.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod backoff;
 mod body;

@@ -23,6 +23,8 @@
 //! that do not hash to the chunk's name are never handed out. *A failed sync
 //! is final*: what the kernel did with the unsynced pages is unknown, so the
 //! store refuses every later write until the peer starts anew.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 mod chunks;
 mod config;

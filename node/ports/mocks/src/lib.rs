@@ -2,6 +2,8 @@
 //!
 //! [`ports`] are all of them for a peer by itself. A test replaces those that it is
 //! about: a [`Network`] that answers, a clock that [hurries](Hurry).
+//!
+//! This crate is internal to Shoal and may change in any release.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};

@@ -12,8 +12,14 @@
 //! ```
 //!
 //! Every service dereferences to the [`Node`](common::node::Node) that it runs on.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
+#[doc(hidden)]
 pub mod common;
+#[doc(hidden)]
 pub mod consensus;
+#[doc(hidden)]
 pub mod layout;
+#[doc(hidden)]
 pub mod membership;

@@ -4,9 +4,10 @@
 //! and measure it in turn with a baseline. [`tpch_data`] and [`sample_text`] make
 //! their input, and that of `shoal demo`.
 //!
-//! This crate exists for the binary and promises no stable interface.
+//! This crate is internal to Shoal and may change in any release.
 
 mod bench_mesh;
+#[doc(hidden)]
 pub mod generate;
 mod jobs;
 mod latency;
@@ -17,6 +18,7 @@ mod processes;
 mod programs;
 mod remote;
 mod s3;
+#[doc(hidden)]
 pub mod sample_text;
 mod scale;
 mod sort;
@@ -28,6 +30,7 @@ mod tables;
 mod text;
 mod tpcds;
 mod tpch;
+#[doc(hidden)]
 pub mod tpch_data;
 mod versus;
 

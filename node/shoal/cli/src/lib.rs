@@ -6,44 +6,70 @@
 //! rows, and [`local_mesh`] starts peers as child processes.
 //!
 //! This crate depends on neither the engine nor the host, so it compiles beside
-//! them. It exists for the binary and promises no stable interface.
+//! them.
+//!
+//! This crate is internal to Shoal and may change in any release.
 
+#[doc(hidden)]
 pub mod answer;
 mod await_layout;
 mod batch;
+#[doc(hidden)]
 pub mod browser;
+#[doc(hidden)]
 pub mod commands;
+#[doc(hidden)]
 pub mod compression;
 mod copy_files;
 mod copy_objects;
 mod destination;
 mod directory_walk;
 mod download;
+#[doc(hidden)]
 pub mod failover;
+#[doc(hidden)]
 pub mod failure;
 mod folder_sizes;
 mod glob;
+#[doc(hidden)]
 pub mod home;
+#[doc(hidden)]
 pub mod interrupt;
+#[doc(hidden)]
 pub mod invite;
+#[doc(hidden)]
 pub mod listing;
+#[doc(hidden)]
 pub mod local_mesh;
+#[doc(hidden)]
 pub mod login_file;
 mod object_name;
+#[doc(hidden)]
 pub mod program_report;
+#[doc(hidden)]
 pub mod random;
 mod rebalance_status;
 mod selection;
+#[doc(hidden)]
 pub mod spot_notice;
+#[doc(hidden)]
 pub mod stdout;
+#[doc(hidden)]
 pub mod submission;
+#[doc(hidden)]
 pub mod target;
+#[doc(hidden)]
 pub mod telemetry;
+#[doc(hidden)]
 pub mod terminal;
+#[doc(hidden)]
 pub mod threads;
 mod timestamps;
+#[doc(hidden)]
 pub mod traces;
+#[doc(hidden)]
 pub mod transfer;
+#[doc(hidden)]
 pub mod units;
 mod versions;
 

@@ -2,7 +2,7 @@
 //!
 //! [`SimArgs`] lists the subcommands, one module each.
 //!
-//! This crate exists for the binary and promises no stable interface.
+//! This crate is internal to Shoal and may change in any release.
 
 mod bench;
 mod detection;
