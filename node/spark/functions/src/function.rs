@@ -104,11 +104,7 @@ pub(crate) fn kernels() -> impl Iterator<Item = &'static Kernel> {
 
 /// Returns the scalar functions that plans of Spark may call, besides the engine's own.
 pub fn scalar_functions() -> Vec<Arc<ScalarUDF>> {
-    kernels()
-        .map(Kernel::for_tasks)
-        .chain([crate::barrier::implementation()])
-        .chain(datafusion_spark::all_default_scalar_functions())
-        .collect()
+    kernels().map(Kernel::for_tasks).chain([crate::barrier::implementation()]).collect()
 }
 
 /// Like [`scalar_functions`].

@@ -1,4 +1,4 @@
-//! Kernels: plain functions over arrays, for what neither DataFusion nor `datafusion-spark` computes as Spark does.
+//! Kernels: plain functions over arrays, for what DataFusion does not compute as Spark does.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

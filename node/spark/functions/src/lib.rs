@@ -1,8 +1,8 @@
 //! Spark's casts, operators and functions as expressions of DataFusion.
 //!
 //! A [`Function`] checks and casts its arguments as Spark does, and builds an expression. That uses DataFusion's own
-//! operators and functions where they mean the same, since the optimizer knows those. The rest comes from
-//! `datafusion-spark`, or is a [`Kernel`] of this crate.
+//! operators and functions where they mean the same, since the optimizer knows those. Each of the others is a
+//! [`Kernel`] of this crate.
 //!
 //! ```text
 //! name ─▶ function ─▶ Function::call(arguments) ─▶ Value: expression, type, and Spark's name for the column

@@ -1,5 +1,6 @@
 //! The functions of text and of binary values. Positions count characters, or bytes, from 1.
 
+mod digests;
 mod digits;
 mod encodings;
 mod format_number;
@@ -24,6 +25,7 @@ use crate::function::Family;
 use crate::{Call, Kernel};
 
 pub(crate) const FAMILIES: &[Family] = &[
+    digests::FAMILY,
     encodings::FAMILY,
     format_number::FAMILY,
     joining::FAMILY,

@@ -1,12 +1,10 @@
-//! Text from and to bytes: character sets, Base64, checks of UTF-8, and digests.
+//! Text from and to bytes: character sets, Base64, and checks of UTF-8.
 
 use arrow::array::ArrayRef;
 use data_encoding::{BASE64, HEXLOWER_PERMISSIVE};
 use datafusion::common::{Result, ScalarValue};
-use datafusion::functions::crypto;
 use datafusion::logical_expr::{Expr, lit};
-use datafusion_spark::function::hash;
-use shoal_spark_plan::SparkType::{Binary, Boolean, Integer};
+use shoal_spark_plan::SparkType::{Binary, Boolean};
 
 use super::{TEXT, apply, text_or_binary};
 use crate::by_row::Compiled;
@@ -31,10 +29,6 @@ pub(super) const FAMILY: Family = Family {
             let [value] = call.arguments_as([text_or_binary(call, [0])])?;
             Ok(TO_UTF8.call(vec![value, lit(call.name)], &TEXT))
         }),
-        Function::scalar(&["md5"], |call| Ok(crypto::md5().call(call.arguments_as([Binary])?.into()))),
-        Function::scalar(&["sha1", "sha"], |call| Ok(hash::sha1().call(call.arguments_as([Binary])?.into()))),
-        Function::scalar(&["sha2"], |call| Ok(hash::sha2().call(call.arguments_as([Binary, Integer])?.into()))),
-        Function::scalar(&["crc32"], |call| Ok(hash::crc32().call(call.arguments_as([Binary])?.into()))),
     ],
     kernels: &[ENCODE, DECODE, TO_BASE64, TO_BINARY, IS_UTF8, TO_UTF8],
 };

@@ -1,6 +1,6 @@
 //! `format_string` and `printf`, with the formats of Java's `Formatter`.
 //!
-//! The one of `datafusion-spark` will not do: its widths have no limit, and Java rounds the shortest digits of a double.
+//! Widths have a limit, and a double is rounded from its shortest digits, as in Java.
 
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::compute::cast;

@@ -1,0 +1,97 @@
+//! Digests and checksums of binary values: `md5`, `sha1`, `sha2` and `crc32`.
+
+use arrow::datatypes::{Int32Type, Int64Type};
+use data_encoding::HEXLOWER;
+use datafusion::functions::crypto;
+use sha1::Sha1;
+use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use shoal_spark_plan::SparkType::{Binary, Integer, Long};
+
+use super::{TEXT, apply};
+use crate::function::Family;
+use crate::{Function, Kernel};
+
+pub(super) const FAMILY: Family = Family {
+    functions: &[
+        Function::scalar(&["md5"], |call| Ok(crypto::md5().call(call.arguments_as([Binary])?.into()))),
+        Function::scalar(&["sha1", "sha"], |call| apply(call, &SHA1, [Binary], TEXT)),
+        Function::scalar(&["sha2"], |call| Ok(SHA2.call(call.arguments_as([Binary, Integer])?.into(), &TEXT))),
+        Function::scalar(&["crc32"], |call| apply(call, &CRC32, [Binary], Long)),
+    ],
+    kernels: &[SHA1, SHA2, CRC32],
+};
+
+const SHA1: Kernel = Kernel {
+    name: "spark_sha1",
+    run: |arguments| {
+        let values = arguments.byte_views(0)?;
+        arguments.text_by_row(|row, out| {
+            write_digest::<Sha1>(values.value(row), out);
+            Ok(true)
+        })
+    },
+};
+
+/// Takes the digest's length in bits last. 0 stands for 256, and a length that SHA-2 lacks gives NULL.
+const SHA2: Kernel = Kernel {
+    name: "spark_sha2",
+    run: |arguments| {
+        let (values, bits) = (arguments.byte_views(0)?, arguments.primitive::<Int32Type>(1)?);
+        arguments.text_by_row(|row, out| {
+            let write = match bits.value(row) {
+                224 => write_digest::<Sha224>,
+                0 | 256 => write_digest::<Sha256>,
+                384 => write_digest::<Sha384>,
+                512 => write_digest::<Sha512>,
+                _ => return Ok(false),
+            };
+            write(values.value(row), out);
+            Ok(true)
+        })
+    },
+};
+
+const CRC32: Kernel = Kernel {
+    name: "spark_crc32",
+    run: |arguments| {
+        let values = arguments.byte_views(0)?;
+        arguments.number_by_row::<Int64Type>(|row| Ok(Some(crc32fast::hash(values.value(row)).into())))
+    },
+};
+
+fn write_digest<D: Digest>(value: &[u8], out: &mut String) {
+    HEXLOWER.encode_append(&D::digest(value), out);
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::common::{DFSchema, ScalarValue};
+    use shoal_spark_plan::{Literal, Settings};
+
+    use crate::{Context, literal};
+
+    /// Returns the digest of `abc` as text, and whether its column may be NULL.
+    fn digest(function: &str, bits: Option<i32>) -> (String, bool) {
+        let context = Context { schema: &DFSchema::empty(), settings: &Settings::default() };
+        let arguments = [Literal::String("abc".into())].into_iter().chain(bits.map(Literal::Integer));
+        let value = context.call(function, arguments.map(|given| literal(&given, context).unwrap()).collect()).unwrap();
+        (value.evaluate().as_ref().map(ScalarValue::to_string).unwrap(), value.is_nullable)
+    }
+
+    #[test]
+    fn digests_are_those_of_the_standards() {
+        assert_eq!(digest("sha1", None), ("a9993e364706816aba3e25717850c26c9cd0d89d".into(), false));
+        assert_eq!(digest("crc32", None), ("891568578".into(), false));
+        for (bits, start, length) in [
+            (224, "23097d223405d822", 56),
+            (0, "ba7816bf8f01cfea", 64),
+            (256, "ba7816bf8f01cfea", 64),
+            (384, "cb00753f45a35e8b", 96),
+            (512, "ddaf35a193617aba", 128),
+        ] {
+            let (text, is_nullable) = digest("sha2", Some(bits));
+            assert_eq!((&text[..16], text.len(), is_nullable), (start, length, true));
+        }
+        assert_eq!(digest("sha2", Some(100)), ("NULL".into(), true));
+    }
+}
