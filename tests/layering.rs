@@ -21,7 +21,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-store", &["shoal-types", "shoal-ports"]),
     ("shoal-arrow", &["shoal-types"]),
     ("shoal-sql", &["shoal-types", "shoal-arrow"]),
-    ("shoal-optimizer", &["shoal-types", "shoal-arrow"]),
+    ("shoal-functions", &["shoal-types", "shoal-arrow"]),
+    ("shoal-optimizer", &["shoal-types", "shoal-arrow", "shoal-functions"]),
     ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-iceberg", &["shoal-types", "shoal-ports"]),
@@ -67,7 +68,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-spark-protocol", &["shoal-types", "shoal-spark-plan", "shoal-spark-sql"]),
     (
         "shoal-spark-functions",
-        &["shoal-types", "shoal-spark-plan", "shoal-spark-sql", "shoal-arrow", "shoal-optimizer"],
+        &["shoal-types", "shoal-spark-plan", "shoal-spark-sql", "shoal-arrow", "shoal-functions"],
     ),
     (
         "shoal-spark-resolver",
@@ -77,6 +78,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-spark-sql",
             "shoal-spark-functions",
             "shoal-arrow",
+            "shoal-functions",
             "shoal-optimizer",
             "shoal-engine",
         ],
@@ -198,6 +200,7 @@ const ONLY: [(&str, &[&str]); 4] = [
         &[
             "shoal-arrow",
             "shoal-sql",
+            "shoal-functions",
             "shoal-optimizer",
             "shoal-tables",
             "shoal-exec",

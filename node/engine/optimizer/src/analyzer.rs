@@ -26,7 +26,6 @@ mod time_units;
 
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
-pub(crate) use like_patterns::{like_pattern, similar_pattern};
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 pub(crate) use short_circuit::can_fail;
 

@@ -13,16 +13,16 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, Result as DfResult};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 use datafusion::optimizer::eliminate_outer_join::EliminateOuterJoin;
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use shoal_functions::count_nodes;
 
 use crate::analyzer::can_fail;
-use crate::without_alias;
 
 /// A term may grow to this many columns and operators. Literals do not count, so a long `IN` list moves too.
 const NODES_MAX: usize = 500;
@@ -163,15 +163,4 @@ fn positions(expr: &Expr, input: &LogicalPlan) -> HashMap<usize, usize> {
         }
     }
     uses
-}
-
-/// Counts the columns and operators of an expression.
-pub(crate) fn count_nodes(expr: &Expr) -> usize {
-    let mut nodes = 0;
-    // The closure never fails.
-    let _ = without_alias(expr).apply(|part| {
-        nodes += usize::from(!matches!(part, Expr::Literal(..)));
-        Ok(TreeNodeRecursion::Continue)
-    });
-    nodes
 }

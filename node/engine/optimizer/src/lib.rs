@@ -1,4 +1,4 @@
-//! The functions and plan rules that Shoal adds to DataFusion.
+//! The plan rules that Shoal adds to DataFusion.
 //!
 //! Analyzer rules decide what a query means: they correct DataFusion where its result differs from
 //! standard SQL. Optimizer rules decide how fast it runs. The crate knows nothing of stages or
@@ -14,27 +14,29 @@
 //! | `analyzer` | corrects logical plans; see [`analyze`] |
 //! | `bounded_inlining` | keeps filters from growing as they move down; see [`BoundedInlining`] |
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
-//! | `functions` | adds and replaces SQL functions; see [`register`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
 //! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | `sort_unions` | sorts a union whose order DataFusion cannot derive; see [`SortUnions`] |
 //! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
-//! | [`volatile`] | seeds `random()` and `uuid()`, and draws each value once |
 //! | `window_calls` | makes window calls encodable; see [`with_explicit_window_calls`] |
+//!
+//! The functions that these rules call are in `shoal-functions`.
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod analyzer;
 mod bounded_inlining;
 mod field_access;
-mod functions;
 mod join_order;
 mod lambda_variables;
 mod long_conditions;
 mod push_filters;
 mod sort_unions;
 mod time_windows;
-pub mod volatile;
 mod window_calls;
 
 pub use analyzer::{
@@ -42,14 +44,14 @@ pub use analyzer::{
 };
 pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
-pub use functions::{
-    FrameAggregator, UTC, aggregate_function, comparable_values, normalize, register, register_exact_division,
-    several_rows_error,
-};
 pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
+pub use shoal_functions::{
+    FrameAggregator, UTC, aggregate_function, comparable_values, normalize, register, register_exact_division,
+    several_rows_error, volatile, without_alias,
+};
 pub use sort_unions::SortUnions;
-pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns, without_alias};
+pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns};
 pub use window_calls::{ExplicitWindowFunction, FilteredAggregate, with_explicit_window_calls};

@@ -19,8 +19,7 @@ use datafusion::logical_expr::{
     lit, when,
 };
 use shoal_arrow::function_names::{SESSION_END, SESSION_START, WINDOW_END, WINDOW_START};
-
-use crate::functions::{later_by, max, window_start, window_starts};
+use shoal_functions::{later_by, max, window_start, window_starts, without_alias};
 
 const START: &str = "__start";
 const END: &str = "__end";
@@ -148,10 +147,6 @@ pub fn join_intervals(rows: LogicalPlan, keys: &[Expr], start: &str, end: &str) 
 pub fn with_columns(plan: LogicalPlan, more: Vec<Expr>) -> DfResult<LogicalPlan> {
     let exprs = plan.schema().columns().into_iter().map(Expr::Column).chain(more).collect();
     Projection::try_new(exprs, Arc::new(plan)).map(LogicalPlan::Projection)
-}
-
-pub fn without_alias(expr: &Expr) -> &Expr {
-    if let Expr::Alias(alias) = expr { without_alias(&alias.expr) } else { expr }
 }
 
 fn later(time: &Expr, by_us: i64) -> Expr {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
-use shoal_optimizer::volatile::depends_on_position;
+use shoal_functions::volatile::depends_on_position;
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Expression, RelationId};
 

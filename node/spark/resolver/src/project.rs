@@ -12,7 +12,7 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition, cast,
     lit,
 };
-use shoal_optimizer::volatile::depends_on_position;
+use shoal_functions::volatile::depends_on_position;
 use shoal_spark_functions::{barrier, depends_on_order};
 
 use crate::column::{Column, Output, Visibility, reference};
@@ -217,7 +217,7 @@ fn wide_projection(exprs: Vec<Expr>, input: Arc<LogicalPlan>) -> Result<Projecti
 /// Returns the expression of each field of `lower`, if they may stand for their uses in `upper`.
 fn definitions<'p>(lower: &'p Projection, upper: &[Computed]) -> Option<BTreeMap<&'p str, &'p Expr>> {
     let names = lower.schema.fields().iter().map(|field| field.name().as_str());
-    let definitions: BTreeMap<_, _> = names.zip(lower.expr.iter().map(shoal_optimizer::without_alias)).collect();
+    let definitions: BTreeMap<_, _> = names.zip(lower.expr.iter().map(shoal_functions::without_alias)).collect();
     let mut used = BTreeSet::new();
     let mut is_obstacle = |part: &Expr, is_whole: bool| match part {
         // A subquery refers to the fields by name.

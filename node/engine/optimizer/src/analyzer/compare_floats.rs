@@ -20,11 +20,11 @@ use datafusion::logical_expr::expr_rewriter::{NamePreserver, normalize_col};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
+use shoal_functions::{normalize, normalize_nan};
 
 use super::operands::{Operand, compared, join_keys, keys, node_keys};
 use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
 use super::short_circuit::guard_node;
-use crate::functions::{normalize, normalize_nan};
 
 /// The scalar functions that compare their arguments, or the elements of lists.
 const COMPARING: [&str; 9] = [

@@ -18,10 +18,10 @@ use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::{Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, Projection, cast, col};
+use shoal_functions::{INTERVAL, as_interval, is_span, longest_interval, min, normalize, shortest_interval};
 
 use super::operands::{Operand, compared, join_keys, keys, merged, node_keys, rewrite_in_subquery};
 use super::rewrite_expressions::rewrite_node;
-use crate::functions::{INTERVAL, as_interval, is_span, longest_interval, min, normalize, shortest_interval};
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     plan.transform_up_with_subqueries(|mut node| {

@@ -20,8 +20,7 @@ use datafusion::logical_expr::{
     Aggregate, Expr, Filter, Limit, LogicalPlan, LogicalPlanBuilder, Projection, Sort, SortExpr, SubqueryAlias, Window,
     WindowFrameUnits,
 };
-
-use crate::without_alias;
+use shoal_functions::without_alias;
 
 /// The aggregate and window functions whose value depends on the order of rows.
 const SENSITIVE: [&str; 9] =

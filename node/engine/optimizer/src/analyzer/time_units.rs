@@ -18,13 +18,13 @@ use arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, Projection, Union, cast};
-
-use super::operands::{Operand, compared, join_keys, merged, rewrite_in_subquery};
-use super::rewrite_expressions::rewrite_node;
-use crate::functions::{
+use shoal_functions::{
     TIMESTAMP, TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, scaled_interval,
     with_unit,
 };
+
+use super::operands::{Operand, compared, join_keys, merged, rewrite_in_subquery};
+use super::rewrite_expressions::rewrite_node;
 
 const NANOSECONDS: DataType = DataType::Timestamp(TimeUnit::Nanosecond, None);
 

@@ -8,7 +8,7 @@ use arrow::compute::{cast, filter, is_not_null};
 use arrow::datatypes::{DataType, Float64Type, Int64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
-use shoal_optimizer::comparable_values;
+use shoal_functions::comparable_values;
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::method::{Definition, Method, Setup, put_words, words};

@@ -5,7 +5,7 @@ use arrow::compute::take;
 use arrow::datatypes::DataType;
 use arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::Result;
-use shoal_optimizer::comparable_values;
+use shoal_functions::comparable_values;
 
 #[derive(Debug)]
 pub(super) struct RowFormat(RowConverter);

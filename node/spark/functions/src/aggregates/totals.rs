@@ -51,7 +51,7 @@ const RELABEL: Kernel =
 const ROW_KEY: Kernel = Kernel { name: "spark_row_key", run: row_keys };
 
 fn engine(name: &str, value: Expr, call: &Call<'_>) -> Result<Expr> {
-    let function = shoal_optimizer::aggregate_function(name);
+    let function = shoal_functions::aggregate_function(name);
     Ok(call_of(function.ok_or_else(|| internal_datafusion_err!("the engine lacks {name}"))?, vec![value], call))
 }
 

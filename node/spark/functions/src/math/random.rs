@@ -9,7 +9,7 @@ use arrow::array::{ArrayRef, Float64Array, StringViewArray};
 use arrow::datatypes::{Float64Type, Int32Type, Int64Type};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{Expr, lit};
-use shoal_optimizer::volatile::{ROW_BITS, random, row_position};
+use shoal_functions::volatile::{ROW_BITS, random, row_position};
 use shoal_spark_plan::SparkType;
 
 use super::name_in_capitals;

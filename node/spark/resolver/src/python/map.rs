@@ -95,7 +95,7 @@ impl Resolver<'_> {
 
 /// Returns what is sent for a row of one side.
 fn row_of(sides: &[Side], own: usize) -> Result<Vec<Expr>> {
-    let comparable = |key: &Value| shoal_optimizer::normalize().call(vec![key.expr.clone()]);
+    let comparable = |key: &Value| shoal_functions::normalize().call(vec![key.expr.clone()]);
     let mut row: Vec<_> = sides[own].keys.iter().map(comparable).collect();
     for (at, side) in sides.iter().enumerate() {
         for column in &side.columns {

@@ -2,7 +2,7 @@
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{LogicalPlanBuilder, SortExpr};
-use shoal_optimizer::volatile::row_position;
+use shoal_functions::volatile::row_position;
 use shoal_spark_plan::RelationId;
 
 use crate::column::reference;

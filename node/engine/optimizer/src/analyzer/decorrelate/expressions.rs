@@ -21,6 +21,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Operator, Subquery, binary_expr, lit,
     when,
 };
+use shoal_functions::only_value;
 
 use super::domain::Flat;
 use super::nodes::{aggregate, as_exprs, columns, extend, named, outer_references, project};
@@ -28,7 +29,6 @@ use super::one_row::first_rows;
 use super::outer::Outer;
 use super::repeatable::{SharedRows, is_volatile};
 use super::unsupported;
-use crate::functions::only_value;
 
 /// A test whether any row of a subquery compares with a value. `IN`, `ANY` and `ALL` are such tests, or their opposite.
 struct AnyRow {

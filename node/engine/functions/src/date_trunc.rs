@@ -1,0 +1,146 @@
+//! Implements `date_trunc` for all years. DataFusion computes in nanoseconds,
+//! which end in 2262.
+
+use std::sync::Arc;
+
+use arrow::array::Int64Array;
+use arrow::compute::{DatePart, cast};
+use arrow::datatypes::{DataType, FieldRef};
+use chrono::{Datelike, NaiveDate, NaiveTime, TimeZone, Weekday};
+use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
+use datafusion::functions::datetime;
+use datafusion::logical_expr::preimage::PreimageResult;
+use datafusion::logical_expr::simplify::SimplifyContext;
+use datafusion::logical_expr::sort_properties::{ExprProperties, SortProperties};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+
+use crate::clock::{Clock, DAY_NS, SECOND_NS, moment, month_number, out_of_range, ticks_of, timestamp_type};
+use crate::kernel::{is_text, over_arrays};
+
+pub(crate) fn date_trunc() -> Arc<ScalarUDF> {
+    let signature = Signature::user_defined(Volatility::Immutable);
+    Arc::new(ScalarUDF::from(DateTrunc { signature, plain: datetime::date_trunc() }))
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct DateTrunc {
+    signature: Signature,
+    plain: Arc<ScalarUDF>,
+}
+
+impl ScalarUDFImpl for DateTrunc {
+    fn name(&self) -> &str {
+        self.plain.name()
+    }
+
+    fn aliases(&self) -> &[String] {
+        self.plain.aliases()
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn coerce_types(&self, types: &[DataType]) -> DfResult<Vec<DataType>> {
+        match (types, types.get(1).and_then(timestamp_type)) {
+            ([unit, _], Some(time)) if is_text(unit) => Ok(vec![DataType::Utf8, time]),
+            ([unit, time @ (DataType::Time32(_) | DataType::Time64(_))], _) if is_text(unit) => {
+                Ok(vec![DataType::Utf8, time.clone()])
+            }
+            _ => plan_err!("date_trunc takes a unit and a time, as in date_trunc('month', t)"),
+        }
+    }
+
+    fn return_type(&self, types: &[DataType]) -> DfResult<DataType> {
+        self.plain.return_type(types)
+    }
+
+    fn return_field_from_args(&self, args: ReturnFieldArgs) -> DfResult<FieldRef> {
+        self.plain.return_field_from_args(args)
+    }
+
+    fn preimage(&self, args: &[Expr], value: &Expr, info: &SimplifyContext) -> DfResult<PreimageResult> {
+        self.plain.inner().preimage(args, value, info)
+    }
+
+    fn output_ordering(&self, inputs: &[ExprProperties]) -> DfResult<SortProperties> {
+        self.plain.inner().output_ordering(inputs)
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let (Some(ColumnarValue::Scalar(ScalarValue::Utf8(Some(name)))), to @ DataType::Timestamp(..)) =
+            (args.args.first(), args.return_type())
+        else {
+            return self.plain.invoke_with_args(args);
+        };
+        let Some(unit) = Unit::named(name) else {
+            return exec_err!("date_trunc knows no unit '{name}': day, week, month, quarter, year, hour, …");
+        };
+        let clock = Clock::of(to)?;
+        over_arrays(&args.args[1..], |times| {
+            let truncate = |ticks| unit.truncate(ticks, clock).ok_or_else(|| out_of_range("date_trunc"));
+            let truncated: Int64Array = ticks_of(&times[0])?.try_unary(truncate)?;
+            Ok(cast(&truncated, to)?)
+        })
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Unit {
+    /// A day or a part of one.
+    Nanoseconds(i64),
+    Week,
+    Months(i32),
+    IsoYear,
+}
+
+impl Unit {
+    fn named(name: &str) -> Option<Self> {
+        Some(match (name.parse::<DatePart>(), name.to_lowercase().as_str()) {
+            (Ok(DatePart::Microsecond), _) => Self::Nanoseconds(1_000),
+            (Ok(DatePart::Millisecond), _) => Self::Nanoseconds(1_000_000),
+            (Ok(DatePart::Second), _) => Self::Nanoseconds(SECOND_NS),
+            (Ok(DatePart::Minute), _) => Self::Nanoseconds(60 * SECOND_NS),
+            (Ok(DatePart::Hour), _) => Self::Nanoseconds(3_600 * SECOND_NS),
+            (Ok(DatePart::Day), _) => Self::Nanoseconds(DAY_NS),
+            (Ok(DatePart::Week | DatePart::WeekISO), _) | (_, "yearweek") => Self::Week,
+            (Ok(DatePart::Month), _) => Self::Months(1),
+            (Ok(DatePart::Quarter), _) => Self::Months(3),
+            (Ok(DatePart::Year), _) => Self::Months(12),
+            (Ok(DatePart::YearISO), _) => Self::IsoYear,
+            (_, "decade" | "decades") => Self::Months(120),
+            (_, "century" | "centuries") => Self::Months(1_200),
+            (_, "millennium" | "millennia") => Self::Months(12_000),
+            _ => return None,
+        })
+    }
+
+    /// Returns the start of the unit that holds a time, by the calendar of the time's zone.
+    fn truncate(self, ticks: i64, clock: Clock) -> Option<i64> {
+        let floor = |width_ns: i64, offset_s: i32| {
+            let local = ticks.checked_add(i64::from(offset_s) * (SECOND_NS / clock.tick_ns))?;
+            ticks.checked_sub(local.rem_euclid((width_ns / clock.tick_ns).max(1)))
+        };
+        if let (Self::Nanoseconds(width), None) = (self, clock.zone) {
+            return floor(width, 0);
+        }
+        let time = clock.read(ticks)?;
+        let day = time.date_naive();
+        let first = match self {
+            Self::Nanoseconds(DAY_NS) => day,
+            Self::Nanoseconds(width) => return floor(width, time.offset().local_minus_utc()),
+            Self::Week => day.week(Weekday::Mon).checked_first_day()?,
+            Self::IsoYear => NaiveDate::from_isoywd_opt(day.iso_week().year(), 1, Weekday::Mon)?,
+            Self::Months(width) => {
+                let months = month_number(&day).div_euclid(width) * width;
+                NaiveDate::from_ymd_opt(months.div_euclid(12), months.rem_euclid(12) as u32 + 1, 1)?
+            }
+        };
+        let midnight = first.and_time(NaiveTime::MIN);
+        let Some(zone) = clock.zone else { return clock.ticks(midnight) };
+        let earliest = zone.from_local_datetime(&midnight).earliest().map(|start| start.naive_utc());
+        clock.ticks(earliest.or_else(|| moment(midnight, &zone))?)
+    }
+}

@@ -1,0 +1,62 @@
+//! Scalar and aggregate functions that add to or replace DataFusion's.
+//!
+//! [`register`] puts them into a session. The other exports are for the rules and front ends that build calls of them.
+//!
+//! | subject | modules |
+//! |---|---|
+//! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
+//! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
+//! | other scalars | `coalesce`, `decimal_divide`, `normalize`, `only_value`, `size_limit`, `type_of` |
+//! | aggregates | `avg`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
+//! | random values | [`volatile`] |
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
+
+mod at_time_zone;
+mod avg;
+mod clock;
+mod coalesce;
+mod collected;
+mod date_diff;
+mod date_part;
+mod date_trunc;
+mod decimal_divide;
+mod expressions;
+mod format;
+mod intervals;
+mod kernel;
+mod length;
+mod min_max;
+mod normalize;
+mod only_value;
+mod patterns;
+mod percentile;
+mod regexp_extract;
+mod regexp_replace;
+mod registry;
+mod size_limit;
+mod sliding;
+mod string_split;
+mod sum;
+mod time_arithmetic;
+mod time_bucket;
+mod time_format;
+mod timestamp_casts;
+mod type_of;
+pub mod volatile;
+mod window_bounds;
+
+pub use at_time_zone::UTC;
+pub use clock::TIMESTAMP;
+pub use expressions::{count_nodes, without_alias};
+pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
+pub use min_max::{max, min};
+pub use normalize::{comparable_values, normalize, normalize_nan};
+pub use only_value::{only_value, several_rows_error};
+pub use patterns::{translate_like, translate_similar};
+pub use registry::{aggregate_function, register, register_exact_division};
+pub use sliding::FrameAggregator;
+pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};
+pub use window_bounds::{later_by, window_start, window_starts};

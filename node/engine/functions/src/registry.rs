@@ -1,0 +1,89 @@
+//! The list of all functions, and their registration in a session.
+
+use std::sync::Arc;
+
+use datafusion::execution::registry::FunctionRegistry;
+use datafusion::execution::session_state::SessionState;
+use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
+use datafusion::logical_expr::AggregateUDF;
+
+use crate::{
+    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, format, intervals, length, min_max,
+    normalize, only_value, patterns, percentile, regexp_extract, regexp_replace, size_limit, sliding, string_split,
+    sum, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, window_bounds,
+};
+
+/// Registers Shoal's functions, for both planning and execution.
+pub fn register(state: &mut SessionState) {
+    let functions = [
+        at_time_zone::at_time_zone(),
+        patterns::like_pattern(),
+        patterns::similar_pattern(),
+        only_value::only_value(),
+        date_diff::date_diff(),
+        length::lengths(),
+        date_part::date_part(),
+        date_trunc::date_trunc(),
+        time_bucket::time_bucket(),
+        time_bucket::date_bin(),
+        coalesce::coalesce(),
+        string_split::string_split(),
+        intervals::scaled_interval(),
+        intervals::as_interval(),
+        intervals::longest_interval(),
+        intervals::shortest_interval(),
+        timestamp_casts::timestamp_cast(),
+        timestamp_casts::clamped_nanoseconds(),
+        timestamp_casts::exact_microseconds(),
+        normalize::normalize(),
+        normalize::normalize_nan(),
+        regexp_replace::regexp_replace(),
+        type_of::type_names(),
+        format::format(),
+        format::printf(),
+        regexp_extract::first_match(),
+        regexp_extract::all_matches(),
+    ];
+    let families = date_part::epochs().into_iter().chain(time_format::functions()).chain(window_bounds::functions());
+    for function in functions.into_iter().chain(families) {
+        // Registration fails only for a read-only registry.
+        let _ = state.register_udf(function);
+    }
+    let aggregates = [
+        sum::sum(),
+        min_max::min(),
+        min_max::max(),
+        percentile::percentile(),
+        percentile::discrete_percentile(),
+        percentile::mode(),
+    ];
+    for function in aggregates {
+        let _ = state.register_udaf(function);
+    }
+    for name in sliding::STATISTICS {
+        let _ = state.udaf(name).and_then(|plain| state.register_udaf(sliding::with_sliding_frames(plain)));
+    }
+    let _ = state.register_expr_planner(Arc::new(time_arithmetic::TimeArithmeticPlanner));
+    register_exact_division(state);
+    size_limit::limit_sizes(state);
+}
+
+/// Returns one of the aggregates that [`register`] replaces, for a front end that builds its calls without a session.
+pub fn aggregate_function(name: &str) -> Option<Arc<AggregateUDF>> {
+    Some(match name {
+        "sum" => sum::sum(),
+        "avg" => avg::average(),
+        "min" => min_max::min(),
+        "max" => min_max::max(),
+        "bool_and" => sliding::with_sliding_frames(bool_and_udaf()),
+        "bool_or" => sliding::with_sliding_frames(bool_or_udaf()),
+        _ => return None,
+    })
+}
+
+/// Registers exact averages and division for decimals.
+pub fn register_exact_division(state: &mut SessionState) {
+    let _ = state.register_udf(decimal_divide::quotient());
+    let _ = state.register_udaf(avg::average());
+    let _ = state.register_expr_planner(Arc::new(decimal_divide::DecimalDivisionPlanner));
+}

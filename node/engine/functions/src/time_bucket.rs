@@ -1,0 +1,84 @@
+//! Implements `time_bucket` and `date_bin` for all years. Both take a width, a time, and perhaps the
+//! start of one bucket.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Int64Array};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalMonthDayNanoType, TimeUnit};
+use chrono::Months;
+use datafusion::common::{Result as DfResult, exec_err, plan_err};
+use datafusion::logical_expr::ScalarUDF;
+
+use crate::clock::{Clock, DAY_NS, month_number, out_of_range, ticks_of, timestamp_type};
+use crate::intervals::{INTERVAL, length_ns};
+use crate::kernel::{Kernel, argument_type, is_text};
+
+/// The days from 1970 to 2000.
+const DAYS_TO_2000: i64 = 10_957;
+
+/// Buckets of months start on 2000-01-01. All others start two days later, on a Monday.
+pub(crate) fn time_bucket() -> Arc<ScalarUDF> {
+    let compute = |args: &[ArrayRef], to: &DataType| {
+        bucket_all(args, to, |width| DAYS_TO_2000 + if width.months == 0 { 2 } else { 0 })
+    };
+    Kernel { name: "time_bucket", takes, gives: |args| argument_type(args, 1), compute }.into_function()
+}
+
+/// Buckets start on 1970-01-01.
+pub(crate) fn date_bin() -> Arc<ScalarUDF> {
+    let compute = |args: &[ArrayRef], to: &DataType| bucket_all(args, to, |_| 0);
+    Kernel { name: "date_bin", takes, gives: |args| argument_type(args, 1), compute }.into_function()
+}
+
+fn takes(types: &[DataType]) -> DfResult<Vec<DataType>> {
+    let time_type = |of: &DataType| match of {
+        DataType::Time32(_) | DataType::Time64(_) => Some(DataType::Time64(TimeUnit::Nanosecond)),
+        other => timestamp_type(other),
+    };
+    match (types, types.get(1).and_then(time_type)) {
+        ([width, _, origin @ ..], Some(time))
+            if (matches!(width, DataType::Interval(_)) || is_text(width))
+                && origin.len() <= 1
+                && origin.iter().all(|origin| time_type(origin).is_some()) =>
+        {
+            Ok([vec![INTERVAL], vec![time; 1 + origin.len()]].concat())
+        }
+        _ => plan_err!("a bucket takes an interval and a time, as in time_bucket(INTERVAL '6 hours', t)"),
+    }
+}
+
+fn bucket_all(args: &[ArrayRef], to: &DataType, origin_days: fn(IntervalMonthDayNano) -> i64) -> DfResult<ArrayRef> {
+    let (widths, times) = (args[0].as_primitive::<IntervalMonthDayNanoType>(), ticks_of(&args[1])?);
+    let origins = args.get(2).map(ticks_of).transpose()?;
+    let clock = Clock { zone: None, ..Clock::of(to)? };
+    let one = |row: usize| -> DfResult<Option<i64>> {
+        if args.iter().any(|arg| arg.is_null(row)) {
+            return Ok(None);
+        }
+        let width = widths.value(row);
+        if length_ns(width) <= 0 || width.months != 0 && (width.days, width.nanoseconds) != (0, 0) {
+            return exec_err!("the width of a bucket is positive, and either months or days and less");
+        }
+        let default = origin_days(width) * (DAY_NS / clock.tick_ns);
+        let origin = origins.as_ref().map_or(default, |origins| origins.value(row));
+        bucket(width, times.value(row), origin, clock).map(Some).ok_or_else(|| out_of_range("time_bucket"))
+    };
+    Ok(cast(&(0..times.len()).map(one).collect::<DfResult<Int64Array>>()?, to)?)
+}
+
+fn bucket(width: IntervalMonthDayNano, ticks: i64, origin: i64, clock: Clock) -> Option<i64> {
+    if width.months == 0 {
+        let tick_ns = i128::from(clock.tick_ns);
+        let past_ns = ((i128::from(ticks) - i128::from(origin)) * tick_ns).rem_euclid(length_ns(width));
+        return i64::try_from((i128::from(ticks) * tick_ns - past_ns).div_euclid(tick_ns)).ok();
+    }
+    let (time, origin) = (clock.read(ticks)?.naive_utc(), clock.read(origin)?.naive_utc());
+    let start = |months: i32| match months < 0 {
+        true => origin.checked_sub_months(Months::new(months.unsigned_abs())),
+        false => origin.checked_add_months(Months::new(months.unsigned_abs())),
+    };
+    let months = (month_number(&time) - month_number(&origin)).div_euclid(width.months) * width.months;
+    let first = start(months)?;
+    clock.ticks(if first <= time { first } else { start(months.checked_sub(width.months)?)? })
+}

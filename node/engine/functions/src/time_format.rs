@@ -1,0 +1,226 @@
+//! Reads times from text and writes them as text, by a format.
+//!
+//! | function | format |
+//! |---|---|
+//! | `strptime`, `try_strptime`, `strftime` | `%Y-%m-%d`, as in DuckDB |
+//! | `parse_timestamp`, `parse_date`, `format_time` | that, or PostgreSQL's `YYYY-MM-DD` |
+//!
+//! The last three serve `to_timestamp`, `to_date` and `to_char`.
+
+mod parse;
+mod pattern;
+mod print;
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Int64Array, StringArray, StringBuilder};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, TimeUnit};
+use datafusion::common::{Result as DfResult, exec_err, plan_err};
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
+use pattern::Pattern;
+use shoal_arrow::error::external;
+use shoal_types::Error;
+
+use crate::UTC;
+use crate::clock::{Clock, TIMESTAMP, out_of_range, ticks_of, timestamp_type};
+use crate::kernel::{Kernel, argument_type, is_text, value_type};
+
+type Compile = fn(&str) -> DfResult<Pattern>;
+
+pub(crate) fn functions() -> [Arc<ScalarUDF>; 6] {
+    let reader = |name, gives, compute| Kernel { name, takes: text_and_formats, gives, compute };
+    let writer = |name, compute| Kernel { name, takes: time_and_format, gives: |_| DataType::Utf8, compute };
+    [
+        reader("strptime", strptime_type, |args, to| read(args, to, Pattern::strftime, false)),
+        reader("try_strptime", strptime_type, |args, to| read(args, to, Pattern::strftime, true)),
+        reader("parse_timestamp", to_timestamp_type, |args, to| read(args, to, Pattern::either, false)),
+        reader("parse_date", |_| DataType::Date32, |args, to| read(args, to, Pattern::either, false)),
+        writer("strftime", |args, _| write(args, Pattern::strftime)),
+        writer("format_time", |args, _| write(args, Pattern::either)),
+    ]
+    .map(Kernel::into_function)
+}
+
+fn text_and_formats(types: &[DataType]) -> DfResult<Vec<DataType>> {
+    let first = match types.first().map(value_type) {
+        // A column of a file may have been read as times already.
+        Some(time @ (DataType::Date32 | DataType::Date64 | DataType::Timestamp(..))) => Some(time.clone()),
+        Some(text) if is_text(text) || text.is_integer() => Some(DataType::Utf8),
+        _ => None,
+    };
+    match (first, types) {
+        (Some(first), [_, formats @ ..]) if !formats.is_empty() && formats.iter().all(is_text) => {
+            Ok([vec![first], vec![DataType::Utf8; formats.len()]].concat())
+        }
+        _ => plan_err!("a time is read from a text by a format, as in strptime(day, '%d.%m.%Y')"),
+    }
+}
+
+fn time_and_format(types: &[DataType]) -> DfResult<Vec<DataType>> {
+    let time = |of: &DataType| match of {
+        DataType::Time32(_) | DataType::Time64(_) => Some(DataType::Time64(TimeUnit::Nanosecond)),
+        other => timestamp_type(other),
+    };
+    let taken = match types {
+        [of, format] if is_text(format) => time(of).map(|time| vec![time, DataType::Utf8]),
+        [format, of] if is_text(format) => time(of).map(|time| vec![DataType::Utf8, time]),
+        _ => None,
+    };
+    match taken {
+        Some(taken) => Ok(taken),
+        None => plan_err!("a format writes a time, as in strftime(day, '%d.%m.%Y'); format('{{:.2f}}', x) a number"),
+    }
+}
+
+/// Whether a constant format has one of these specifiers.
+fn has_specifier(args: &ReturnFieldArgs, specifiers: &[&str]) -> bool {
+    let mut formats = args.scalar_arguments.iter().skip(1).flatten().filter_map(|format| format.try_as_str()?);
+    formats.any(|format| specifiers.iter().any(|specifier| format.contains(specifier)))
+}
+
+fn unit(args: &ReturnFieldArgs, nanosecond_specifiers: &[&str]) -> TimeUnit {
+    let has_nanoseconds = matches!(argument_type(args, 0), DataType::Timestamp(TimeUnit::Nanosecond, _));
+    if has_nanoseconds || has_specifier(args, nanosecond_specifiers) {
+        TimeUnit::Nanosecond
+    } else {
+        TimeUnit::Microsecond
+    }
+}
+
+fn strptime_type(args: &ReturnFieldArgs) -> DataType {
+    let has_zone = has_specifier(args, &["%z", "%Z", "%:z", "%#z"]);
+    DataType::Timestamp(unit(args, &["%n", "%9f", "%.9f"]), has_zone.then(|| UTC.into()))
+}
+
+fn to_timestamp_type(args: &ReturnFieldArgs) -> DataType {
+    DataType::Timestamp(unit(args, &["%n", "%9f", "%.9f", "%f", "%.f", "%+", "FF9"]), None)
+}
+
+/// A column of formats. A format is compiled again only if it differs from that of the row before.
+struct Formats<'a> {
+    texts: &'a StringArray,
+    compile: Compile,
+    last: Option<(&'a str, Pattern)>,
+}
+
+impl<'a> Formats<'a> {
+    fn new(texts: &'a ArrayRef, compile: Compile) -> Self {
+        Self { texts: texts.as_string(), compile, last: None }
+    }
+
+    fn pattern(&mut self, row: usize) -> DfResult<&Pattern> {
+        let text = self.texts.value(row);
+        let known = match self.last.take_if(|(last, _)| *last == text) {
+            Some(known) => known,
+            None => (text, (self.compile)(text)?),
+        };
+        Ok(&self.last.insert(known).1)
+    }
+}
+
+/// Reads each text by the first format that fits it.
+fn read(args: &[ArrayRef], to: &DataType, compile: Compile, is_try: bool) -> DfResult<ArrayRef> {
+    let Some(texts) = args[0].as_string_opt::<i32>() else { return Ok(cast(&args[0], to)?) };
+    let timestamp = if *to == DataType::Date32 { &TIMESTAMP } else { to };
+    let clock = Clock::of(timestamp)?;
+    let mut formats: Vec<_> = args[1..].iter().map(|formats| Formats::new(formats, compile)).collect();
+    let one = |row: usize| -> DfResult<Option<i64>> {
+        if args.iter().any(|arg| arg.is_null(row)) {
+            return Ok(None);
+        }
+        let text = texts.value(row);
+        for format in &mut formats {
+            if let Some(time) = format.pattern(row)?.parse(text) {
+                return match clock.ticks(if *to == DataType::Date32 { time.local } else { time.utc }) {
+                    None if !is_try => Err(out_of_range(&format!("'{text}'"))),
+                    ticks => Ok(ticks),
+                };
+            }
+        }
+        if is_try {
+            return Ok(None);
+        }
+        let tried: Vec<_> = formats.iter().map(|format| format!("'{}'", format.texts.value(row))).collect();
+        Err(external(Error::invalid(
+            format!("'{text}' is not a time in the format {}", tried.join(" or ")),
+            "try_strptime(text, '%d.%m.%Y') gives NULL for such a text, and takes a list of formats too",
+        )))
+    };
+    let ticks = (0..texts.len()).map(one).collect::<DfResult<Int64Array>>()?;
+    Ok(cast(&cast(&ticks, timestamp)?, to)?)
+}
+
+fn write(args: &[ArrayRef], compile: Compile) -> DfResult<ArrayRef> {
+    let (times, formats) = if args[0].data_type().is_string() { (&args[1], &args[0]) } else { (&args[0], &args[1]) };
+    let clock = Clock::of(times.data_type())?;
+    let zone = match times.data_type() {
+        DataType::Timestamp(_, Some(zone)) if zone.as_ref() == UTC => "UTC",
+        DataType::Timestamp(_, Some(zone)) => zone.as_ref(),
+        _ => "",
+    };
+    let mut formats = Formats::new(formats, compile);
+    let (mut texts, mut text) = (StringBuilder::new(), String::new());
+    for (row, ticks) in ticks_of(times)?.iter().enumerate() {
+        let Some(ticks) = ticks.filter(|_| formats.texts.is_valid(row)) else {
+            texts.append_null();
+            continue;
+        };
+        let time = clock.read(ticks).ok_or_else(|| out_of_range("strftime"))?;
+        text.clear();
+        if formats.pattern(row)?.print(&time, zone, &mut text).is_err() {
+            return exec_err!("the format '{}' reads times, but does not write them", formats.texts.value(row));
+        }
+        texts.append_value(&text);
+    }
+    Ok(Arc::new(texts.finish()))
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::{DateTime, FixedOffset};
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    /// Formats that keep all of a time, to the microsecond.
+    const FORMATS: [&str; 7] = [
+        "%Y-%m-%d %H:%M:%S.%f%z",
+        "%-d %B %Y, %-I:%M:%S.%n %p %z",
+        "%G-W%V-%u %X.%f %z",
+        "%Y%j%H%M%S%f%z",
+        "%Y %U %a %T.%f %z",
+        "YYYY-MM-DD\"T\"HH24:MI:SS.USOF",
+        "FMDay, FMDD MON YYYY HH12:MI:SS.FF6 am TZH:TZM",
+    ];
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_time_that_is_written_is_read_back(
+            microseconds in -62_135_000_000_000_000_i64..253_402_000_000_000_000,
+            quarter_hours in -48..56_i32,
+        ) {
+            let offset = FixedOffset::east_opt(quarter_hours * 900).unwrap();
+            let time = DateTime::from_timestamp_micros(microseconds).unwrap().with_timezone(&offset);
+            for format in FORMATS {
+                let (pattern, mut text) = (Pattern::either(format).unwrap(), String::new());
+                pattern.print(&time, "", &mut text).unwrap();
+                prop_assert_eq!(pattern.parse(&text).map(|time| time.utc), Some(time.naive_utc()), "{}", text);
+            }
+        }
+
+        #[test]
+        fn no_format_or_text_causes_a_panic(
+            format in "(%[-.:#3]?[a-zA-Z%+é]|YYYY|MM|DD|FM|Mon|TZ|OF|[ é\"/%]){0,5}",
+            text in "[0-9]{0,20}[-+ :é/A-Z0-9]{0,12}",
+        ) {
+            if let Ok(pattern) = Pattern::either(&format) {
+                pattern.parse(&text);
+                let _ = pattern.print(&DateTime::UNIX_EPOCH.fixed_offset(), "UTC", &mut String::new());
+            }
+        }
+    }
+}
