@@ -1,13 +1,14 @@
 //! One call of a function, while its expression is built.
 
+mod conversions;
+
 use std::ops::RangeInclusive;
 
 use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
-use shoal_spark_plan::{Literal, SparkType};
 
-use crate::{CastMode, Context, Value, cast, coercion, error, literal, refusal};
+use crate::{Context, Value, error, refusal};
 
 pub struct Call<'a> {
     /// The name by which it was called, in lower case.
@@ -69,35 +70,6 @@ impl<'a> Call<'a> {
         Err(error("WRONG_NUM_ARGS.WITHOUT_SUGGESTION", what))
     }
 
-    /// Adds an argument at `index` if it is the first that is missing. It shows in the name: `round(x, 0)`.
-    pub fn default(&mut self, index: usize, value: Literal) -> Result<()> {
-        if self.arguments.len() == index {
-            self.arguments.push(literal(&value, self.context)?);
-        }
-        Ok(())
-    }
-
-    /// Returns an argument as `wanted`, where Spark casts it implicitly.
-    pub fn argument(&self, index: usize, wanted: &SparkType) -> Result<Expr> {
-        self.expect(index + 1..=usize::MAX)?;
-        let given = &self.arguments[index];
-        if !coercion::casts_implicitly(&given.data_type, wanted) {
-            return Err(self.mismatch(index, &format!("\"{}\"", wanted.sql())));
-        }
-        Ok(cast(given.clone(), wanted, CastMode::Ansi, self.context)?.expr)
-    }
-
-    /// Returns a numeric argument as it is. Text and NULL become doubles.
-    pub fn number(&self, index: usize) -> Result<Value> {
-        self.expect(index + 1..=usize::MAX)?;
-        let given = self.arguments[index].clone();
-        match given.data_type {
-            SparkType::Null | SparkType::String => cast(given, &SparkType::Double, CastMode::Ansi, self.context),
-            _ if given.data_type.is_numeric() => Ok(given),
-            _ => Err(self.mismatch(index, "\"NUMERIC\"")),
-        }
-    }
-
     /// Checks that an argument may stand twice in a plan. Without a bound, nested calls would double it again and again.
     pub fn check_can_repeat(&self, index: usize) -> Result<()> {
         const NODES_MAX: usize = 2_000;
@@ -111,16 +83,6 @@ impl<'a> Call<'a> {
             return Err(refusal(what, "compute it as a column first"));
         }
         Ok(())
-    }
-
-    /// Checks that there is one argument for each type, and returns them as those types.
-    pub fn arguments_as<const N: usize>(&self, wanted: [SparkType; N]) -> Result<[Expr; N]> {
-        self.expect(N..=N)?;
-        let mut exprs = std::array::from_fn(|_| Expr::default());
-        for (index, wanted) in wanted.iter().enumerate() {
-            exprs[index] = self.argument(index, wanted)?;
-        }
-        Ok(exprs)
     }
 
     /// Returns an argument that must be constant text.

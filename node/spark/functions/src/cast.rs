@@ -18,6 +18,7 @@ pub use arrays::cast_array;
 pub(crate) use numbers::{out_of_range, power_of_ten, rescale};
 pub(crate) use parse::{parse_decimal, parse_double};
 pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
+pub use rules::CastMode;
 pub(crate) use rules::decimal_shape;
 
 use crate::datetime::{Zone, count_difference, end_of_difference};
@@ -49,14 +50,6 @@ const SHOW: Kernel = Kernel {
     name: "spark_show",
     run: |arguments| print::shown(&arguments.array(0)?, Zone::named(arguments.constant_text(1)?)?),
 };
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CastMode {
-    /// A value that does not fit fails the query.
-    Ansi,
-    /// It becomes NULL.
-    Try,
-}
 
 /// Casts as Spark does, to the layout of [`SparkType::to_arrow`]. The name stays, and a literal gives a literal.
 pub fn cast(value: Value, to: &SparkType, mode: CastMode, context: Context<'_>) -> Result<Value> {

@@ -1,14 +1,9 @@
-//! The table of Spark's functions, and of the implementations that tasks find by name.
-
-use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+//! A function of Spark: its names, its kind, and how a call of it is built.
 
 use datafusion::common::{Result, ScalarValue};
-use datafusion::logical_expr::{AggregateUDF, Expr, HigherOrderUDF, ScalarUDF, WindowUDF};
+use datafusion::logical_expr::Expr;
 
-use crate::{
-    Call, Kernel, Value, aggregates, cast, collections, conditionals, datetime, math, operators, records, strings,
-};
+use crate::{Call, Kernel, Value};
 
 /// A call of literals becomes a literal unless that is this much larger, as a long `sequence` would be.
 const FOLDED_GROWTH_BYTES_MAX: usize = 32 << 10;
@@ -63,76 +58,5 @@ impl Function {
         let size = |value: &Value| value.constant().map_or(0, ScalarValue::size);
         let size_max = FOLDED_GROWTH_BYTES_MAX + call.arguments.iter().map(size).sum::<usize>();
         Ok(Some(value.clone().folded()).filter(|folded| size(folded) <= size_max).unwrap_or(value))
-    }
-}
-
-fn families() -> impl Iterator<Item = &'static Family> {
-    [
-        aggregates::FAMILIES,
-        cast::FAMILIES,
-        collections::FAMILIES,
-        conditionals::FAMILIES,
-        datetime::FAMILIES,
-        math::FAMILIES,
-        operators::FAMILIES,
-        records::FAMILIES,
-        crate::rows::FAMILIES,
-        strings::FAMILIES,
-    ]
-    .into_iter()
-    .flatten()
-}
-
-static BY_NAME: LazyLock<BTreeMap<&str, &Function>> = LazyLock::new(|| {
-    let functions = families().flat_map(|family| family.functions);
-    functions.flat_map(|function| function.names.iter().map(move |name| (*name, function))).collect()
-});
-
-/// Finds a function by its name in lower case.
-pub fn function(name: &str) -> Option<&'static Function> {
-    BY_NAME.get(name).copied()
-}
-
-/// Returns the names of all functions and operators, sorted.
-pub fn function_names() -> impl Iterator<Item = &'static str> {
-    BY_NAME.keys().copied()
-}
-
-pub(crate) fn kernels() -> impl Iterator<Item = &'static Kernel> {
-    families().flat_map(|family| family.kernels)
-}
-
-/// Returns the scalar functions that plans of Spark may call, besides the engine's own.
-pub fn scalar_functions() -> Vec<Arc<ScalarUDF>> {
-    kernels().map(Kernel::for_tasks).chain([crate::barrier::implementation()]).collect()
-}
-
-/// Like [`scalar_functions`].
-pub fn aggregate_functions() -> Vec<Arc<AggregateUDF>> {
-    aggregates::implementations().into_iter().chain([records::implementation()]).collect()
-}
-
-/// Like [`scalar_functions`].
-pub fn window_functions() -> Vec<Arc<WindowUDF>> {
-    aggregates::window_implementations()
-}
-
-/// Like [`scalar_functions`].
-pub fn higher_order_functions() -> Vec<Arc<HigherOrderUDF>> {
-    collections::higher_order_implementations()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_name_stands_for_two_functions_or_kernels() {
-        let names = families().flat_map(|family| family.functions).flat_map(|function| function.names.iter().copied());
-        for mut names in [names.collect::<Vec<_>>(), kernels().map(|kernel| kernel.name).collect()] {
-            names.sort_unstable();
-            let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).collect();
-            assert!(twice.is_empty(), "{twice:?}");
-        }
     }
 }

@@ -59,7 +59,7 @@ impl Kernel {
     }
 
     fn typed(&self, returns: DataType, nulls: Nulls) -> ScalarUDF {
-        debug_assert!(crate::function::kernels().any(|known| known.name == self.name), "{} is in no family", self.name);
+        debug_assert!(self.is_listed(), "{} is in no family", self.name);
         let signature =
             Signature::one_of(vec![TypeSignature::VariadicAny, TypeSignature::Nullary], Volatility::Immutable);
         ScalarUDF::new_from_impl(TypedKernel { kernel: *self, returns, nulls, signature })

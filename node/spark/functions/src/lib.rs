@@ -24,6 +24,7 @@ mod literal;
 mod math;
 mod operators;
 mod records;
+mod registry;
 mod rows;
 mod strings;
 mod value;
@@ -35,10 +36,12 @@ pub use cast::{CastMode, cast, cast_array, shown_text};
 pub use coercion::{coerce_all, common_type};
 pub use collections::{extract, nullable, update_field};
 pub use datetime::{Pattern, Zone};
-pub use function::{Function, Kind, aggregate_functions, function, function_names, scalar_functions};
-pub use function::{higher_order_functions, window_functions};
+pub use function::{Function, Kind};
 pub use kernel::{Arguments, Kernel};
 pub use literal::{literal, literal_at};
 pub use records::{CsvDialect, RecordFormat, discard};
+pub use registry::{
+    aggregate_functions, function, function_names, higher_order_functions, scalar_functions, window_functions,
+};
 pub use rows::{cast_by_name, copies};
 pub use value::{Context, Value, error, refusal};

@@ -38,12 +38,6 @@ impl Context<'_> {
         let data_type = SparkType::of(field.data_type()).map_err(external)?;
         Ok(Value { expr, data_type, is_nullable: field.is_nullable(), name: name.into() })
     }
-
-    /// Calls a scalar function or an operator by its name in Spark.
-    pub fn call(&self, name: &str, arguments: Vec<Value>) -> Result<Value> {
-        let function = crate::function(name).ok_or_else(|| refusal(format!("the function {name}"), ""))?;
-        function.call(crate::Call::new(name, arguments, *self))
-    }
 }
 
 impl Value {

@@ -16,9 +16,8 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, LogicalPlanBuilder, cast, lit};
 use shoal_spark_functions::{depends_on_order, error, refusal};
 
-use crate::column::{Output, reference};
+use crate::column::{Computed, Output, reference};
 use crate::expression::{has, has_aggregate, has_window};
-use crate::project::Computed;
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
 

@@ -43,6 +43,9 @@ pub(crate) enum Visibility {
     Dropped,
 }
 
+/// A field of a projection: its name, and how it is computed.
+pub(crate) type Computed = (String, Expr);
+
 /// A column of a projection, and how it is computed.
 #[derive(Debug, Clone)]
 pub(crate) struct Output {

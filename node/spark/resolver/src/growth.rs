@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use datafusion::common::Result;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::utils::split_conjunction;
 
-use crate::project::Computed;
-use crate::resolver::too_large;
+use shoal_arrow::error::external;
+use shoal_types::Error;
+
+use crate::column::Computed;
 
 /// How deep the expressions of projections may nest together. The optimizer merges them, on a stack of fixed size.
 const MERGED_DEPTH_MAX: usize = 4_000;
@@ -70,4 +72,10 @@ impl Growth {
 
 fn check(count: usize, most: usize, what: &str) -> Result<()> {
     if count > most { Err(too_large(format!("has more than {most} {what}"))) } else { Ok(()) }
+}
+
+/// Returns the error for a plan that passes a limit. `what` continues "The plan …".
+pub(crate) fn too_large(what: String) -> DataFusionError {
+    let remedy = "write an intermediate result to a table, and go on from there";
+    external(Error::invalid(format!("[PLAN_TOO_LARGE] The plan {what}."), remedy))
 }

@@ -15,13 +15,10 @@ use datafusion::logical_expr::{
 use shoal_functions::volatile::depends_on_position;
 use shoal_spark_functions::{barrier, depends_on_order};
 
-use crate::column::{Column, Output, Visibility, reference};
+use crate::column::{Column, Computed, Output, Visibility, reference};
 use crate::expression::{has, has_window};
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
-
-/// A field of a projection: its name, and how it is computed.
-pub(crate) type Computed = (String, Expr);
 
 impl Resolver<'_> {
     /// Computes these columns. Their expressions may have windows. The order of the rows stays.

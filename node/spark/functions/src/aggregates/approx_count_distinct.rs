@@ -11,8 +11,8 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit, when};
 use shoal_spark_plan::SparkType;
 
+use super::calls::{aggregate, constant, expect_plain};
 use super::method::{Definition, Method, Setup};
-use super::{aggregate, constant, expect_plain};
 use crate::function::Family;
 use crate::{Call, error};
 

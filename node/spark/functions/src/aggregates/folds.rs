@@ -9,8 +9,8 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
+use super::calls::{aggregate, expect_plain};
 use super::method::{Definition, Method, Setup, put_words, words};
-use super::{aggregate, expect_plain};
 use crate::Call;
 use crate::function::Family;
 

@@ -10,10 +10,10 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::{Literal, SparkType};
 
+use super::calls::{aggregate, evaluate, refuse_ignore_nulls, refuse_within_group};
 use super::keyed::{self, FIRST_KEY, KeyedFormat, KeyedRows, OPTION};
 use super::method::{Definition, Method, Setup};
 use super::row_format::{pairs, put_pair};
-use super::{aggregate, evaluate, refuse_ignore_nulls, refuse_within_group};
 use crate::function::Family;
 use crate::{Call, error};
 

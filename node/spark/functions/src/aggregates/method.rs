@@ -131,7 +131,7 @@ impl Definition {
     }
 
     pub(super) fn call(&self, arguments: Vec<Expr>, call: &Call<'_>) -> Expr {
-        super::call_of(self.function(), arguments, call)
+        super::calls::call_of(self.function(), arguments, call)
     }
 
     pub(super) fn function(&self) -> Arc<AggregateUDF> {

@@ -9,10 +9,10 @@ use arrow::row::Rows;
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 
+use super::calls::{aggregate, constant_integer, expect_plain, name_with_key, refuse_ignore_nulls, take_flag};
 use super::distinct::Counts;
 use super::method::{Definition, Method, Setup};
 use super::row_format::RowFormat;
-use super::{aggregate, constant_integer, expect_plain, name_with_key, refuse_ignore_nulls, take_flag};
 use crate::function::Family;
 use crate::{Call, error};
 

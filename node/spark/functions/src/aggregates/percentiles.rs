@@ -11,10 +11,12 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_functions::comparable_values;
 use shoal_spark_plan::{Literal, SparkType};
 
+use super::calls::{
+    aggregate, constant, constant_integer, expect_plain, name_with_key, out_of_range, refuse_ignore_nulls,
+};
 use super::method::{Definition, Method, Setup, put_words, words};
 use super::quantile_summary::QuantileSummary;
 use super::totals::{integer_type, relabel};
-use super::{aggregate, constant, constant_integer, expect_plain, name_with_key, out_of_range, refuse_ignore_nulls};
 use crate::function::Family;
 use crate::{Call, CastMode, Value, error};
 

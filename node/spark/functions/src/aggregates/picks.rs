@@ -5,12 +5,13 @@ use arrow::buffer::NullBuffer;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Expr;
 
+use super::calls::{
+    aggregate, constant_integer, expect_plain, orderable, out_of_range, refuse_within_group, take_flag,
+};
 use super::keyed::{self, FIRST_KEY, KeyedFormat, KeyedRows, OPTION};
+use super::lists;
 use super::method::{Definition, End, Method, Setup};
 use super::row_format::{pairs, put_pair};
-use super::{
-    aggregate, constant_integer, expect_plain, lists, orderable, out_of_range, refuse_within_group, take_flag,
-};
 use crate::Call;
 use crate::function::Family;
 

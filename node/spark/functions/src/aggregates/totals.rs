@@ -10,8 +10,8 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, cast, lit, try_cast, when};
 use shoal_spark_plan::SparkType;
 
+use super::calls::{aggregate, call_of, expect_plain, orderable};
 use super::row_format::RowFormat;
-use super::{aggregate, call_of, expect_plain, orderable};
 use crate::function::Family;
 use crate::{Arguments, Call, CastMode, Kernel, Value, error};
 

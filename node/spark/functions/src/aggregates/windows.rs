@@ -14,7 +14,7 @@ use datafusion::logical_expr::expr::{NullTreatment, WindowFunction};
 use datafusion::logical_expr::{Expr, WindowUDF, cast, lit, when};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::{
+use super::calls::{
     constant_integer, evaluate, expect_plain, out_of_range, refuse_within_group, take_flag, unsupported_clause,
 };
 use crate::function::Family;

@@ -6,6 +6,14 @@ use shoal_spark_plan::StructField;
 
 use crate::{Value, error, refusal};
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CastMode {
+    /// A value that does not fit fails the query.
+    Ansi,
+    /// It becomes NULL.
+    Try,
+}
+
 /// Fails if ANSI mode has no such cast.
 pub(super) fn check(value: &Value, to: &SparkType) -> Result<()> {
     let from = &value.data_type;

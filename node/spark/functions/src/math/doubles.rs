@@ -9,7 +9,7 @@ use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType::{Double, Integer, Long};
 
-use super::name_in_capitals;
+use super::names::name_in_capitals;
 use crate::function::{Family, Function};
 use crate::{Arguments, Call, Kernel};
 

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_functions::volatile::{ROW_BITS, random, row_position};
 use shoal_spark_plan::SparkType;
 
-use super::name_in_capitals;
+use super::names::name_in_capitals;
 use super::xorshift::XorShift;
 use crate::function::{Family, Function};
 use crate::{Arguments, Call, CastMode, Kernel, Value, cast, common_type, error, refusal};

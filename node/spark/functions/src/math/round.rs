@@ -9,7 +9,7 @@ use datafusion::common::{DataFusionError, Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::name_in_capitals;
+use super::names::name_in_capitals;
 use crate::cast::{decimal_shape, decimal_text, double_text, out_of_range, power_of_ten};
 use crate::function::{Family, Function};
 use crate::{Arguments, Call, CastMode, Kernel, Value, cast, error};

@@ -4,8 +4,9 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, Operator, binary_expr, lit};
 use shoal_spark_plan::SparkType;
 
+use super::decimals;
 use super::kernels::{self, Operation};
-use super::{decimals, different_operands, name_infix, wrong_operands};
+use super::operands::{different_operands, name_infix, wrong_operands};
 use crate::function::{Family, Function};
 use crate::{Call, CastMode, Value, cast, common_type, datetime};
 

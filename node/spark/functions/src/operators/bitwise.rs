@@ -9,7 +9,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, Operator, binary_expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::{different_operands, name_infix, wrong_operands};
+use super::operands::{different_operands, name_infix, wrong_operands};
 use crate::function::{Family, Function};
 use crate::{Arguments, Call, Kernel, common_type, error};
 

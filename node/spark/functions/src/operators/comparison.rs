@@ -4,7 +4,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, Operator, binary_expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::{different_operands, name_infix};
+use super::operands::{different_operands, name_infix};
 use crate::cast::decimal_shape;
 use crate::coercion::{compared_type, different_types};
 use crate::function::{Family, Function};

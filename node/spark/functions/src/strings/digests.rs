@@ -7,7 +7,7 @@ use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use shoal_spark_plan::SparkType::{Binary, Integer, Long};
 
-use super::{TEXT, apply};
+use super::calls::{TEXT, apply};
 use crate::function::Family;
 use crate::{Function, Kernel};
 

@@ -6,7 +6,7 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType::{Binary, Boolean};
 
-use super::{TEXT, apply, text_or_binary};
+use super::calls::{TEXT, apply, text_or_binary};
 use crate::by_row::Compiled;
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, error, refusal};

@@ -6,7 +6,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
-use super::TEXT;
+use super::calls::TEXT;
 use super::digits::{Digits, Half};
 use crate::by_row::Compiled;
 use crate::function::Family;

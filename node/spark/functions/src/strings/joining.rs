@@ -8,7 +8,8 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType::{Binary, Integer};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::{TEXT, Unit, apply, text_or_binary};
+use super::calls::{TEXT, apply, text_or_binary};
+use super::positions::Unit;
 use crate::by_row::{add_to_batch, check_value_size, text_of_rows};
 use crate::function::Family;
 use crate::{Arguments, Call, CastMode, Function, Kernel, collections, error};

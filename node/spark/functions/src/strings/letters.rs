@@ -9,7 +9,8 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType::{Integer, Long};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::{TEXT, Unit, apply, text_or_binary};
+use super::calls::{TEXT, apply, text_or_binary};
+use super::positions::Unit;
 use crate::by_row::{Compiled, text_of_rows};
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, collections, error};

@@ -6,8 +6,8 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
+use super::calls::{TEXT, text_or_binary};
 use super::letters::LOWER;
-use super::{TEXT, text_or_binary};
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, error};
 

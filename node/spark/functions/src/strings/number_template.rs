@@ -6,7 +6,7 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::TEXT;
+use super::calls::TEXT;
 use super::digits::Digits;
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, error};

@@ -9,7 +9,7 @@ use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
-use super::TEXT;
+use super::calls::TEXT;
 use super::digits::{Digits, Half};
 use crate::by_row::{Compiled, add_to_batch, check_value_size, text_of_rows};
 use crate::cast::cast_array;

@@ -12,7 +12,8 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType::{Boolean, Integer};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::{TEXT, Unit, apply};
+use super::calls::{TEXT, apply};
+use super::positions::Unit;
 use crate::by_row::{Compiled, add_to_batch};
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, error};

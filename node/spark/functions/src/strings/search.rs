@@ -7,7 +7,8 @@ use datafusion::logical_expr::lit;
 use shoal_spark_plan::Literal;
 use shoal_spark_plan::SparkType::Integer;
 
-use super::{TEXT, Unit, apply};
+use super::calls::{TEXT, apply};
+use super::positions::Unit;
 use crate::by_row::add_to_batch;
 use crate::function::Family;
 use crate::{Arguments, Function, Kernel};

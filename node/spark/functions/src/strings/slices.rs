@@ -6,7 +6,8 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::Literal;
 use shoal_spark_plan::SparkType::Integer;
 
-use super::{TEXT, Unit, apply, text_or_binary};
+use super::calls::{TEXT, apply, text_or_binary};
+use super::positions::Unit;
 use crate::function::Family;
 use crate::{Arguments, Call, Function, Kernel, error};
 

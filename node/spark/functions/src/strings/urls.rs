@@ -9,8 +9,8 @@ use datafusion::common::Result;
 use datafusion::logical_expr::lit;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
+use super::calls::{TEXT, apply};
 use super::letters::rewrite;
-use super::{TEXT, apply};
 use crate::function::Family;
 use crate::{Arguments, Function, Kernel, error};
 

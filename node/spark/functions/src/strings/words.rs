@@ -9,8 +9,8 @@ use datafusion::common::utils::datafusion_strsim::levenshtein;
 use shoal_spark_plan::SparkType::{Boolean, Integer};
 use shoal_spark_plan::{Literal, SparkType};
 
+use super::calls::{TEXT, apply};
 use super::letters::rewrite;
-use super::{TEXT, apply};
 use crate::function::Family;
 use crate::{Arguments, Function, Kernel, refusal};
 

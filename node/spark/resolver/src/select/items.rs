@@ -7,9 +7,8 @@ use datafusion::logical_expr::{Expr, ExprSchemable};
 use shoal_spark_functions::{Kind, Value};
 use shoal_spark_plan::Expression;
 
-use crate::column::{Column, Visibility};
+use crate::column::{Column, Computed, Visibility};
 use crate::expression::{column_name, never_unknown, only_name};
-use crate::project::Computed;
 use crate::resolved::Resolved;
 use crate::resolver::Resolver;
 use crate::scope::{Scope, find};

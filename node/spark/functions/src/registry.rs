@@ -1,0 +1,97 @@
+//! The table of Spark's functions, and of the implementations that tasks find by name.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+use datafusion::common::Result;
+use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, WindowUDF};
+
+use crate::function::Family;
+use crate::{Call, Context, Function, Kernel, Value, refusal};
+use crate::{aggregates, barrier, cast, collections, conditionals, datetime, math, operators, records, rows, strings};
+
+fn families() -> impl Iterator<Item = &'static Family> {
+    [
+        aggregates::FAMILIES,
+        cast::FAMILIES,
+        collections::FAMILIES,
+        conditionals::FAMILIES,
+        datetime::FAMILIES,
+        math::FAMILIES,
+        operators::FAMILIES,
+        records::FAMILIES,
+        rows::FAMILIES,
+        strings::FAMILIES,
+    ]
+    .into_iter()
+    .flatten()
+}
+
+static BY_NAME: LazyLock<BTreeMap<&str, &Function>> = LazyLock::new(|| {
+    let functions = families().flat_map(|family| family.functions);
+    functions.flat_map(|function| function.names.iter().map(move |name| (*name, function))).collect()
+});
+
+/// Finds a function by its name in lower case.
+pub fn function(name: &str) -> Option<&'static Function> {
+    BY_NAME.get(name).copied()
+}
+
+/// Returns the names of all functions and operators, sorted.
+pub fn function_names() -> impl Iterator<Item = &'static str> {
+    BY_NAME.keys().copied()
+}
+
+fn kernels() -> impl Iterator<Item = &'static Kernel> {
+    families().flat_map(|family| family.kernels)
+}
+
+impl Context<'_> {
+    /// Calls a scalar function or an operator by its name in Spark.
+    pub fn call(&self, name: &str, arguments: Vec<Value>) -> Result<Value> {
+        let function = function(name).ok_or_else(|| refusal(format!("the function {name}"), ""))?;
+        function.call(Call::new(name, arguments, *self))
+    }
+}
+
+impl Kernel {
+    /// Whether a family lists it. A task finds no other.
+    pub(crate) fn is_listed(&self) -> bool {
+        kernels().any(|known| known.name == self.name)
+    }
+}
+
+/// Returns the scalar functions that plans of Spark may call, besides the engine's own.
+pub fn scalar_functions() -> Vec<Arc<ScalarUDF>> {
+    kernels().map(Kernel::for_tasks).chain([barrier::implementation()]).collect()
+}
+
+/// Like [`scalar_functions`].
+pub fn aggregate_functions() -> Vec<Arc<AggregateUDF>> {
+    aggregates::implementations().into_iter().chain([records::implementation()]).collect()
+}
+
+/// Like [`scalar_functions`].
+pub fn window_functions() -> Vec<Arc<WindowUDF>> {
+    aggregates::window_implementations()
+}
+
+/// Like [`scalar_functions`].
+pub fn higher_order_functions() -> Vec<Arc<HigherOrderUDF>> {
+    collections::higher_order_implementations()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_name_stands_for_two_functions_or_kernels() {
+        let names = families().flat_map(|family| family.functions).flat_map(|function| function.names.iter().copied());
+        for mut names in [names.collect::<Vec<_>>(), kernels().map(|kernel| kernel.name).collect()] {
+            names.sort_unstable();
+            let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).collect();
+            assert!(twice.is_empty(), "{twice:?}");
+        }
+    }
+}
