@@ -14,7 +14,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{AggregateUDF, EmitTo, GroupsAccumulator};
 
-use self::co_moments::CoMoments;
+use self::co_moments::GroupedCoMoments;
 use self::value_lists::ValueLists;
 
 /// Returns the accumulator of one of DataFusion's aggregates, behind a collector if there is one for it.
@@ -22,7 +22,7 @@ pub(crate) fn groups_accumulator(of: &AggregateUDF, args: AccumulatorArgs) -> Df
     let are_floats = args.expr_fields.iter().all(|field| *field.data_type() == DataType::Float64);
     let plain = of.create_groups_accumulator(args)?;
     let collector: Box<dyn Collector> = match of.name() {
-        "corr" if are_floats => Box::<CoMoments>::default(),
+        "corr" if are_floats => Box::<GroupedCoMoments>::default(),
         "median" | "percentile_cont" if are_floats => Box::<ValueLists>::default(),
         _ => return Ok(plain),
     };

@@ -7,7 +7,7 @@
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
 //! | other scalars | `coalesce`, `decimal_divide`, `normalize`, `only_value`, `size_limit`, `type_of` |
-//! | aggregates | `avg`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
+//! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | random values | [`volatile`] |
 //!
 //! This crate is internal to Shoal: any release may change its items.
@@ -17,6 +17,7 @@
 mod at_time_zone;
 mod avg;
 mod clock;
+mod co_moments;
 mod coalesce;
 mod collected;
 mod date_diff;
@@ -50,6 +51,7 @@ mod window_bounds;
 
 pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;
+pub use co_moments::{CoMoments, moment_ratio};
 pub use expressions::{count_nodes, without_alias};
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub use min_max::{max, min};

@@ -8,26 +8,16 @@ use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::GroupsAccumulator;
 
 use super::Collector;
+use crate::co_moments::CoMoments;
 
 #[derive(Default)]
-pub(super) struct CoMoments {
-    groups: Vec<Moments>,
+pub(super) struct GroupedCoMoments {
+    groups: Vec<CoMoments>,
 }
 
-/// The count, the means, and the sums of products of deviations, of pairs `(x, y)`.
-#[derive(Clone, Copy, Default)]
-struct Moments {
-    count: i64,
-    mean_x: f64,
-    mean_y: f64,
-    xx: f64,
-    yy: f64,
-    xy: f64,
-}
-
-impl Collector for CoMoments {
+impl Collector for GroupedCoMoments {
     fn add(&mut self, columns: &[&[f64]], groups: &[usize], counted: Option<&NullBuffer>, total: usize) {
-        self.groups.resize(total, Moments::default());
+        self.groups.resize(total, CoMoments::default());
         let (all, xs, ys) = (&mut self.groups[..], columns[0], columns[1]);
         match counted {
             None => groups.iter().zip(xs).zip(ys).for_each(|((group, x), y)| all[*group].add(*x, *y)),
@@ -37,7 +27,7 @@ impl Collector for CoMoments {
 
     fn take_states(&mut self, _: &dyn GroupsAccumulator) -> DfResult<Vec<ArrayRef>> {
         let all = std::mem::take(&mut self.groups);
-        let column = |of: fn(&Moments) -> f64| Arc::new(Float64Array::from_iter_values(all.iter().map(of)));
+        let column = |of: fn(&CoMoments) -> f64| Arc::new(Float64Array::from_iter_values(all.iter().map(of)));
         Ok(vec![
             Arc::new(UInt64Array::from_iter_values(all.iter().map(|group| group.count as u64))),
             column(|group| group.mean_x),
@@ -49,19 +39,6 @@ impl Collector for CoMoments {
     }
 
     fn bytes(&self) -> usize {
-        self.groups.capacity() * size_of::<Moments>()
-    }
-}
-
-impl Moments {
-    #[inline]
-    fn add(&mut self, x: f64, y: f64) {
-        self.count += 1;
-        let (count, dx, dy) = (self.count as f64, x - self.mean_x, y - self.mean_y);
-        self.mean_x += dx / count;
-        self.mean_y += dy / count;
-        self.xx += dx * (x - self.mean_x);
-        self.yy += dy * (y - self.mean_y);
-        self.xy += dx * (y - self.mean_y);
+        self.groups.capacity() * size_of::<CoMoments>()
     }
 }

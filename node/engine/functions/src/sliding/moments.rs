@@ -12,9 +12,10 @@ use datafusion::logical_expr::{
 };
 
 use super::{FloatSummary, SlidingAccumulator, Summary, sliding_percentile};
+use crate::co_moments::{CoMoments, moment_ratio};
 use crate::collected;
 
-type Finish = fn(Moments) -> Option<f64>;
+type Finish = fn(CoMoments) -> Option<f64>;
 
 /// DataFusion's aggregates that need [`with_sliding_frames`].
 pub(crate) const STATISTICS: [&str; 18] = [
@@ -43,18 +44,7 @@ pub(crate) fn with_sliding_frames(plain: Arc<AggregateUDF>) -> Arc<AggregateUDF>
     Arc::new(AggregateUDF::from(Statistic { plain }))
 }
 
-/// The count, the means, and the sums of products of deviations, of pairs `(y, x)`.
-#[derive(Debug, Clone, Copy, Default)]
-struct Moments {
-    count: f64,
-    mean_y: f64,
-    mean_x: f64,
-    yy: f64,
-    xx: f64,
-    xy: f64,
-}
-
-impl FloatSummary for Moments {
+impl FloatSummary for CoMoments {
     fn of(y: f64, x: f64) -> Self {
         let deviation = |value: f64| if value.is_finite() { 0.0 } else { f64::NAN };
         let (yy, xx) = (deviation(y), deviation(x));
@@ -62,7 +52,7 @@ impl FloatSummary for Moments {
     }
 }
 
-impl Summary for Moments {
+impl Summary for CoMoments {
     /// Merges by the pairwise formula of Chan, Golub and LeVeque.
     fn merge(self, later: Self) -> Self {
         if self.count == 0.0 || later.count == 0.0 {
@@ -82,21 +72,16 @@ impl Summary for Moments {
     }
 }
 
-/// Divides, or gives NULL where a statistic has too few different values.
-fn ratio(sum: f64, by: f64) -> Option<f64> {
-    (by > 0.0 || by.is_nan()).then(|| sum / by)
-}
-
 fn finish(name: &str) -> Option<Finish> {
     Some(match name {
-        "var" | "covar_samp" => |m| ratio(m.xy, m.count - 1.0),
-        "var_pop" | "covar_pop" => |m| ratio(m.xy, m.count),
-        "stddev" => |m| ratio(m.xx, m.count - 1.0).map(f64::sqrt),
-        "stddev_pop" => |m| ratio(m.xx, m.count).map(f64::sqrt),
-        "corr" => |m| ratio(m.xy, m.xx.sqrt() * m.yy.sqrt()),
-        "regr_slope" => |m| ratio(m.xy, m.xx),
-        "regr_intercept" => |m| ratio(m.xy, m.xx).map(|slope| m.mean_y - slope * m.mean_x),
-        "regr_r2" => |m| ratio(m.xy, m.xx).map(|slope| ratio(slope * m.xy, m.yy).unwrap_or(1.0)),
+        "var" | "covar_samp" => |m| moment_ratio(m.xy, m.count - 1.0),
+        "var_pop" | "covar_pop" => |m| moment_ratio(m.xy, m.count),
+        "stddev" => |m| moment_ratio(m.xx, m.count - 1.0).map(f64::sqrt),
+        "stddev_pop" => |m| moment_ratio(m.xx, m.count).map(f64::sqrt),
+        "corr" => |m| moment_ratio(m.xy, m.xx.sqrt() * m.yy.sqrt()),
+        "regr_slope" => |m| moment_ratio(m.xy, m.xx),
+        "regr_intercept" => |m| moment_ratio(m.xy, m.xx).map(|slope| m.mean_y - slope * m.mean_x),
+        "regr_r2" => |m| moment_ratio(m.xy, m.xx).map(|slope| moment_ratio(slope * m.xy, m.yy).unwrap_or(1.0)),
         "regr_avgx" => |m| (m.count > 0.0).then_some(m.mean_x),
         "regr_avgy" => |m| (m.count > 0.0).then_some(m.mean_y),
         "regr_sxx" => |m| (m.count > 0.0).then_some(m.xx),

@@ -10,6 +10,7 @@ use arrow::buffer::NullBuffer;
 use arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::{Result, internal_datafusion_err};
 use datafusion::logical_expr::Expr;
+use shoal_functions::{CoMoments, moment_ratio};
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, expect_plain};
@@ -36,15 +37,15 @@ pub(super) const DEFINITIONS: &[Definition] = &[
     define::<Moments>("spark_var_pop"),
     define::<Moments>("spark_skewness"),
     define::<Moments>("spark_kurtosis"),
-    define::<Comoments>("spark_corr"),
-    define::<Comoments>("spark_covar_samp"),
-    define::<Comoments>("spark_covar_pop"),
-    define::<Comoments>("spark_regr_slope"),
-    define::<Comoments>("spark_regr_intercept"),
-    define::<Comoments>("spark_regr_r2"),
-    define::<Comoments>("spark_regr_sxx"),
-    define::<Comoments>("spark_regr_sxy"),
-    define::<Comoments>("spark_regr_syy"),
+    define::<PairStatistic>("spark_corr"),
+    define::<PairStatistic>("spark_covar_samp"),
+    define::<PairStatistic>("spark_covar_pop"),
+    define::<PairStatistic>("spark_regr_slope"),
+    define::<PairStatistic>("spark_regr_intercept"),
+    define::<PairStatistic>("spark_regr_r2"),
+    define::<PairStatistic>("spark_regr_sxx"),
+    define::<PairStatistic>("spark_regr_sxy"),
+    define::<PairStatistic>("spark_regr_syy"),
 ];
 
 const fn define<M: Method>(name: &'static str) -> Definition {
@@ -62,11 +63,6 @@ fn statistic(call: &Call<'_>, name: &str, count: usize) -> Result<Expr> {
     Ok(definition.ok_or_else(|| internal_datafusion_err!("there is no statistic {name}"))?.call(arguments, call))
 }
 
-/// Divides, or gives NULL where a statistic has too few different values.
-fn ratio(sum: f64, by: f64) -> Option<f64> {
-    (by > 0.0 || by.is_nan()).then(|| sum / by)
-}
-
 fn decode<const N: usize>(encoded: &[u8]) -> [f64; N] {
     let mut words = words(encoded);
     std::array::from_fn(|_| words.next().map_or(0.0, f64::from_bits))
@@ -82,12 +78,12 @@ impl Method for Moments {
 
     fn new(setup: &Setup) -> Result<Self> {
         Ok(Self(match setup.definition.name {
-            "spark_stddev_samp" => |[n, _, m2, ..]| ratio(m2, n - 1.0).map(f64::sqrt),
-            "spark_stddev_pop" => |[n, _, m2, ..]| ratio(m2, n).map(f64::sqrt),
-            "spark_var_samp" => |[n, _, m2, ..]| ratio(m2, n - 1.0),
-            "spark_var_pop" => |[n, _, m2, ..]| ratio(m2, n),
-            "spark_skewness" => |[n, _, m2, m3, _]| ratio(n.sqrt() * m3, (m2 * m2 * m2).sqrt()),
-            _ => |[n, _, m2, _, m4]| ratio(n * m4, m2 * m2).map(|kurtosis| kurtosis - 3.0),
+            "spark_stddev_samp" => |[n, _, m2, ..]| moment_ratio(m2, n - 1.0).map(f64::sqrt),
+            "spark_stddev_pop" => |[n, _, m2, ..]| moment_ratio(m2, n).map(f64::sqrt),
+            "spark_var_samp" => |[n, _, m2, ..]| moment_ratio(m2, n - 1.0),
+            "spark_var_pop" => |[n, _, m2, ..]| moment_ratio(m2, n),
+            "spark_skewness" => |[n, _, m2, m3, _]| moment_ratio(n.sqrt() * m3, (m2 * m2 * m2).sqrt()),
+            _ => |[n, _, m2, _, m4]| moment_ratio(n * m4, m2 * m2).map(|kurtosis| kurtosis - 3.0),
         }))
     }
 
@@ -133,27 +129,25 @@ impl Method for Moments {
     }
 }
 
-/// Its state is the count, the means of x and y, and the sums of the products xy, xx and yy of their deviations.
+/// A statistic of pairs `(x, y)`.
 #[derive(Debug)]
-struct Comoments(fn([f64; 6]) -> Option<f64>);
+struct PairStatistic(fn(CoMoments) -> Option<f64>);
 
-impl Method for Comoments {
-    type State = [f64; 6];
+impl Method for PairStatistic {
+    type State = CoMoments;
     type Batch = [Float64Array; 2];
 
     fn new(setup: &Setup) -> Result<Self> {
         Ok(Self(match setup.definition.name {
-            "spark_corr" => |[.., xy, xx, yy]| ratio(xy, (xx * yy).sqrt()),
-            "spark_covar_samp" => |[n, _, _, xy, ..]| ratio(xy, n - 1.0),
-            "spark_covar_pop" => |[n, _, _, xy, ..]| ratio(xy, n),
-            "spark_regr_slope" => |[.., xy, xx, _]| ratio(xy, xx),
-            "spark_regr_intercept" => |[_, x, y, xy, xx, _]| ratio(xy, xx).map(|slope| y - slope * x),
-            "spark_regr_r2" => {
-                |[.., xy, xx, yy]| (xx != 0.0).then(|| ratio(xy, (xx * yy).sqrt()).map_or(1.0, |corr| corr * corr))
-            }
-            "spark_regr_sxx" => |[n, .., xx, _]| (n > 0.0).then_some(xx),
-            "spark_regr_sxy" => |[n, _, _, xy, ..]| (n > 0.0).then_some(xy),
-            _ => |[n, .., yy]| (n > 0.0).then_some(yy),
+            "spark_corr" => correlation,
+            "spark_covar_samp" => |m| moment_ratio(m.xy, m.count - 1.0),
+            "spark_covar_pop" => |m| moment_ratio(m.xy, m.count),
+            "spark_regr_slope" => |m| moment_ratio(m.xy, m.xx),
+            "spark_regr_intercept" => |m| moment_ratio(m.xy, m.xx).map(|slope| m.mean_y - slope * m.mean_x),
+            "spark_regr_r2" => |m| (m.xx != 0.0).then(|| correlation(m).map_or(1.0, |corr| corr * corr)),
+            "spark_regr_sxx" => |m| (m.count > 0.0).then_some(m.xx),
+            "spark_regr_sxy" => |m| (m.count > 0.0).then_some(m.xy),
+            _ => |m| (m.count > 0.0).then_some(m.yy),
         }))
     }
 
@@ -165,35 +159,37 @@ impl Method for Comoments {
         Ok([0, 1].map(|index| columns[index].as_primitive::<Float64Type>().clone()))
     }
 
-    fn add(&self, [n, mean_x, mean_y, xy, xx, yy]: &mut [f64; 6], batch: &[Float64Array; 2], row: usize) {
-        let (x, y) = (batch[0].value(row), batch[1].value(row));
-        let (dx, dy) = (x - *mean_x, y - *mean_y);
-        *n += 1.0;
-        *mean_x += dx / *n;
-        *mean_y += dy / *n;
-        *xy += dx * (y - *mean_y);
-        *xx += dx * (x - *mean_x);
-        *yy += dy * (y - *mean_y);
+    fn add(&self, state: &mut CoMoments, [xs, ys]: &[Float64Array; 2], row: usize) {
+        state.add(xs.value(row), ys.value(row));
     }
 
-    fn encode(&self, state: &mut [f64; 6], out: &mut Vec<u8>) {
-        put_words(out, state.map(f64::to_bits));
+    fn encode(&self, m: &mut CoMoments, out: &mut Vec<u8>) {
+        put_words(out, [m.count, m.mean_x, m.mean_y, m.xy, m.xx, m.yy].map(f64::to_bits));
     }
 
-    fn merge(&self, state: &mut [f64; 6], encoded: &[u8]) {
-        let ([a, ax, ay, axy, axx, ayy], later @ [b, bx, by, bxy, bxx, byy]) = (*state, decode(encoded));
-        if a == 0.0 || b == 0.0 {
-            *state = if a == 0.0 { later } else { *state };
-            return;
+    fn merge(&self, state: &mut CoMoments, encoded: &[u8]) {
+        let [count, mean_x, mean_y, xy, xx, yy] = decode(encoded);
+        let (a, b, dx, dy) = (state.count, count, mean_x - state.mean_x, mean_y - state.mean_y);
+        let (share_x, share_y) = (dx / (a + b), dy / (a + b));
+        if a == 0.0 {
+            *state = CoMoments { count, mean_x, mean_y, xx, yy, xy };
+        } else if b != 0.0 {
+            *state = CoMoments {
+                count: a + b,
+                mean_x: state.mean_x + share_x * b,
+                mean_y: state.mean_y + share_y * b,
+                xx: state.xx + xx + dx * share_x * a * b,
+                yy: state.yy + yy + dy * share_y * a * b,
+                xy: state.xy + xy + dx * share_y * a * b,
+            };
         }
-        let (n, dx, dy) = (a + b, bx - ax, by - ay);
-        let (share_x, share_y) = (dx / n, dy / n);
-        let xy = axy + bxy + dx * share_y * a * b;
-        let (xx, yy) = (axx + bxx + dx * share_x * a * b, ayy + byy + dy * share_y * a * b);
-        *state = [n, ax + share_x * b, ay + share_y * b, xy, xx, yy];
     }
 
-    fn finish(&self, states: &mut [[f64; 6]]) -> Result<ArrayRef> {
+    fn finish(&self, states: &mut [CoMoments]) -> Result<ArrayRef> {
         Ok(Arc::new(states.iter().copied().map(self.0).collect::<Float64Array>()))
     }
+}
+
+fn correlation(m: CoMoments) -> Option<f64> {
+    moment_ratio(m.xy, (m.xx * m.yy).sqrt())
 }

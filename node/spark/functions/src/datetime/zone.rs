@@ -59,10 +59,6 @@ impl Zone {
         })
     }
 
-    pub fn is_utc(self) -> bool {
-        self == Self::UTC
-    }
-
     /// Returns the seconds by which its clocks are ahead of UTC at an instant.
     pub fn offset_at(self, instant: i64) -> i32 {
         match self {
