@@ -1,8 +1,7 @@
-//! Implements the holistic aggregates `percentile_cont`, `percentile_disc` and `mode`.
+//! Implements the holistic aggregates `median`, `percentile_cont`, `percentile_disc` and `mode`.
 //!
-//! DataFusion truncates the fractions of `percentile_cont` after six digits, and lacks the other
-//! two. Its accumulators collect each group's values in a list; this module computes the result
-//! from the list.
+//! DataFusion overflows between distant floats, truncates the fractions of `percentile_cont` after six digits, and
+//! lacks the last two. Its accumulators collect each group's values in a list; this module computes the result from it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,15 +12,23 @@ use arrow::datatypes::{DataType, FieldRef, Float64Type};
 use arrow::row::{RowConverter, SortField};
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
 use datafusion::functions_aggregate::array_agg::array_agg_udaf;
+use datafusion::functions_aggregate::median::median_udaf;
 use datafusion::functions_aggregate::percentile_cont::percentile_cont_udaf;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::utils::AggregateOrderSensitivity;
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
+    Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, ReversedUDAF, Signature, Volatility,
 };
 use datafusion::physical_expr::expressions::Literal;
 
 use crate::collected;
 use crate::sliding::sliding_percentile;
+
+pub(crate) fn median() -> Arc<AggregateUDF> {
+    let collects = median_udaf();
+    let signature = collects.signature().clone();
+    Arc::new(AggregateUDF::from(HolisticAggregate { name: "median", signature, collects }))
+}
 
 pub(crate) fn percentile() -> Arc<AggregateUDF> {
     let collects = percentile_cont_udaf();
@@ -60,7 +67,9 @@ enum Statistic {
 
 impl HolisticAggregate {
     fn end(&self, args: &AccumulatorArgs) -> DfResult<Statistic> {
-        let Some(share) = args.exprs.get(1) else { return Ok(Statistic::Mode) };
+        let Some(share) = args.exprs.get(1) else {
+            return Ok(if self.is_median() { Statistic::Percentile(0.5) } else { Statistic::Mode });
+        };
         let share =
             share.downcast_ref::<Literal>().map(|share| share.value().cast_to(&DataType::Float64)).transpose()?;
         let Some(ScalarValue::Float64(Some(share))) = share else {
@@ -78,7 +87,16 @@ impl HolisticAggregate {
 
     /// Whether reading the collector's state empties it. A DISTINCT collector keeps its values.
     fn is_emptied(&self, args: &AccumulatorArgs) -> bool {
-        self.name == "percentile_cont" && !args.is_distinct
+        matches!(self.name, "median" | "percentile_cont") && !args.is_distinct
+    }
+
+    fn is_median(&self) -> bool {
+        self.name == "median"
+    }
+
+    /// Whether the collector also computes the result. Its median of decimals is exact.
+    fn is_left_to_collector(&self, args: &AccumulatorArgs) -> bool {
+        self.is_median() && !args.return_field.data_type().is_floating()
     }
 
     fn is_discrete(&self) -> bool {
@@ -120,6 +138,9 @@ impl AggregateUDFImpl for HolisticAggregate {
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
+        if self.is_left_to_collector(&args) {
+            return self.collects.accumulator(args);
+        }
         let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
         let is_emptied = self.is_emptied(&args);
         Ok(Box::new(HolisticAccumulator {
@@ -144,12 +165,27 @@ impl AggregateUDFImpl for HolisticAggregate {
     }
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
+        if self.is_left_to_collector(&args) {
+            return self.collects.create_groups_accumulator(args);
+        }
         let (end, to) = (self.end(&args)?, args.return_field.data_type().clone());
         Ok(Box::new(HolisticGroupsAccumulator {
             lists: collected::groups_accumulator(&self.collects, self.collector_args(args))?,
             end,
             to,
         }))
+    }
+
+    fn order_sensitivity(&self) -> AggregateOrderSensitivity {
+        if self.is_median() {
+            AggregateOrderSensitivity::Insensitive
+        } else {
+            AggregateOrderSensitivity::HardRequirement
+        }
+    }
+
+    fn reverse_expr(&self) -> ReversedUDAF {
+        if self.is_median() { ReversedUDAF::Identical } else { ReversedUDAF::NotSupported }
     }
 
     fn supports_within_group_clause(&self) -> bool {
@@ -299,7 +335,9 @@ pub(crate) fn interpolate(low: f64, high: f64, part: f64) -> f64 {
     if part == 0.0 {
         return low;
     }
-    if low.is_infinite() { low + high } else { low + (high - low) * part }
+    let distance = high - low;
+    // The weighted sum cannot overflow, but it is not exact between equal values.
+    if distance.is_finite() { low + distance * part } else { low * (1.0 - part) + high * part }
 }
 
 /// Returns the index of the discrete percentile, ignoring NULLs.
@@ -332,6 +370,21 @@ mod tests {
         assert_eq!([0.0, 0.5, 1.0].map(of), [Some(10.0), Some(25.0), Some(40.0)]);
         assert_eq!(percentile_of(&mut [1e6, 0.0], 0.000_000_5), Some(0.5));
         assert_eq!(percentile_of(&mut [], 0.5), None);
+    }
+
+    #[test]
+    fn a_percentile_between_distant_values_does_not_overflow() {
+        const INFINITY: f64 = f64::INFINITY;
+        assert_eq!([0.5, 0.25].map(|part| interpolate(-1.7e308, 1.7e308, part)), [0.0, -8.5e307]);
+        for (low, high, expected) in [
+            (INFINITY, INFINITY, INFINITY),
+            (-INFINITY, -INFINITY, -INFINITY),
+            (1.0, INFINITY, INFINITY),
+            (-INFINITY, 1.0, -INFINITY),
+        ] {
+            assert_eq!(interpolate(low, high, 0.5), expected);
+        }
+        assert!(interpolate(-INFINITY, INFINITY, 0.5).is_nan());
     }
 
     #[test]

@@ -53,6 +53,7 @@ pub fn register(state: &mut SessionState) {
         sum::sum(),
         min_max::min(),
         min_max::max(),
+        percentile::median(),
         percentile::percentile(),
         percentile::discrete_percentile(),
         percentile::mode(),

@@ -36,6 +36,8 @@ mod lambda_variables;
 mod long_conditions;
 mod push_filters;
 mod sort_unions;
+#[cfg(test)]
+mod tests;
 mod time_windows;
 mod window_calls;
 

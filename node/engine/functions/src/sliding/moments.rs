@@ -11,14 +11,14 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, ReversedUDAF, Signature,
 };
 
-use super::{FloatSummary, SlidingAccumulator, Summary, sliding_percentile};
+use super::{FloatSummary, SlidingAccumulator, Summary};
 use crate::co_moments::{CoMoments, moment_ratio};
 use crate::collected;
 
 type Finish = fn(CoMoments) -> Option<f64>;
 
 /// DataFusion's aggregates that need [`with_sliding_frames`].
-pub(crate) const STATISTICS: [&str; 18] = [
+pub(crate) const STATISTICS: [&str; 17] = [
     "var",
     "var_pop",
     "stddev",
@@ -34,7 +34,6 @@ pub(crate) const STATISTICS: [&str; 18] = [
     "regr_sxx",
     "regr_syy",
     "regr_sxy",
-    "median",
     "bool_and",
     "bool_or",
 ];
@@ -137,7 +136,6 @@ impl AggregateUDFImpl for Statistic {
         let takes_floats = args.expr_fields.iter().all(|field| *field.data_type() == DataType::Float64);
         match (self.name(), finish(self.name())) {
             (_, Some(finish)) if takes_floats && !args.is_distinct => Ok(SlidingAccumulator::boxed(finish)),
-            ("median", _) => sliding_percentile(&args, 0.5).map_or_else(|| self.plain.accumulator(args), Ok),
             ("bool_and", _) => min_udaf().create_sliding_accumulator(args),
             ("bool_or", _) => max_udaf().create_sliding_accumulator(args),
             _ => self.plain.create_sliding_accumulator(args),
