@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
-//! | other scalars | `coalesce`, `decimal_divide`, `normalize`, `only_value`, `size_limit`, `type_of` |
+//! | other scalars | `coalesce`, `decimal_divide`, `normalize`, `only_value`, `range_key`, `size_limit`, `type_of` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | random values | [`volatile`] |
 //!
@@ -34,6 +34,7 @@ mod normalize;
 mod only_value;
 mod patterns;
 mod percentile;
+mod range_key;
 mod regexp_extract;
 mod regexp_replace;
 mod registry;
@@ -58,6 +59,7 @@ pub use min_max::{max, min};
 pub use normalize::{comparable_values, normalize, normalize_nan};
 pub use only_value::{only_value, several_rows_error};
 pub use patterns::{translate_like, translate_similar};
+pub use range_key::range_key;
 pub use registry::{aggregate_function, register, register_exact_division};
 pub use sliding::FrameAggregator;
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};

@@ -9,8 +9,8 @@ use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
     at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, format, intervals, length, min_max,
-    normalize, only_value, patterns, percentile, regexp_extract, regexp_replace, size_limit, sliding, string_split,
-    sum, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, window_bounds,
+    normalize, only_value, patterns, percentile, range_key, regexp_extract, regexp_replace, size_limit, sliding,
+    string_split, sum, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, window_bounds,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -20,6 +20,7 @@ pub fn register(state: &mut SessionState) {
         patterns::like_pattern(),
         patterns::similar_pattern(),
         only_value::only_value(),
+        range_key::range_key(),
         date_diff::date_diff(),
         length::lengths(),
         date_part::date_part(),

@@ -19,6 +19,7 @@ mod null_offsets;
 mod operands;
 mod overflow;
 mod range_frames;
+mod range_overflow;
 mod rewrite_expressions;
 mod round_casts;
 mod short_circuit;
@@ -45,6 +46,7 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = compare_intervals::analyze(plan)?;
     let plan = compare_floats::analyze(plan)?;
     let plan = round_casts::analyze(plan)?;
+    let plan = range_overflow::analyze(plan)?;
     decorrelate::analyze(plan)
 }
 
@@ -54,5 +56,6 @@ pub fn analyze_without_dialect(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = intersect_except_all::analyze(plan)?;
     let plan = overflow::analyze(plan)?;
     let plan = compare_floats::analyze(plan)?;
+    let plan = range_overflow::analyze(plan)?;
     decorrelate::analyze(plan)
 }

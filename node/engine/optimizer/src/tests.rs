@@ -40,3 +40,42 @@ async fn a_median_lies_between_its_neighbours_however_far_apart_they_are() {
         }
     }
 }
+
+/// Counts the rows in the frame of each of two keys and of NULL, in that order.
+async fn frame_sizes(of: &str, [low, high]: [&str; 2], window: &str) -> DfResult<String> {
+    let rows = format!("SELECT n, cast(k AS {of}) AS k FROM (VALUES (1, '{low}'), (2, '{high}'), (3, NULL)) v(n, k)");
+    // The other call has the same order, and keeps its key.
+    let calls = format!("count(*) OVER (ORDER BY k {window}), rank() OVER (ORDER BY k)");
+    answer(&format!("SELECT {calls} FROM ({rows}) ORDER BY n")).await
+}
+
+#[tokio::test]
+async fn a_range_past_the_end_of_its_type_has_no_null_keys() {
+    let (int_max, int_min) = (["1", "2147483646"], ["-2147483647", "1"]);
+    for (of, keys, window, expected) in [
+        ("INT", int_max, "RANGE BETWEEN CURRENT ROW AND 5 FOLLOWING", "1 1 1"),
+        ("INT", int_max, "RANGE BETWEEN UNBOUNDED PRECEDING AND 5 FOLLOWING", "1 2 3"),
+        ("INT", int_max, "RANGE BETWEEN 3 FOLLOWING AND 5 FOLLOWING", "0 0 1"),
+        ("INT", int_max, "DESC NULLS FIRST RANGE 5 PRECEDING", "1 1 1"),
+        ("INT", int_min, "NULLS FIRST RANGE 5 PRECEDING", "1 1 1"),
+        ("TINYINT", ["1", "120"], "RANGE BETWEEN CURRENT ROW AND 500 FOLLOWING", "2 1 1"),
+        ("BIGINT UNSIGNED", ["1", "18446744073709551614"], "RANGE BETWEEN CURRENT ROW AND 5 FOLLOWING", "1 1 1"),
+        ("BIGINT UNSIGNED", ["0", "1"], "RANGE BETWEEN 5 PRECEDING AND 2 PRECEDING", "0 0 1"),
+        ("BIGINT", ["-9223372036854775807", "1"], "RANGE 5 PRECEDING", "1 1 1"),
+        ("DATE", ["2026-01-01", "2026-01-03"], "RANGE BETWEEN CURRENT ROW AND 2 FOLLOWING", "2 1 1"),
+    ] {
+        assert_eq!(frame_sizes(of, keys, window).await.unwrap(), expected, "{of} {window}");
+    }
+}
+
+#[tokio::test]
+async fn a_range_that_overflows_the_widest_type_towards_the_nulls_is_refused() {
+    for (of, keys, window) in [
+        ("BIGINT", ["1", "9223372036854775806"], "RANGE BETWEEN CURRENT ROW AND 5 FOLLOWING"),
+        ("BIGINT", ["-9223372036854775807", "1"], "DESC NULLS LAST RANGE BETWEEN CURRENT ROW AND 5 FOLLOWING"),
+        ("DATE", ["2026-01-01", "2026-01-03"], "NULLS FIRST RANGE 2000000000 PRECEDING"),
+    ] {
+        let error = frame_sizes(of, keys, window).await.unwrap_err().to_string();
+        assert!(error.contains("a bound of a RANGE frame does not fit"), "{of} {window}: {error}");
+    }
+}
