@@ -14,7 +14,7 @@ const KEY_HINT: &str = "put it into the address: sc://HOST:PORT/;use_ssl=true;to
 
 /// Who may act as the peer's owner on loopback without a key. Over TLS nobody may.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Keyless {
+pub enum LoopbackAccess {
     /// Every account of the machine.
     All,
     /// The account that the peer runs as, and root.
@@ -24,7 +24,7 @@ pub enum Keyless {
 /// Returns a handle with the rights of a call's sender.
 pub(crate) async fn admit(
     owner: &Peer,
-    keyless: Keyless,
+    loopback: LoopbackAccess,
     connection: &Connection,
     headers: &HeaderMap,
 ) -> Result<Peer> {
@@ -35,7 +35,7 @@ pub(crate) async fn admit(
         return Err(Error::unauthenticated("this peer wants a key", KEY_HINT));
     }
     let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();
-    if keyless == Keyless::Owner && !connection.account().await.is_some_and(is_owner) {
+    if loopback == LoopbackAccess::Owner && !connection.account().await.is_some_and(is_owner) {
         return Err(Error::unauthenticated("this peer wants a key from other accounts", KEY_HINT));
     }
     Ok(owner.clone())

@@ -19,15 +19,15 @@ const STREAM_BYTES: usize = 2 << 20;
 
 /// Some rows in memory. Column `i` of a batch is field `i`.
 #[derive(Default)]
-pub(crate) struct Table {
+pub(crate) struct LocalTable {
     pub fields: Vec<StructField>,
     pub batches: Vec<RecordBatch>,
 }
 
-impl Table {
+impl LocalTable {
     /// Returns the rows as at least one stream.
     pub(crate) fn encode(&self) -> Result<Vec<ArrowBatch>> {
-        let (mut encoder, mut streams) = (Encoder::new(&self.fields), Vec::new());
+        let (mut encoder, mut streams) = (ArrowStreamEncoder::new(&self.fields), Vec::new());
         for batch in &self.batches {
             streams.extend(encoder.push(batch)?);
         }
@@ -44,14 +44,14 @@ impl Table {
     }
 }
 
-pub(crate) struct Encoder {
+pub(crate) struct ArrowStreamEncoder {
     schema: SchemaRef,
     waiting: Vec<RecordBatch>,
     waiting_bytes: usize,
     encoded_rows: i64,
 }
 
-impl Encoder {
+impl ArrowStreamEncoder {
     pub(crate) fn new(fields: &[StructField]) -> Self {
         let field = |field: &StructField| Field::new(&field.name, client_type(&field.data_type), true);
         let schema = Arc::new(Schema::new(fields.iter().map(field).collect::<Fields>()));

@@ -14,11 +14,11 @@ use shoal_engine::CatalogChange;
 use shoal_spark_plan::{CatalogOperation, spark_error};
 use shoal_types::{Error, QuerySource, RequestId, Result};
 
-pub(crate) use self::listing::Listing;
-use self::listing::Pattern;
+pub(crate) use self::listing::CatalogListing;
+use self::listing::NamePattern;
 pub(crate) use self::tables::describe;
-use crate::answer::Table;
-use crate::runner::Runner;
+use crate::answer::LocalTable;
+use crate::runner::PlanRunner;
 
 const CATALOG: &str = "spark_catalog";
 
@@ -26,27 +26,34 @@ const NULL: Option<&str> = None;
 
 /// How an operation was asked for, which decides the columns of its answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum RequestForm {
     /// A method of `spark.catalog`.
     Method,
     Statement,
 }
 
-impl Runner {
-    pub(crate) async fn catalog(&self, operation: CatalogOperation, form: Form, request: RequestId) -> Result<Table> {
+impl PlanRunner {
+    pub(crate) async fn catalog(
+        &self,
+        operation: CatalogOperation,
+        form: RequestForm,
+        request: RequestId,
+    ) -> Result<LocalTable> {
         use CatalogOperation::*;
-        let answer = |is_so| Listing::of_one_row().flag("value", [is_so]).table();
+        let answer = |is_so| CatalogListing::of_one_row().flag("value", [is_so]).table();
         match operation {
-            CurrentCatalog => return Listing::of_one_row().text("value", [CATALOG]).table(),
+            CurrentCatalog => return CatalogListing::of_one_row().text("value", [CATALOG]).table(),
             SetCurrentCatalog(name) => check_catalog(&name)?,
-            ListCatalogs { pattern } => return list_catalogs(&Pattern::new(pattern.as_deref())?, form),
+            ListCatalogs { pattern } => return list_catalogs(&NamePattern::new(pattern.as_deref())?, form),
 
             CurrentDatabase => return self.current_database(form),
             SetCurrentDatabase(name) => {
                 let database = self.require_database(&name).await?;
                 self.session.state().database = database;
             }
-            ListDatabases { pattern } => return self.list_databases(&Pattern::new(pattern.as_deref())?, form).await,
+            ListDatabases { pattern } => {
+                return self.list_databases(&NamePattern::new(pattern.as_deref())?, form).await;
+            }
             GetDatabase(name) => return self.get_database(&name, form).await,
             DatabaseExists(name) => return answer(self.has_database(&name).await?),
             CreateDatabase { name, if_not_exists } => self.create_database(&name, if_not_exists).await?,
@@ -62,7 +69,7 @@ impl Runner {
             TruncateTable(name) => self.truncate_table(name, request).await?,
             DropTempView { name, is_global } => return answer(self.drop_temporary_view(&name, is_global)),
 
-            ListFunctions { pattern } => return self.list_functions(&Pattern::new(pattern.as_deref())?, form),
+            ListFunctions { pattern } => return self.list_functions(&NamePattern::new(pattern.as_deref())?, form),
             GetFunction(name) => return self.get_function(&name, form),
             FunctionExists(name) => return answer(self.has_function(&name)),
 
@@ -78,7 +85,7 @@ impl Runner {
             RefreshTable(name) => drop(self.table_fields(&name).await?),
             RefreshPath => {}
         }
-        Ok(Table::default())
+        Ok(LocalTable::default())
     }
 
     /// Returns the rows of a query on `information_schema`.
@@ -107,10 +114,10 @@ fn check_catalog(name: &str) -> Result<()> {
     Err(spark_error("CATALOG_NOT_FOUND", format_args!("The catalog `{name}` not found. There is only `{CATALOG}`.")))
 }
 
-fn list_catalogs(pattern: &Pattern, form: Form) -> Result<Table> {
-    let listing = Listing::of(usize::from(pattern.matches(CATALOG)));
+fn list_catalogs(pattern: &NamePattern, form: RequestForm) -> Result<LocalTable> {
+    let listing = CatalogListing::of(usize::from(pattern.matches(CATALOG)));
     match form {
-        Form::Method => listing.text("name", [CATALOG]).optional_text("description", repeat(NULL)).table(),
-        Form::Statement => listing.text("catalog", [CATALOG]).table(),
+        RequestForm::Method => listing.text("name", [CATALOG]).optional_text("description", repeat(NULL)).table(),
+        RequestForm::Statement => listing.text("catalog", [CATALOG]).table(),
     }
 }

@@ -10,63 +10,66 @@ use shoal_spark_plan::{
 use shoal_types::{RequestId, Result};
 use uuid::Uuid;
 
-use crate::answer::Table;
-use crate::catalog::{self, Form, Listing};
-use crate::runner::Runner;
-use crate::session::{View, ViewName};
+use crate::answer::LocalTable;
+use crate::catalog::{self, CatalogListing, RequestForm};
+use crate::runner::PlanRunner;
+use crate::session::{TemporaryView, ViewName};
 
 /// What a command answers.
-pub(crate) enum Outcome {
+pub(crate) enum CommandOutcome {
     Done,
-    Rows(Table),
+    Rows(LocalTable),
     /// The id of a checkpoint.
     Checkpoint(String),
 }
 
 /// A command's place in its session.
 #[derive(Clone, Copy)]
-pub(crate) struct Origin {
+pub(crate) struct CommandOrigin {
     /// The same each time that the client sends the request.
     pub request_id: RequestId,
     pub is_sql: bool,
 }
 
-impl Runner {
-    pub(crate) async fn perform(&self, plan: Plan, command: Command, origin: Origin) -> Result<Outcome> {
+impl PlanRunner {
+    pub(crate) async fn perform(&self, plan: Plan, command: Command, origin: CommandOrigin) -> Result<CommandOutcome> {
         let session = &self.session;
         match command {
             Command::Write { input, write } => self.write(plan, input, write, origin.request_id).await?,
             Command::CreateView(view) => self.create_view(plan, view, origin.is_sql).await?,
             Command::CreateTable(table) => {
                 self.create_table(table, origin.request_id).await?;
-                return Ok(Outcome::Rows(Table::default()));
+                return Ok(CommandOutcome::Rows(LocalTable::default()));
             }
             Command::Catalog(operation) => {
-                return self.catalog(operation, Form::Method, origin.request_id).await.map(Outcome::Rows);
+                return self.catalog(operation, RequestForm::Method, origin.request_id).await.map(CommandOutcome::Rows);
             }
             Command::CatalogStatement(operation) => {
-                return self.catalog(operation, Form::Statement, origin.request_id).await.map(Outcome::Rows);
+                return self
+                    .catalog(operation, RequestForm::Statement, origin.request_id)
+                    .await
+                    .map(CommandOutcome::Rows);
             }
-            Command::Set { key, value } => return self.set(key, value).map(Outcome::Rows),
+            Command::Set { key, value } => return self.set(key, value).map(CommandOutcome::Rows),
             Command::Reset { key: Some(key) } => session.state().config.unset(&key),
             Command::Reset { key: None } => session.state().config = Default::default(),
             Command::Explain { input } => {
                 let text = self.explain(&self.query(plan, input, None).await?).await?;
-                return Listing::of_one_row().text("plan", [text]).table().map(Outcome::Rows);
+                return CatalogListing::of_one_row().text("plan", [text]).table().map(CommandOutcome::Rows);
             }
             Command::Describe { input } => {
                 let fields = self.fields(&self.query(plan, input, None).await?).await?;
-                return catalog::describe(&fields, &[]).map(Outcome::Rows);
+                return catalog::describe(&fields, &[]).map(CommandOutcome::Rows);
             }
             Command::RegisterFunction(function) => {
                 let (name, bytes) = (function.name.to_lowercase(), function.name.len() + function.command.len());
                 let function = session.hold(*function, bytes)?;
                 session.state().functions.insert(name, function);
             }
-            Command::Checkpoint { input } => return self.checkpoint(plan, input).await.map(Outcome::Checkpoint),
+            Command::Checkpoint { input } => return self.checkpoint(plan, input).await.map(CommandOutcome::Checkpoint),
             Command::RemoveCheckpoint { id } => drop(session.state().checkpoints.remove(&id)),
         }
-        Ok(Outcome::Done)
+        Ok(CommandOutcome::Done)
     }
 
     async fn write(&self, plan: Plan, input: RelationId, write: Write, request_id: RequestId) -> Result<()> {
@@ -91,7 +94,12 @@ impl Runner {
         let query = self.query(plan, root, None).await?;
         self.fields(&query).await?;
         let plan = Arc::new(late_plan.unwrap_or_else(|| query.plan.clone()));
-        self.session.add_view(ViewName::new(&name, is_global), View { plan, root, is_late: is_sql }, &query, replaces)
+        self.session.add_view(
+            ViewName::new(&name, is_global),
+            TemporaryView { plan, root, is_late: is_sql },
+            &query,
+            replaces,
+        )
     }
 
     /// Writes no rows to a new table.
@@ -110,7 +118,7 @@ impl Runner {
         self.write(plan, input, Write { target, format, mode, partition_by, options }, request_id).await
     }
 
-    fn set(&self, key: Option<String>, value: Option<String>) -> Result<Table> {
+    fn set(&self, key: Option<String>, value: Option<String>) -> Result<LocalTable> {
         if let (Some(key), Some(value)) = (&key, &value) {
             self.session.configure(key, value)?;
         }
@@ -119,14 +127,14 @@ impl Runner {
             Some(key) => (vec![key.as_str()], vec![config.get(key).unwrap_or("<undefined>")]),
             None => config.all_given().unzip(),
         };
-        Listing::of(keys.len()).text("key", keys).text("value", values).table()
+        CatalogListing::of(keys.len()).text("key", keys).text("value", values).table()
     }
 
     /// Runs a plan, and keeps its rows in the session.
     async fn checkpoint(&self, plan: Plan, input: RelationId) -> Result<String> {
         let mut rows = self.run(&self.query(plan, input, None).await?, None).await?;
         let batches = rows.collect().await?;
-        let table = Table { fields: rows.fields()?, batches };
+        let table = LocalTable { fields: rows.fields()?, batches };
         let streams: Vec<Bytes> = table.encode()?.into_iter().map(|stream| stream.data).collect();
         let bytes = streams.iter().map(Bytes::len).sum();
         let held = self.session.hold(RelationKind::Local { streams, schema: Some(table.fields) }, bytes)?;

@@ -39,13 +39,13 @@ impl LongErrors {
 }
 
 /// Turns errors into statuses for one client.
-pub(crate) struct Reporter {
+pub(crate) struct ErrorReporter {
     pub long_errors: Arc<LongErrors>,
     /// Given a class, the JVM's client drops the message and fills the class's template, whose parameters we lack.
     pub is_jvm: bool,
 }
 
-impl Reporter {
+impl ErrorReporter {
     pub(crate) fn status(&self, error: Error) -> Status {
         let code = match error {
             Error::Unauthenticated { .. } => Code::Unauthenticated,

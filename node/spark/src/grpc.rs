@@ -12,23 +12,23 @@ use tonic::server::{Grpc, StreamingService};
 use tonic::{Code, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::exception::Reporter;
+use crate::exception::ErrorReporter;
 
 /// The largest message, as in Spark and its clients.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 128 << 20;
 
 /// A call whose body is not yet read.
-pub(crate) struct Call {
+pub(crate) struct GrpcCall {
     pub request: Request,
-    pub reporter: Reporter,
+    pub reporter: ErrorReporter,
 }
 
 type Reply = BoxFuture<'static, Response>;
 
 /// The messages that a client sends in one call.
-pub(crate) struct Requests<T>(Streaming<T>);
+pub(crate) struct RequestStream<T>(Streaming<T>);
 
-impl<T> Requests<T> {
+impl<T> RequestStream<T> {
     pub(crate) async fn next(&mut self) -> Result<Option<T>> {
         self.0.message().await.map_err(|status| match status.code() {
             Code::OutOfRange => Error::invalid(
@@ -44,7 +44,7 @@ impl<T> Requests<T> {
     }
 }
 
-impl Call {
+impl GrpcCall {
     pub(crate) fn unary<In, Out, F>(self, answer: impl FnOnce(In) -> F + Send + 'static) -> Reply
     where
         In: Message + Default + 'static,
@@ -54,7 +54,10 @@ impl Call {
         self.client_streaming(|mut requests| async move { answer(requests.first().await?).await })
     }
 
-    pub(crate) fn client_streaming<In, Out, F>(self, answer: impl FnOnce(Requests<In>) -> F + Send + 'static) -> Reply
+    pub(crate) fn client_streaming<In, Out, F>(
+        self,
+        answer: impl FnOnce(RequestStream<In>) -> F + Send + 'static,
+    ) -> Reply
     where
         In: Message + Default + 'static,
         Out: Message + 'static,
@@ -72,24 +75,24 @@ impl Call {
         self.streaming(|mut requests| async move { answer(requests.first().await?) }.try_flatten_stream())
     }
 
-    fn streaming<In, Out, S>(self, answer: impl FnOnce(Requests<In>) -> S + Send + 'static) -> Reply
+    fn streaming<In, Out, S>(self, answer: impl FnOnce(RequestStream<In>) -> S + Send + 'static) -> Reply
     where
         In: Message + Default + 'static,
         Out: Message + 'static,
         S: Stream<Item = Result<Out>> + Send + 'static,
     {
         let Self { request, reporter } = self;
-        let answer = move |requests| answer(Requests(requests)).map_err(move |error| reporter.status(error));
+        let answer = move |requests| answer(RequestStream(requests)).map_err(move |error| reporter.status(error));
         let mut grpc = Grpc::new(ProstCodec::<Out, In>::default())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
-        Box::pin(async move { grpc.streaming(Once(Some(answer)), request).await.map(Body::new) })
+        Box::pin(async move { grpc.streaming(OneCallService(Some(answer)), request).await.map(Body::new) })
     }
 }
 
-struct Once<F>(Option<F>);
+struct OneCallService<F>(Option<F>);
 
-impl<In, Out, F, S> StreamingService<In> for Once<F>
+impl<In, Out, F, S> StreamingService<In> for OneCallService<F>
 where
     F: FnOnce(Streaming<In>) -> S,
     S: Stream<Item = Result<Out, Status>>,

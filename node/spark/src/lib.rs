@@ -30,15 +30,18 @@ use axum::Router;
 use shoal_listener::Limits;
 use shoal_runtime::Peer;
 
-pub use self::access::Keyless;
-use self::service::Service;
+pub use self::access::LoopbackAccess;
+use self::service::ConnectService;
+
+/// Another name for [`LoopbackAccess`].
+pub type Keyless = LoopbackAccess;
 
 /// The release of Spark whose meaning programs get.
 pub const SPARK_VERSION: &str = "4.3.0";
 
 /// Serves Spark Connect. `peer` is the owner's handle.
-pub fn router(peer: Peer, keyless: Keyless) -> Router {
-    Router::new().fallback(service::handle).with_state(Service::start(peer, keyless))
+pub fn router(peer: Peer, loopback: LoopbackAccess) -> Router {
+    Router::new().fallback(service::handle).with_state(ConnectService::start(peer, loopback))
 }
 
 /// The limits for its listener. A program may compute for long between two rows of `toLocalIterator`.

@@ -40,11 +40,11 @@ pub(crate) struct Operation {
     /// Ends the work.
     interrupted: CancellationToken,
     unsent: tokio::sync::Mutex<mpsc::Receiver<Response>>,
-    state: Mutex<State>,
+    state: Mutex<OperationState>,
 }
 
 #[derive(Default)]
-struct State {
+struct OperationState {
     sent: VecDeque<Response>,
     sent_bytes: usize,
     /// The number of the first response in `sent`.
@@ -94,7 +94,7 @@ impl Operation {
         let next = after.map_or(Some(0), |id| id.parse::<u64>().ok()?.checked_add(1));
         let next = next.filter(|next| (state.first..=state.end()).contains(next)).ok_or_else(position_lost)?;
         std::mem::take(&mut state.reader).cancel();
-        let reader = Reader { operation: self.clone(), replaced: state.reader.clone(), next };
+        let reader = ResponseReader { operation: self.clone(), replaced: state.reader.clone(), next };
         Ok(stream::unfold(reader, |mut reader| async move { Some((reader.next().await?, reader)) }).boxed())
     }
 
@@ -138,7 +138,7 @@ impl Operation {
     }
 }
 
-impl State {
+impl OperationState {
     fn end(&self) -> u64 {
         self.first + self.sent.len() as u64
     }
@@ -163,13 +163,13 @@ impl State {
     }
 }
 
-struct Reader {
+struct ResponseReader {
     operation: Arc<Operation>,
     replaced: CancellationToken,
     next: u64,
 }
 
-impl Reader {
+impl ResponseReader {
     async fn next(&mut self) -> Option<Response> {
         let Operation { unsent, state, .. } = &*self.operation;
         let mut unsent = self.replaced.run_until_cancelled(unsent.lock()).await?;
@@ -184,7 +184,7 @@ impl Reader {
     }
 }
 
-impl Drop for Reader {
+impl Drop for ResponseReader {
     fn drop(&mut self) {
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         let operation = Arc::downgrade(&self.operation);

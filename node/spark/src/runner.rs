@@ -19,19 +19,19 @@ use crate::session::{LOCAL_BYTES_MAX, Session};
 use crate::title::title;
 
 /// What one request runs its plans with.
-pub(crate) struct Runner {
+pub(crate) struct PlanRunner {
     pub peer: Peer,
     pub session: Arc<Session>,
 }
 
 /// The answer of a job, as it comes. Dropping it cancels the job.
-pub(crate) struct Rows {
+pub(crate) struct JobRows {
     updates: BoxStream<'static, Result<Update>>,
     reader: AnswerReader,
     read_bytes: usize,
 }
 
-impl Runner {
+impl PlanRunner {
     /// Makes a query that stands by itself. That runs a job for each pivot whose values are not given.
     pub(crate) async fn query(&self, mut plan: Plan, root: RelationId, write: Option<Write>) -> Result<Query> {
         self.session.bind(&mut plan)?;
@@ -47,12 +47,17 @@ impl Runner {
     }
 
     /// Starts a query. Writes with the same `request_id` are one job.
-    pub(crate) async fn run(&self, query: &Query, request_id: Option<RequestId>) -> Result<Rows> {
+    pub(crate) async fn run(&self, query: &Query, request_id: Option<RequestId>) -> Result<JobRows> {
         self.submit(query.to_source()?, &query.title, request_id).await
     }
 
     /// Starts a job of any front end, once the queue has room.
-    pub(crate) async fn submit(&self, source: QuerySource, title: &str, request_id: Option<RequestId>) -> Result<Rows> {
+    pub(crate) async fn submit(
+        &self,
+        source: QuerySource,
+        title: &str,
+        request_id: Option<RequestId>,
+    ) -> Result<JobRows> {
         let work = JobWork::Source { source, query: shoal_types::Query::new(title) };
         let options = JobOptions { request_id, ..JobOptions::default() };
         loop {
@@ -60,7 +65,7 @@ impl Runner {
                 Err(Error::Busy { retry_after_ms, .. }) => {
                     tokio::time::sleep(Duration::from_millis(retry_after_ms)).await
                 }
-                answer => return Ok(Rows { updates: answer?.updates, reader: AnswerReader::new(), read_bytes: 0 }),
+                answer => return Ok(JobRows { updates: answer?.updates, reader: AnswerReader::new(), read_bytes: 0 }),
             }
         }
     }
@@ -85,7 +90,7 @@ impl Runner {
     }
 }
 
-impl Rows {
+impl JobRows {
     /// Returns the next batch, or `None` once the job is done. Do not call it after that.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
         while let Some(update) = self.updates.try_next().await? {
@@ -109,7 +114,7 @@ impl Rows {
         Err(Error::bug("an answer ended before it was whole"))
     }
 
-    /// Returns the columns of an answer of the front end for Spark, once [`Rows::next`] has returned.
+    /// Returns the columns of an answer of the front end for Spark, once [`JobRows::next`] has returned.
     pub(crate) fn fields(&self) -> Result<Vec<StructField>> {
         let schema: Arc<Schema> = self.reader.schema().ok_or_else(|| Error::bug("an answer without a schema"))?;
         answer_fields(&schema)

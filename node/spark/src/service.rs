@@ -17,60 +17,60 @@ use shoal_runtime::Peer;
 use shoal_spark_plan::unsupported;
 use shoal_types::Result;
 
-use crate::access::{Keyless, admit};
-use crate::exception::{LongErrors, Reporter};
-use crate::grpc::Call;
+use crate::access::{LoopbackAccess, admit};
+use crate::exception::{ErrorReporter, LongErrors};
+use crate::grpc::GrpcCall;
 use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsResponse};
 use crate::messages::{ReleaseSessionRequest, ReleaseSessionResponse, UserContext};
-use crate::runner::Runner;
-use crate::session::{Address, Session, Sessions};
+use crate::runner::PlanRunner;
+use crate::session::{Session, SessionAddress, SessionRegistry};
 
 const PATH_PREFIX: &str = "/spark.connect.SparkConnectService/";
 
 /// How often the memory of expired sessions is freed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 
-pub(crate) struct Service {
+pub(crate) struct ConnectService {
     owner: Peer,
-    keyless: Keyless,
-    sessions: Sessions,
+    loopback: LoopbackAccess,
+    sessions: SessionRegistry,
     long_errors: Arc<LongErrors>,
 }
 
 /// The service as the sender of one call may use it.
-struct Client {
-    service: Arc<Service>,
+struct CallerService {
+    service: Arc<ConnectService>,
     peer: Peer,
 }
 
-impl Service {
-    pub(crate) fn start(owner: Peer, keyless: Keyless) -> Arc<Self> {
-        let service = Arc::new(Self { owner, keyless, sessions: Sessions::new(), long_errors: Arc::default() });
+impl ConnectService {
+    pub(crate) fn start(owner: Peer, loopback: LoopbackAccess) -> Arc<Self> {
+        let service = Arc::new(Self { owner, loopback, sessions: SessionRegistry::new(), long_errors: Arc::default() });
         tokio::spawn(sweep(Arc::downgrade(&service)));
         service
     }
 }
 
-async fn sweep(service: Weak<Service>) {
+async fn sweep(service: Weak<ConnectService>) {
     while service.upgrade().map(|service| service.sessions.end_expired()).is_some() {
         tokio::time::sleep(SWEEP_INTERVAL).await;
     }
 }
 
 pub(crate) async fn handle(
-    State(service): State<Arc<Service>>,
+    State(service): State<Arc<ConnectService>>,
     Extension(connection): Extension<Connection>,
     request: Request,
 ) -> Response {
     let headers = request.headers().clone();
     let agent = headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
-    let reporter = Reporter { long_errors: service.long_errors.clone(), is_jvm: agent.contains("grpc-java") };
-    let client = match admit(&service.owner, service.keyless, &connection, &headers).await {
-        Ok(peer) => Client { service, peer },
+    let reporter = ErrorReporter { long_errors: service.long_errors.clone(), is_jvm: agent.contains("grpc-java") };
+    let client = match admit(&service.owner, service.loopback, &connection, &headers).await {
+        Ok(peer) => CallerService { service, peer },
         Err(error) => return reporter.status(error).into_http(),
     };
     let path = request.uri().path().to_owned();
-    let call = Call { request, reporter };
+    let call = GrpcCall { request, reporter };
     match path.strip_prefix(PATH_PREFIX).unwrap_or(&path) {
         "ExecutePlan" => call.server_streaming(|request| client.execute(request)).await,
         "ReattachExecute" => call.server_streaming(|request| client.reattach(request)).await,
@@ -86,17 +86,17 @@ pub(crate) async fn handle(
     }
 }
 
-fn address(id: String, user: Option<UserContext>, observed_id: Option<String>) -> Address {
-    Address { user: user.unwrap_or_default().user_id, id, observed_id }
+fn address(id: String, user: Option<UserContext>, observed_id: Option<String>) -> SessionAddress {
+    SessionAddress { user: user.unwrap_or_default().user_id, id, observed_id }
 }
 
-impl Client {
-    fn session(&self, address: Address) -> Result<Arc<Session>> {
+impl CallerService {
+    fn session(&self, address: SessionAddress) -> Result<Arc<Session>> {
         self.service.sessions.open(self.peer.caller(), address)
     }
 
-    fn runner(self, address: Address) -> Result<Runner> {
-        Ok(Runner { session: self.session(address)?, peer: self.peer })
+    fn runner(self, address: SessionAddress) -> Result<PlanRunner> {
+        Ok(PlanRunner { session: self.session(address)?, peer: self.peer })
     }
 
     async fn release_session(self, request: ReleaseSessionRequest) -> Result<ReleaseSessionResponse> {

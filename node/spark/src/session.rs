@@ -17,14 +17,14 @@ use shoal_types::Result;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-pub(crate) use self::config::Config;
-use self::memory::{Held, Memory};
+pub(crate) use self::config::SessionConfig;
+use self::memory::{ChargedValue, SessionMemory};
 use self::operations::Operations;
-pub(crate) use self::registry::{Address, Sessions};
+pub(crate) use self::registry::{SessionAddress, SessionRegistry};
 pub(crate) use self::uploads::LOCAL_BYTES_MAX;
 use self::uploads::Uploads;
-use self::views::Views;
-pub(crate) use self::views::{GLOBAL_DATABASE, View, ViewName};
+use self::views::TemporaryViews;
+pub(crate) use self::views::{GLOBAL_DATABASE, TemporaryView, ViewName};
 use crate::lock;
 
 pub(crate) struct Session {
@@ -33,39 +33,39 @@ pub(crate) struct Session {
     /// Chosen here. By it a client notices that its session was lost.
     pub server_id: String,
     user: String,
-    pub memory: Memory,
+    pub memory: SessionMemory,
     pub operations: Operations,
     /// Shared by the sessions of one key.
-    global_views: Arc<Mutex<Views>>,
-    state: Mutex<State>,
+    global_views: Arc<Mutex<TemporaryViews>>,
+    state: Mutex<SessionState>,
 }
 
-pub(crate) struct State {
-    pub config: Config,
+pub(crate) struct SessionState {
+    pub config: SessionConfig,
     pub database: String,
     /// Python functions that SQL can call, by their names in lower case.
-    pub functions: BTreeMap<String, Held<PythonFunction>>,
+    pub functions: BTreeMap<String, ChargedValue<PythonFunction>>,
     /// Each is a [`RelationKind::Local`].
-    pub checkpoints: BTreeMap<String, Held<RelationKind>>,
+    pub checkpoints: BTreeMap<String, ChargedValue<RelationKind>>,
     /// The storage levels that the client has asked for, by the hash of a plan or a table's name.
-    pub persisted: BTreeMap<[u8; 32], Held<Bytes>>,
+    pub persisted: BTreeMap<[u8; 32], ChargedValue<Bytes>>,
     /// By the client's ids of DataFrames.
-    pins: BTreeMap<i64, Held<pins::CachedPin>>,
-    views: Views,
+    pins: BTreeMap<i64, ChargedValue<pins::CachedPin>>,
+    views: TemporaryViews,
     uploads: Uploads,
     last_used: Instant,
 }
 
 impl Session {
-    fn new(id: String, user: String, memory: Memory, global_views: Arc<Mutex<Views>>) -> Self {
-        let state = Mutex::new(State {
-            config: Config::default(),
+    fn new(id: String, user: String, memory: SessionMemory, global_views: Arc<Mutex<TemporaryViews>>) -> Self {
+        let state = Mutex::new(SessionState {
+            config: SessionConfig::default(),
             database: Settings::default().database,
             functions: BTreeMap::new(),
             checkpoints: BTreeMap::new(),
             persisted: BTreeMap::new(),
             pins: BTreeMap::new(),
-            views: Views::new(),
+            views: TemporaryViews::new(),
             uploads: Uploads::default(),
             last_used: Instant::now(),
         });
@@ -73,7 +73,7 @@ impl Session {
         Self { id, server_id, user, memory, operations, global_views, state }
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, SessionState> {
         lock(&self.state)
     }
 

@@ -6,7 +6,7 @@ use std::fmt::Write;
 const WIDTH_MIN: usize = 3;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Show {
+pub(crate) struct ShowFormat {
     pub rows: usize,
     /// Longer cells are cut to this length; 0 cuts none.
     pub truncate: usize,
@@ -14,7 +14,7 @@ pub(crate) struct Show {
     pub is_html: bool,
 }
 
-impl Show {
+impl ShowFormat {
     /// Draws the first rows. One more than are shown tells that there are more.
     pub(crate) fn draw(&self, names: &[&str], rows: &[Vec<&str>]) -> String {
         let names: Vec<_> = names.iter().map(|name| escape(name)).collect();

@@ -19,12 +19,12 @@ pub(crate) const DAY_NS: i64 = 86_400 * SECOND_NS;
 
 /// The unit and the zone of a timestamp type.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Clock {
+pub(crate) struct TimestampClock {
     pub tick_ns: i64,
     pub zone: Option<Tz>,
 }
 
-impl Clock {
+impl TimestampClock {
     pub(crate) fn of(timestamp: &DataType) -> DfResult<Self> {
         let zone = match timestamp {
             DataType::Timestamp(_, Some(zone)) => Some(parse_zone(zone)?),

@@ -10,7 +10,7 @@ use chrono::Datelike;
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 
-use crate::clock::{Clock, TIMESTAMP, ticks_of};
+use crate::clock::{TIMESTAMP, TimestampClock, ticks_of};
 
 const DAY_US: i64 = 86_400_000_000;
 
@@ -68,7 +68,7 @@ impl ScalarUDFImpl for DateDiff {
         let rows = if constant { 1 } else { args.number_rows };
         let (unit, from, to) = (unit.to_array(rows)?, from.to_array(rows)?, to.to_array(rows)?);
         let units = unit.as_string::<i32>();
-        let (from_clock, to_clock) = (Clock::of(from.data_type())?, Clock::of(to.data_type())?);
+        let (from_clock, to_clock) = (TimestampClock::of(from.data_type())?, TimestampClock::of(to.data_type())?);
         let (from, to) = (ticks_of(&from)?, ticks_of(&to)?);
         let one = |at: usize| -> DfResult<Option<i64>> {
             if units.is_null(at) || from.is_null(at) || to.is_null(at) {
@@ -95,7 +95,7 @@ impl ScalarUDFImpl for DateDiff {
 }
 
 /// Days and longer units are counted in a moment's own zone. Shorter ones count the time that passes.
-fn in_calendar(unit: &str, clock: Clock, time_us: i64) -> i64 {
+fn in_calendar(unit: &str, clock: TimestampClock, time_us: i64) -> i64 {
     const HOUR_US: i64 = 3_600_000_000;
     let is_of_calendar = || difference(unit, 0, HOUR_US) == Some(0);
     match clock.zone.filter(|_| is_of_calendar()).and_then(|_| clock.read(time_us)) {

@@ -18,7 +18,7 @@ use datafusion::logical_expr::{
 
 use crate::clock::{SECOND_NS, TIMESTAMP, out_of_range, tick_ns, ticks_of, timestamp_type};
 use crate::intervals::{intervals_of, is_span, length_ns};
-use crate::kernel::{Kernel, argument_type, is_text, over_arrays, value_type};
+use crate::kernel::{ScalarDefinition, argument_type, is_text, over_arrays, value_type};
 
 const MINUTE_NS: i64 = 60 * SECOND_NS;
 
@@ -34,7 +34,7 @@ pub(crate) fn epochs() -> [Arc<ScalarUDF>; 3] {
         ([of], _) if is_span(of) => Ok(vec![of.clone()]),
         _ => plan_err!("the ticks since 1970 are those of a date, a timestamp or an interval"),
     };
-    let milliseconds = Kernel {
+    let milliseconds = ScalarDefinition {
         name: "epoch_ms",
         takes: |types| match (types, types.first().and_then(timestamp_type)) {
             ([_], Some(time)) => Ok(vec![time]),
@@ -52,10 +52,20 @@ pub(crate) fn epochs() -> [Arc<ScalarUDF>; 3] {
     };
     [
         milliseconds,
-        Kernel { name: "epoch_us", takes, gives: |_| DataType::Int64, compute: |args, _| count_ticks(&args[0], 1_000) },
-        Kernel { name: "epoch_ns", takes, gives: |_| DataType::Int64, compute: |args, _| count_ticks(&args[0], 1) },
+        ScalarDefinition {
+            name: "epoch_us",
+            takes,
+            gives: |_| DataType::Int64,
+            compute: |args, _| count_ticks(&args[0], 1_000),
+        },
+        ScalarDefinition {
+            name: "epoch_ns",
+            takes,
+            gives: |_| DataType::Int64,
+            compute: |args, _| count_ticks(&args[0], 1),
+        },
     ]
-    .map(Kernel::into_function)
+    .map(ScalarDefinition::into_function)
 }
 
 /// Counts the units in timestamps or intervals, rounded to the nearest.

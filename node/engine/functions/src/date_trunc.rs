@@ -16,7 +16,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use crate::clock::{Clock, DAY_NS, SECOND_NS, moment, month_number, out_of_range, ticks_of, timestamp_type};
+use crate::clock::{DAY_NS, SECOND_NS, TimestampClock, moment, month_number, out_of_range, ticks_of, timestamp_type};
 use crate::kernel::{is_text, over_arrays};
 
 pub(crate) fn date_trunc() -> Arc<ScalarUDF> {
@@ -78,7 +78,7 @@ impl ScalarUDFImpl for DateTrunc {
         let Some(unit) = Unit::named(name) else {
             return exec_err!("date_trunc knows no unit '{name}': day, week, month, quarter, year, hour, …");
         };
-        let clock = Clock::of(to)?;
+        let clock = TimestampClock::of(to)?;
         over_arrays(&args.args[1..], |times| {
             let truncate = |ticks| unit.truncate(ticks, clock).ok_or_else(|| out_of_range("date_trunc"));
             let truncated: Int64Array = ticks_of(&times[0])?.try_unary(truncate)?;
@@ -118,7 +118,7 @@ impl Unit {
     }
 
     /// Returns the start of the unit that holds a time, by the calendar of the time's zone.
-    fn truncate(self, ticks: i64, clock: Clock) -> Option<i64> {
+    fn truncate(self, ticks: i64, clock: TimestampClock) -> Option<i64> {
         let floor = |width_ns: i64, offset_s: i32| {
             let local = ticks.checked_add(i64::from(offset_s) * (SECOND_NS / clock.tick_ns))?;
             ticks.checked_sub(local.rem_euclid((width_ns / clock.tick_ns).max(1)))

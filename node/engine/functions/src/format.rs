@@ -11,7 +11,7 @@ use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::error::external;
 use shoal_types::Error;
-use spec::{Piece, Value};
+use spec::{FormatValue, TemplatePiece};
 
 /// The placeholder syntax of a format string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -66,7 +66,7 @@ impl ScalarUDFImpl for Format {
         let formats = formats.as_string::<i32>();
         let values = values.iter().map(|value| Column::of(&value.to_array(rows)?)).collect::<DfResult<Vec<_>>>()?;
         let (mut texts, mut text) = (StringBuilder::new(), String::new());
-        let mut known: Option<(&str, Vec<Piece>)> = None;
+        let mut known: Option<(&str, Vec<TemplatePiece>)> = None;
         for row in 0..rows {
             if formats.is_null(row) || values.iter().any(|value| value.texts.is_null(row)) {
                 texts.append_null();
@@ -84,8 +84,8 @@ impl ScalarUDFImpl for Format {
             text.clear();
             for piece in known.iter().flat_map(|(_, pieces)| pieces) {
                 match piece {
-                    Piece::Text(plain) => text.push_str(plain),
-                    Piece::Value(at, spec) => {
+                    TemplatePiece::Text(plain) => text.push_str(plain),
+                    TemplatePiece::Value(at, spec) => {
                         let Some(value) = values.get(*at) else {
                             return Err(told(format!("there is no value for place {}", at + 1)));
                         };
@@ -123,14 +123,14 @@ impl Column {
         Ok(Self { texts: cast(values, &DataType::Utf8)?, numbers })
     }
 
-    fn at(&self, row: usize) -> Value<'_> {
+    fn at(&self, row: usize) -> FormatValue<'_> {
         let text = self.texts.as_string::<i32>().value(row);
         match &self.numbers {
             Some(numbers) if *numbers.data_type() == DataType::Float64 => {
-                Value::Real(numbers.as_primitive::<Float64Type>().value(row), text)
+                FormatValue::Real(numbers.as_primitive::<Float64Type>().value(row), text)
             }
-            Some(numbers) => Value::Whole(numbers.as_primitive::<Decimal128Type>().value(row)),
-            None => Value::Text(text),
+            Some(numbers) => FormatValue::Whole(numbers.as_primitive::<Decimal128Type>().value(row)),
+            None => FormatValue::Text(text),
         }
     }
 }

@@ -16,7 +16,7 @@ use shoal_arrow::function_names::SCALED_INTERVAL;
 use shoal_types::Error;
 
 use crate::clock::{DAY_NS, tick_ns, ticks_of};
-use crate::kernel::Kernel;
+use crate::kernel::ScalarDefinition;
 
 pub const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
@@ -30,7 +30,7 @@ pub fn as_interval() -> Arc<ScalarUDF> {
         _ => plan_err!("as_interval takes a duration"),
     };
     let compute = |args: &[ArrayRef], _: &DataType| Ok(Arc::new(intervals_of(&args[0])?) as ArrayRef);
-    Kernel { name: "as_interval", takes, gives: |_| INTERVAL, compute }.into_function()
+    ScalarDefinition { name: "as_interval", takes, gives: |_| INTERVAL, compute }.into_function()
 }
 
 /// Multiplies an interval by a number, and divides it by a second one if there is one.
@@ -45,21 +45,21 @@ pub fn scaled_interval() -> Arc<ScalarUDF> {
         }
         _ => plan_err!("an interval is multiplied by a number, as in n * INTERVAL '1 day'"),
     };
-    Kernel { name: SCALED_INTERVAL, takes, gives: |_| INTERVAL, compute: scale_all }.into_function()
+    ScalarDefinition { name: SCALED_INTERVAL, takes, gives: |_| INTERVAL, compute: scale_all }.into_function()
 }
 
 /// `greatest` of intervals.
 pub fn longest_interval() -> Arc<ScalarUDF> {
     let takes = |types: &[DataType]| Ok(vec![INTERVAL; types.len()]);
     let compute = |args: &[ArrayRef], _: &DataType| Ok(extremes(args, Ordering::Greater));
-    Kernel { name: "longest_interval", takes, gives: |_| INTERVAL, compute }.into_function()
+    ScalarDefinition { name: "longest_interval", takes, gives: |_| INTERVAL, compute }.into_function()
 }
 
 /// `least` of intervals.
 pub fn shortest_interval() -> Arc<ScalarUDF> {
     let takes = |types: &[DataType]| Ok(vec![INTERVAL; types.len()]);
     let compute = |args: &[ArrayRef], _: &DataType| Ok(extremes(args, Ordering::Less));
-    Kernel { name: "shortest_interval", takes, gives: |_| INTERVAL, compute }.into_function()
+    ScalarDefinition { name: "shortest_interval", takes, gives: |_| INTERVAL, compute }.into_function()
 }
 
 /// Whether the type is that of an interval or a duration.

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{
 
 /// The definition of an immutable scalar function.
 #[derive(Debug)]
-pub(crate) struct Kernel {
+pub(crate) struct ScalarDefinition {
     pub name: &'static str,
     /// Maps the types of the arguments to those that `compute` takes, or refuses them.
     pub takes: fn(&[DataType]) -> DfResult<Vec<DataType>>,
@@ -22,7 +22,7 @@ pub(crate) struct Kernel {
     pub compute: fn(&[ArrayRef], &DataType) -> DfResult<ArrayRef>,
 }
 
-impl Kernel {
+impl ScalarDefinition {
     pub(crate) fn into_function(self) -> Arc<ScalarUDF> {
         let signature = Signature::user_defined(Volatility::Immutable);
         Arc::new(ScalarUDF::from(KernelFunction { kernel: self, signature }))
@@ -61,7 +61,7 @@ pub(crate) fn is_text(of: &DataType) -> bool {
 
 #[derive(Debug)]
 struct KernelFunction {
-    kernel: Kernel,
+    kernel: ScalarDefinition,
     signature: Signature,
 }
 

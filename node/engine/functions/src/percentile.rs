@@ -56,7 +56,7 @@ struct HolisticAggregate {
 
 /// The statistic to compute from a list.
 #[derive(Debug, Clone, Copy)]
-enum Statistic {
+enum OrderStatistic {
     /// The interpolated value with this fraction of the others below it.
     Percentile(f64),
     /// The first value in sort order whose cumulative fraction reaches `share`.
@@ -66,9 +66,9 @@ enum Statistic {
 }
 
 impl HolisticAggregate {
-    fn end(&self, args: &AccumulatorArgs) -> DfResult<Statistic> {
+    fn end(&self, args: &AccumulatorArgs) -> DfResult<OrderStatistic> {
         let Some(share) = args.exprs.get(1) else {
-            return Ok(if self.is_median() { Statistic::Percentile(0.5) } else { Statistic::Mode });
+            return Ok(if self.is_median() { OrderStatistic::Percentile(0.5) } else { OrderStatistic::Mode });
         };
         let share =
             share.downcast_ref::<Literal>().map(|share| share.value().cast_to(&DataType::Float64)).transpose()?;
@@ -80,9 +80,9 @@ impl HolisticAggregate {
         }
         let is_descending = args.order_bys.first().is_some_and(|order| order.options.descending);
         if self.is_discrete() {
-            return Ok(Statistic::Discrete { share, is_descending });
+            return Ok(OrderStatistic::Discrete { share, is_descending });
         }
-        Ok(Statistic::Percentile(if is_descending { 1.0 - share } else { share }))
+        Ok(OrderStatistic::Percentile(if is_descending { 1.0 - share } else { share }))
     }
 
     /// Whether reading the collector's state empties it. A DISTINCT collector keeps its values.
@@ -152,7 +152,7 @@ impl AggregateUDFImpl for HolisticAggregate {
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
-        if let Statistic::Percentile(share) = self.end(&args)?
+        if let OrderStatistic::Percentile(share) = self.end(&args)?
             && let Some(sliding) = sliding_percentile(&args, share)
         {
             return Ok(sliding);
@@ -196,7 +196,7 @@ impl AggregateUDFImpl for HolisticAggregate {
 #[derive(Debug)]
 struct HolisticAccumulator {
     lists: Box<dyn Accumulator>,
-    end: Statistic,
+    end: OrderStatistic,
     to: DataType,
     /// Whether reading the list empties it. A window evaluates more than once.
     is_emptied: bool,
@@ -240,7 +240,7 @@ impl Accumulator for HolisticAccumulator {
 
 struct HolisticGroupsAccumulator {
     lists: Box<dyn GroupsAccumulator>,
-    end: Statistic,
+    end: OrderStatistic,
     to: DataType,
 }
 
@@ -278,7 +278,7 @@ impl GroupsAccumulator for HolisticGroupsAccumulator {
     }
 }
 
-impl Statistic {
+impl OrderStatistic {
     /// Computes the statistic of each list.
     fn of(self, lists: &ArrayRef, to: &DataType) -> DfResult<ArrayRef> {
         let Some(lists) = lists.as_list_opt::<i32>() else {

@@ -10,7 +10,7 @@ use datafusion::logical_expr::ScalarUDF;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-use crate::kernel::{Kernel, argument_type};
+use crate::kernel::{ScalarDefinition, argument_type};
 
 /// Returns `range_key(key, offset, adds)`, which gives the key. It fails if the key plus or minus the offset overflows.
 pub fn range_key() -> Arc<ScalarUDF> {
@@ -18,7 +18,7 @@ pub fn range_key() -> Arc<ScalarUDF> {
         [_, _, DataType::Boolean] => Ok(types.to_vec()),
         _ => plan_err!("range_key takes a key, an offset and whether to add it"),
     };
-    Kernel { name: "range_key", takes, gives: |args| argument_type(args, 0), compute: check }.into_function()
+    ScalarDefinition { name: "range_key", takes, gives: |args| argument_type(args, 0), compute: check }.into_function()
 }
 
 fn check(args: &[ArrayRef], _: &DataType) -> DfResult<ArrayRef> {

@@ -10,14 +10,15 @@ use regex::Regex;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-use crate::kernel::{Kernel, is_text};
+use crate::kernel::{ScalarDefinition, is_text};
 
 pub(crate) fn first_match() -> Arc<ScalarUDF> {
-    Kernel { name: "regexp_extract", takes, gives: |_| DataType::Utf8, compute: extract_first }.into_function()
+    ScalarDefinition { name: "regexp_extract", takes, gives: |_| DataType::Utf8, compute: extract_first }
+        .into_function()
 }
 
 pub(crate) fn all_matches() -> Arc<ScalarUDF> {
-    Kernel {
+    ScalarDefinition {
         name: "regexp_extract_all",
         takes,
         gives: |_| DataType::new_list(DataType::Utf8, true),

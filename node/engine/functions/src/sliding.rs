@@ -19,7 +19,7 @@ use arrow::datatypes::Float64Type;
 use datafusion::common::{Result as DfResult, ScalarValue, internal_err};
 use datafusion::logical_expr::Accumulator;
 
-use self::queue::{Queue, Summary};
+use self::queue::{FrameSummary, SummaryQueue};
 
 pub(crate) fn sliding_sum() -> Box<dyn Accumulator> {
     SlidingAccumulator::boxed(|total: Total| (total.count > 0).then_some(total.sum))
@@ -30,7 +30,7 @@ pub(crate) fn sliding_average() -> Box<dyn Accumulator> {
 }
 
 /// A summary of floats.
-trait FloatSummary: Summary {
+trait FloatSummary: FrameSummary {
     /// Summarizes one row by its first and its last argument.
     fn of(first: f64, last: f64) -> Self;
 }
@@ -47,7 +47,7 @@ impl FloatSummary for Total {
     }
 }
 
-impl Summary for Total {
+impl FrameSummary for Total {
     #[inline]
     fn merge(self, later: Self) -> Self {
         Self { sum: self.sum + later.sum, count: self.count + later.count }
@@ -56,13 +56,13 @@ impl Summary for Total {
 
 #[derive(Debug)]
 struct SlidingAccumulator<S> {
-    queue: Queue<S>,
+    queue: SummaryQueue<S>,
     finish: fn(S) -> Option<f64>,
 }
 
 impl<S: FloatSummary> SlidingAccumulator<S> {
     fn boxed(finish: fn(S) -> Option<f64>) -> Box<dyn Accumulator> {
-        Box::new(Self { queue: Queue::default(), finish })
+        Box::new(Self { queue: SummaryQueue::default(), finish })
     }
 }
 

@@ -10,15 +10,20 @@ use arrow::datatypes::DataType;
 use datafusion::common::{Result as DfResult, plan_err};
 use datafusion::logical_expr::ScalarUDF;
 
-use crate::kernel::{Kernel, is_text};
+use crate::kernel::{ScalarDefinition, is_text};
 
 pub(crate) fn string_split() -> Arc<ScalarUDF> {
     let takes = |types: &[DataType]| match types {
         [text, separator] if is_text(text) && is_text(separator) => Ok(vec![DataType::Utf8View; 2]),
         _ => plan_err!("string_split takes a text and a separator"),
     };
-    Kernel { name: "string_split", takes, gives: |_| DataType::new_list(DataType::Utf8, true), compute: split }
-        .into_function()
+    ScalarDefinition {
+        name: "string_split",
+        takes,
+        gives: |_| DataType::new_list(DataType::Utf8, true),
+        compute: split,
+    }
+    .into_function()
 }
 
 fn split(args: &[ArrayRef], _: &DataType) -> DfResult<ArrayRef> {

@@ -10,9 +10,9 @@ use chrono::Months;
 use datafusion::common::{Result as DfResult, exec_err, plan_err};
 use datafusion::logical_expr::ScalarUDF;
 
-use crate::clock::{Clock, DAY_NS, month_number, out_of_range, ticks_of, timestamp_type};
+use crate::clock::{DAY_NS, TimestampClock, month_number, out_of_range, ticks_of, timestamp_type};
 use crate::intervals::{INTERVAL, length_ns};
-use crate::kernel::{Kernel, argument_type, is_text};
+use crate::kernel::{ScalarDefinition, argument_type, is_text};
 
 /// The days from 1970 to 2000.
 const DAYS_TO_2000: i64 = 10_957;
@@ -22,13 +22,13 @@ pub(crate) fn time_bucket() -> Arc<ScalarUDF> {
     let compute = |args: &[ArrayRef], to: &DataType| {
         bucket_all(args, to, |width| DAYS_TO_2000 + if width.months == 0 { 2 } else { 0 })
     };
-    Kernel { name: "time_bucket", takes, gives: |args| argument_type(args, 1), compute }.into_function()
+    ScalarDefinition { name: "time_bucket", takes, gives: |args| argument_type(args, 1), compute }.into_function()
 }
 
 /// Buckets start on 1970-01-01.
 pub(crate) fn date_bin() -> Arc<ScalarUDF> {
     let compute = |args: &[ArrayRef], to: &DataType| bucket_all(args, to, |_| 0);
-    Kernel { name: "date_bin", takes, gives: |args| argument_type(args, 1), compute }.into_function()
+    ScalarDefinition { name: "date_bin", takes, gives: |args| argument_type(args, 1), compute }.into_function()
 }
 
 fn takes(types: &[DataType]) -> DfResult<Vec<DataType>> {
@@ -51,7 +51,7 @@ fn takes(types: &[DataType]) -> DfResult<Vec<DataType>> {
 fn bucket_all(args: &[ArrayRef], to: &DataType, origin_days: fn(IntervalMonthDayNano) -> i64) -> DfResult<ArrayRef> {
     let (widths, times) = (args[0].as_primitive::<IntervalMonthDayNanoType>(), ticks_of(&args[1])?);
     let origins = args.get(2).map(ticks_of).transpose()?;
-    let clock = Clock { zone: None, ..Clock::of(to)? };
+    let clock = TimestampClock { zone: None, ..TimestampClock::of(to)? };
     let one = |row: usize| -> DfResult<Option<i64>> {
         if args.iter().any(|arg| arg.is_null(row)) {
             return Ok(None);
@@ -67,7 +67,7 @@ fn bucket_all(args: &[ArrayRef], to: &DataType, origin_days: fn(IntervalMonthDay
     Ok(cast(&(0..times.len()).map(one).collect::<DfResult<Int64Array>>()?, to)?)
 }
 
-fn bucket(width: IntervalMonthDayNano, ticks: i64, origin: i64, clock: Clock) -> Option<i64> {
+fn bucket(width: IntervalMonthDayNano, ticks: i64, origin: i64, clock: TimestampClock) -> Option<i64> {
     if width.months == 0 {
         let tick_ns = i128::from(clock.tick_ns);
         let past_ns = ((i128::from(ticks) - i128::from(origin)) * tick_ns).rem_euclid(length_ns(width));

@@ -18,28 +18,28 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::{Result as DfResult, exec_err, plan_err};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
-use pattern::Pattern;
+use pattern::TimePattern;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
 use crate::UTC;
-use crate::clock::{Clock, TIMESTAMP, out_of_range, ticks_of, timestamp_type};
-use crate::kernel::{Kernel, argument_type, is_text, value_type};
+use crate::clock::{TIMESTAMP, TimestampClock, out_of_range, ticks_of, timestamp_type};
+use crate::kernel::{ScalarDefinition, argument_type, is_text, value_type};
 
-type Compile = fn(&str) -> DfResult<Pattern>;
+type Compile = fn(&str) -> DfResult<TimePattern>;
 
 pub(crate) fn functions() -> [Arc<ScalarUDF>; 6] {
-    let reader = |name, gives, compute| Kernel { name, takes: text_and_formats, gives, compute };
-    let writer = |name, compute| Kernel { name, takes: time_and_format, gives: |_| DataType::Utf8, compute };
+    let reader = |name, gives, compute| ScalarDefinition { name, takes: text_and_formats, gives, compute };
+    let writer = |name, compute| ScalarDefinition { name, takes: time_and_format, gives: |_| DataType::Utf8, compute };
     [
-        reader("strptime", strptime_type, |args, to| read(args, to, Pattern::strftime, false)),
-        reader("try_strptime", strptime_type, |args, to| read(args, to, Pattern::strftime, true)),
-        reader("parse_timestamp", to_timestamp_type, |args, to| read(args, to, Pattern::either, false)),
-        reader("parse_date", |_| DataType::Date32, |args, to| read(args, to, Pattern::either, false)),
-        writer("strftime", |args, _| write(args, Pattern::strftime)),
-        writer("format_time", |args, _| write(args, Pattern::either)),
+        reader("strptime", strptime_type, |args, to| read(args, to, TimePattern::strftime, false)),
+        reader("try_strptime", strptime_type, |args, to| read(args, to, TimePattern::strftime, true)),
+        reader("parse_timestamp", to_timestamp_type, |args, to| read(args, to, TimePattern::either, false)),
+        reader("parse_date", |_| DataType::Date32, |args, to| read(args, to, TimePattern::either, false)),
+        writer("strftime", |args, _| write(args, TimePattern::strftime)),
+        writer("format_time", |args, _| write(args, TimePattern::either)),
     ]
-    .map(Kernel::into_function)
+    .map(ScalarDefinition::into_function)
 }
 
 fn text_and_formats(types: &[DataType]) -> DfResult<Vec<DataType>> {
@@ -101,7 +101,7 @@ fn to_timestamp_type(args: &ReturnFieldArgs) -> DataType {
 struct Formats<'a> {
     texts: &'a StringArray,
     compile: Compile,
-    last: Option<(&'a str, Pattern)>,
+    last: Option<(&'a str, TimePattern)>,
 }
 
 impl<'a> Formats<'a> {
@@ -109,7 +109,7 @@ impl<'a> Formats<'a> {
         Self { texts: texts.as_string(), compile, last: None }
     }
 
-    fn pattern(&mut self, row: usize) -> DfResult<&Pattern> {
+    fn pattern(&mut self, row: usize) -> DfResult<&TimePattern> {
         let text = self.texts.value(row);
         let known = match self.last.take_if(|(last, _)| *last == text) {
             Some(known) => known,
@@ -123,7 +123,7 @@ impl<'a> Formats<'a> {
 fn read(args: &[ArrayRef], to: &DataType, compile: Compile, is_try: bool) -> DfResult<ArrayRef> {
     let Some(texts) = args[0].as_string_opt::<i32>() else { return Ok(cast(&args[0], to)?) };
     let timestamp = if *to == DataType::Date32 { &TIMESTAMP } else { to };
-    let clock = Clock::of(timestamp)?;
+    let clock = TimestampClock::of(timestamp)?;
     let mut formats: Vec<_> = args[1..].iter().map(|formats| Formats::new(formats, compile)).collect();
     let one = |row: usize| -> DfResult<Option<i64>> {
         if args.iter().any(|arg| arg.is_null(row)) {
@@ -153,7 +153,7 @@ fn read(args: &[ArrayRef], to: &DataType, compile: Compile, is_try: bool) -> DfR
 
 fn write(args: &[ArrayRef], compile: Compile) -> DfResult<ArrayRef> {
     let (times, formats) = if args[0].data_type().is_string() { (&args[1], &args[0]) } else { (&args[0], &args[1]) };
-    let clock = Clock::of(times.data_type())?;
+    let clock = TimestampClock::of(times.data_type())?;
     let zone = match times.data_type() {
         DataType::Timestamp(_, Some(zone)) if zone.as_ref() == UTC => "UTC",
         DataType::Timestamp(_, Some(zone)) => zone.as_ref(),
@@ -206,7 +206,7 @@ mod tests {
             let offset = FixedOffset::east_opt(quarter_hours * 900).unwrap();
             let time = DateTime::from_timestamp_micros(microseconds).unwrap().with_timezone(&offset);
             for format in FORMATS {
-                let (pattern, mut text) = (Pattern::either(format).unwrap(), String::new());
+                let (pattern, mut text) = (TimePattern::either(format).unwrap(), String::new());
                 pattern.print(&time, "", &mut text).unwrap();
                 prop_assert_eq!(pattern.parse(&text).map(|time| time.utc), Some(time.naive_utc()), "{}", text);
             }
@@ -217,7 +217,7 @@ mod tests {
             format in "(%[-.:#3]?[a-zA-Z%+é]|YYYY|MM|DD|FM|Mon|TZ|OF|[ é\"/%]){0,5}",
             text in "[0-9]{0,20}[-+ :é/A-Z0-9]{0,12}",
         ) {
-            if let Ok(pattern) = Pattern::either(&format) {
+            if let Ok(pattern) = TimePattern::either(&format) {
                 pattern.parse(&text);
                 let _ = pattern.print(&DateTime::UNIX_EPOCH.fixed_offset(), "UTC", &mut String::new());
             }

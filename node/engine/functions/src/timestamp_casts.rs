@@ -17,7 +17,7 @@ use shoal_types::Error;
 
 use crate::UTC;
 use crate::clock::ticks_of;
-use crate::kernel::{Kernel, argument_type, value_type};
+use crate::kernel::{ScalarDefinition, argument_type, value_type};
 
 pub const TIMESTAMP_CAST: &str = "timestamp_cast";
 
@@ -53,7 +53,7 @@ pub fn clamped_nanoseconds() -> Arc<ScalarUDF> {
         let clamped: Int64Array = ticks_of(&args[0])?.unary(|ticks| ticks.saturating_mul(1_000));
         Ok(cast_array(&clamped, to)?)
     };
-    Kernel { name: "clamped_nanoseconds", takes, gives, compute }.into_function()
+    ScalarDefinition { name: "clamped_nanoseconds", takes, gives, compute }.into_function()
 }
 
 /// Converts nanoseconds to microseconds, and fails if that would lose digits.
@@ -69,7 +69,7 @@ pub fn exact_microseconds() -> Arc<ScalarUDF> {
         }
         Ok(cast_array(&args[0], to)?)
     };
-    Kernel { name: "exact_microseconds", takes, gives, compute }.into_function()
+    ScalarDefinition { name: "exact_microseconds", takes, gives, compute }.into_function()
 }
 
 /// Returns the timestamp type that has this unit, and the zone of `of` if it has one.

@@ -13,7 +13,7 @@ use shoal_arrow::function_names::{SESSION_END, SESSION_START, WINDOW_END, WINDOW
 use shoal_arrow::type_names::sql_type_name;
 
 use crate::clock::{ticks_of, timestamp_type};
-use crate::kernel::{Kernel, argument_type};
+use crate::kernel::{ScalarDefinition, argument_type};
 
 /// The most windows of one row. `shoal-sql` refuses more.
 const WINDOWS_MAX: i64 = 1_000;
@@ -21,7 +21,7 @@ const WINDOWS_MAX: i64 = 1_000;
 pub(crate) fn functions() -> [Arc<ScalarUDF>; 6] {
     let marker = |name| {
         let compute = |_: &[ArrayRef], _: &DataType| internal_err!("a session was not expanded");
-        Kernel { name, takes, gives, compute }.into_function()
+        ScalarDefinition { name, takes, gives, compute }.into_function()
     };
     [window_start(), window_end(), marker(SESSION_START), marker(SESSION_END), window_starts(), later_by()]
 }
@@ -32,7 +32,7 @@ pub fn window_start() -> Arc<ScalarUDF> {
         let slide = length(args, 1)?;
         map_times(args, to, |us| us.checked_sub(us.rem_euclid(slide)))
     };
-    Kernel { name: WINDOW_START, takes, gives, compute }.into_function()
+    ScalarDefinition { name: WINDOW_START, takes, gives, compute }.into_function()
 }
 
 fn window_end() -> Arc<ScalarUDF> {
@@ -40,7 +40,7 @@ fn window_end() -> Arc<ScalarUDF> {
         let (slide, size) = (length(args, 1)?, length(args, 2)?);
         map_times(args, to, |us| us.checked_sub(us.rem_euclid(slide))?.checked_add(size))
     };
-    Kernel { name: WINDOW_END, takes, gives, compute }.into_function()
+    ScalarDefinition { name: WINDOW_END, takes, gives, compute }.into_function()
 }
 
 /// `(time, us)`: the time, rounded down to µs, plus so many.
@@ -49,7 +49,7 @@ pub fn later_by() -> Arc<ScalarUDF> {
         let by = constant(args, 1)?.unwrap_or(0);
         map_times(args, to, |us| us.checked_add(by))
     };
-    Kernel { name: "__later_by", takes, gives, compute }.into_function()
+    ScalarDefinition { name: "__later_by", takes, gives, compute }.into_function()
 }
 
 /// `(time, slide, size)`: the starts of all windows that hold the time, as a list.
@@ -80,7 +80,7 @@ pub fn window_starts() -> Arc<ScalarUDF> {
             as ArrayRef)
     };
     let gives = |args: &ReturnFieldArgs| DataType::List(Arc::new(Field::new_list_field(gives(args), true)));
-    Kernel { name: "__window_starts", takes, gives, compute }.into_function()
+    ScalarDefinition { name: "__window_starts", takes, gives, compute }.into_function()
 }
 
 /// A time, and then anything.

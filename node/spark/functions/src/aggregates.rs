@@ -1,7 +1,7 @@
 //! Aggregates and window functions.
 //!
 //! Counts, sums and extremes are the engine's own, so the optimizer knows them. Each of the others is a
-//! [`Method`](method::Method): a state for one group, which is filled row by row, encoded, merged and finished. The
+//! [`method::AggregateMethod`]: a state for one group, which is filled row by row, encoded, merged and finished. The
 //! accumulators for groups, `DISTINCT` and sliding frames are the same for all methods.
 
 mod accumulators;
@@ -26,9 +26,9 @@ use std::sync::Arc;
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{AggregateUDF, WindowUDF};
 
-use crate::function::Family;
+use crate::function::FunctionFamily;
 
-pub(crate) const FAMILIES: &[Family] = &[
+pub(crate) const FAMILIES: &[FunctionFamily] = &[
     approx_count_distinct::FAMILY,
     folds::FAMILY,
     lists::FAMILY,
@@ -50,7 +50,7 @@ pub(crate) fn implementations() -> Vec<Arc<AggregateUDF>> {
         percentiles::DEFINITIONS,
         picks::DEFINITIONS,
     ];
-    definitions.into_iter().flatten().map(method::Definition::function).collect()
+    definitions.into_iter().flatten().map(method::AggregateDefinition::function).collect()
 }
 
 pub(crate) fn window_implementations() -> Vec<Arc<WindowUDF>> {

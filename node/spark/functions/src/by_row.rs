@@ -11,7 +11,7 @@ use arrow::datatypes::{ArrowPrimitiveType, DataType, Int64Type, IntervalYearMont
 use datafusion::common::Result;
 use datafusion::logical_expr::ColumnarValue;
 
-use crate::{Arguments, error};
+use crate::{KernelArguments, error};
 
 /// A function makes at most this many bytes of text for a batch. A task's memory limit does not cover them.
 const BATCH_BYTES_MAX: usize = 1 << 30;
@@ -20,9 +20,9 @@ const BATCH_BYTES_MAX: usize = 1 << 30;
 const VALUE_BYTES_MAX: usize = 64 << 20;
 
 /// What was made of a pattern or a name. It is made once for a batch if it is the same in all rows.
-pub(crate) struct Compiled<'a, T>(Option<(&'a str, T)>);
+pub(crate) struct LastCompiled<'a, T>(Option<(&'a str, T)>);
 
-impl<'a, T> Compiled<'a, T> {
+impl<'a, T> LastCompiled<'a, T> {
     pub(crate) fn new() -> Self {
         Self(None)
     }
@@ -36,7 +36,7 @@ impl<'a, T> Compiled<'a, T> {
     }
 }
 
-impl Arguments<'_> {
+impl KernelArguments<'_> {
     /// Returns integers, or the days, months or microseconds that dates, timestamps and intervals store.
     pub(crate) fn counts(&self, index: usize) -> Result<Int64Array> {
         let array = self.array(index)?;
@@ -86,7 +86,7 @@ impl Arguments<'_> {
         text_of_rows(self.rows, |row, out| Ok(is_complete(row) && write(row, out)?))
     }
 
-    /// Like [`Arguments::text_by_row`]. If the result's type is text, the bytes must be UTF-8.
+    /// Like [`KernelArguments::text_by_row`]. If the result's type is text, the bytes must be UTF-8.
     pub(crate) fn bytes_by_row(&self, mut write: impl FnMut(usize, &mut Vec<u8>) -> Result<bool>) -> Result<ArrayRef> {
         let (is_complete, mut results) = (self.is_complete(), BinaryViewBuilder::with_capacity(self.rows));
         let (mut bytes, mut total) = (Vec::new(), 0);
@@ -100,7 +100,7 @@ impl Arguments<'_> {
     }
 }
 
-/// Like [`Arguments::text_by_row`], but `write` also gets the rows with NULLs.
+/// Like [`KernelArguments::text_by_row`], but `write` also gets the rows with NULLs.
 pub(crate) fn text_of_rows(rows: usize, mut write: impl FnMut(usize, &mut String) -> Result<bool>) -> Result<ArrayRef> {
     let (mut results, mut text, mut total) = (StringViewBuilder::with_capacity(rows), String::new(), 0);
     for row in 0..rows {

@@ -8,25 +8,25 @@ use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
 
-use crate::{Context, Value, error, refusal};
+use crate::{ExprContext, TypedExpr, error, refusal};
 
-pub struct Call<'a> {
+pub struct FunctionCall<'a> {
     /// The name by which it was called, in lower case.
     pub name: &'a str,
     /// Without lambdas.
-    pub arguments: Vec<Value>,
+    pub arguments: Vec<TypedExpr>,
     /// The name of each argument that is a column, a field or an alias: `struct` and `arrays_zip` name fields by it.
     pub field_names: Vec<Option<String>>,
-    pub modifiers: Modifiers,
-    pub lambdas: Option<&'a mut dyn Lambdas>,
-    pub context: Context<'a>,
+    pub modifiers: CallModifiers,
+    pub lambdas: Option<&'a mut dyn LambdaArguments>,
+    pub context: ExprContext<'a>,
     /// The name of the column, where it is not `name(arguments)`.
     pub shown: Option<String>,
 }
 
 /// The clauses of a call of an aggregate or a window function. The resolver adds `FILTER` afterwards.
 #[derive(Debug, Clone, Default)]
-pub struct Modifiers {
+pub struct CallModifiers {
     pub is_distinct: bool,
     pub ignores_nulls: bool,
     pub respects_nulls: bool,
@@ -36,21 +36,21 @@ pub struct Modifiers {
 }
 
 /// The lambdas among the arguments of a call. They can be resolved once the types of their parameters are known.
-pub trait Lambdas {
+pub trait LambdaArguments {
     /// Returns the number of parameters of each.
     fn arities(&self) -> Vec<usize>;
 
     /// Resolves a lambda with one value for each parameter. A parameter's uses become that value's expression.
-    fn resolve(&mut self, index: usize, parameters: &[Value]) -> Result<Value>;
+    fn resolve(&mut self, index: usize, parameters: &[TypedExpr]) -> Result<TypedExpr>;
 }
 
-impl<'a> Call<'a> {
-    pub fn new(name: &'a str, arguments: Vec<Value>, context: Context<'a>) -> Self {
+impl<'a> FunctionCall<'a> {
+    pub fn new(name: &'a str, arguments: Vec<TypedExpr>, context: ExprContext<'a>) -> Self {
         Self {
             name,
             arguments,
             field_names: Vec::new(),
-            modifiers: Modifiers::default(),
+            modifiers: CallModifiers::default(),
             lambdas: None,
             context,
             shown: None,

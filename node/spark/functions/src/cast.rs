@@ -21,24 +21,24 @@ pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
 pub use rules::CastMode;
 pub(crate) use rules::decimal_shape;
 
-use crate::datetime::{Zone, count_difference, end_of_difference};
-use crate::function::{Family, Function};
-use crate::{Arguments, Call, Context, Kernel, Value};
+use crate::datetime::{SparkTimeZone, count_difference, end_of_difference};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{ExprContext, FunctionCall, Kernel, KernelArguments, TypedExpr};
 
-pub(crate) const FAMILIES: &[Family] = &[Family {
+pub(crate) const FAMILIES: &[FunctionFamily] = &[FunctionFamily {
     functions: &[
-        Function::scalar(&["boolean"], |call| cast_argument(call, SparkType::Boolean)),
-        Function::scalar(&["tinyint"], |call| cast_argument(call, SparkType::Byte)),
-        Function::scalar(&["smallint"], |call| cast_argument(call, SparkType::Short)),
-        Function::scalar(&["int"], |call| cast_argument(call, SparkType::Integer)),
-        Function::scalar(&["bigint"], |call| cast_argument(call, SparkType::Long)),
-        Function::scalar(&["float"], |call| cast_argument(call, SparkType::Float)),
-        Function::scalar(&["double"], |call| cast_argument(call, SparkType::Double)),
-        Function::scalar(&["decimal"], |call| cast_argument(call, SparkType::Decimal { precision: 10, scale: 0 })),
-        Function::scalar(&["string"], |call| cast_argument(call, SparkType::String)),
-        Function::scalar(&["binary"], |call| cast_argument(call, SparkType::Binary)),
-        Function::scalar(&["date"], |call| cast_argument(call, SparkType::Date)),
-        Function::scalar(&["timestamp"], |call| cast_argument(call, SparkType::Timestamp)),
+        SparkFunction::scalar(&["boolean"], |call| cast_argument(call, SparkType::Boolean)),
+        SparkFunction::scalar(&["tinyint"], |call| cast_argument(call, SparkType::Byte)),
+        SparkFunction::scalar(&["smallint"], |call| cast_argument(call, SparkType::Short)),
+        SparkFunction::scalar(&["int"], |call| cast_argument(call, SparkType::Integer)),
+        SparkFunction::scalar(&["bigint"], |call| cast_argument(call, SparkType::Long)),
+        SparkFunction::scalar(&["float"], |call| cast_argument(call, SparkType::Float)),
+        SparkFunction::scalar(&["double"], |call| cast_argument(call, SparkType::Double)),
+        SparkFunction::scalar(&["decimal"], |call| cast_argument(call, SparkType::Decimal { precision: 10, scale: 0 })),
+        SparkFunction::scalar(&["string"], |call| cast_argument(call, SparkType::String)),
+        SparkFunction::scalar(&["binary"], |call| cast_argument(call, SparkType::Binary)),
+        SparkFunction::scalar(&["date"], |call| cast_argument(call, SparkType::Date)),
+        SparkFunction::scalar(&["timestamp"], |call| cast_argument(call, SparkType::Timestamp)),
     ],
     kernels: &[CAST, CAST_OR_FAIL, TRY_CAST, SHOW],
 }];
@@ -48,11 +48,11 @@ const CAST_OR_FAIL: Kernel = Kernel { name: "spark_cast_or_fail", ..CAST };
 const TRY_CAST: Kernel = Kernel { name: "spark_try_cast", run: |arguments| run(arguments, CastMode::Try) };
 const SHOW: Kernel = Kernel {
     name: "spark_show",
-    run: |arguments| print::shown(&arguments.array(0)?, Zone::named(arguments.constant_text(1)?)?),
+    run: |arguments| print::shown(&arguments.array(0)?, SparkTimeZone::named(arguments.constant_text(1)?)?),
 };
 
 /// Casts as Spark does, to the layout of [`SparkType::to_arrow`]. The name stays, and a literal gives a literal.
-pub fn cast(value: Value, to: &SparkType, mode: CastMode, context: Context<'_>) -> Result<Value> {
+pub fn cast(value: TypedExpr, to: &SparkType, mode: CastMode, context: ExprContext<'_>) -> Result<TypedExpr> {
     if value.data_type == SparkType::DayTimeInterval
         && decimal_shape(to).is_some()
         && let Some(count) = count_difference(&value, !to.is_integral(), context)?
@@ -87,17 +87,17 @@ pub fn cast(value: Value, to: &SparkType, mode: CastMode, context: Context<'_>) 
 }
 
 /// Returns the text that `show` prints for a value. It is never NULL.
-pub fn shown_text(value: Value, context: Context<'_>) -> Result<Value> {
+pub fn shown_text(value: TypedExpr, context: ExprContext<'_>) -> Result<TypedExpr> {
     let arguments = vec![value.expr, lit(context.settings.time_zone.as_str())];
     context.value(SHOW.call_not_null(arguments, &SparkType::String), value.name)
 }
 
-fn cast_argument(call: &mut Call<'_>, to: SparkType) -> Result<Expr> {
+fn cast_argument(call: &mut FunctionCall<'_>, to: SparkType) -> Result<Expr> {
     call.expect(1..=1)?;
     call.shown = Some(call.arguments[0].name.clone());
     Ok(cast(call.arguments[0].clone(), &to, CastMode::Ansi, call.context)?.expr)
 }
 
-fn run(arguments: &Arguments<'_>, mode: CastMode) -> Result<ArrayRef> {
+fn run(arguments: &KernelArguments<'_>, mode: CastMode) -> Result<ArrayRef> {
     cast_array(&arguments.array(0)?, arguments.returns, mode, arguments.constant_text(1)?)
 }

@@ -5,10 +5,10 @@ use shoal_spark_plan::SparkType::{self, *};
 use shoal_spark_plan::StructField;
 
 use crate::cast::decimal_shape;
-use crate::{CastMode, Context, Value, cast, error};
+use crate::{CastMode, ExprContext, TypedExpr, cast, error};
 
 /// Returns the narrowest type to which both are widened, as for `UNION` and `coalesce`.
-pub fn common_type(one: &SparkType, other: &SparkType, context: Context<'_>) -> Option<SparkType> {
+pub fn common_type(one: &SparkType, other: &SparkType, context: ExprContext<'_>) -> Option<SparkType> {
     widen(one, other, &|one, other| context.settings.same_name(one, other))
 }
 
@@ -18,7 +18,7 @@ pub(crate) fn compared_type(one: &SparkType, other: &SparkType) -> Option<SparkT
 }
 
 /// Casts values to their common type, and to one Arrow layout. `call` names them in the error.
-pub fn coerce_all(values: Vec<Value>, call: &str, context: Context<'_>) -> Result<Vec<Value>> {
+pub fn coerce_all(values: Vec<TypedExpr>, call: &str, context: ExprContext<'_>) -> Result<Vec<TypedExpr>> {
     let Some(common) = values.iter().try_fold(Null, |common, value| common_type(&common, &value.data_type, context))
     else {
         return Err(different_types(&values, call));
@@ -26,7 +26,7 @@ pub fn coerce_all(values: Vec<Value>, call: &str, context: Context<'_>) -> Resul
     values.into_iter().map(|value| cast(value, &common, CastMode::Ansi, context)).collect()
 }
 
-pub(crate) fn different_types(values: &[Value], call: &str) -> datafusion::common::DataFusionError {
+pub(crate) fn different_types(values: &[TypedExpr], call: &str) -> datafusion::common::DataFusionError {
     let types: Vec<_> = values.iter().map(|value| format!("\"{}\"", value.data_type.sql())).collect();
     let what = format!("Cannot resolve \"{call}\": its inputs must have one type, but have [{}].", types.join(", "));
     error("DATATYPE_MISMATCH.DATA_DIFF_TYPES", what)

@@ -29,9 +29,9 @@ pub(crate) use lambdas::higher_order_implementations;
 pub use layout::nullable;
 pub use structs::update_field;
 
-use crate::function::Family;
+use crate::function::FunctionFamily;
 
-pub(crate) const FAMILIES: &[Family] = &[
+pub(crate) const FAMILIES: &[FunctionFamily] = &[
     arrays::FAMILY,
     editing::FAMILY,
     extract::FAMILY,

@@ -17,30 +17,30 @@ use shoal_spark_plan::{Literal, SparkType};
 
 use crate::cast::cast_array;
 use crate::collections::keys::keys;
-use crate::function::{Family, Function};
+use crate::function::{FunctionFamily, SparkFunction};
 use crate::operators::{check_is_ordered, comparable};
-use crate::{Arguments, Call, CastMode, Kernel, Value, coerce_all, coercion, error};
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, TypedExpr, coerce_all, coercion, error};
 
-pub(crate) const FAMILIES: &[Family] = &[FAMILY, pinned::FAMILY, session::FAMILY];
+pub(crate) const FAMILIES: &[FunctionFamily] = &[FAMILY, pinned::FAMILY, session::FAMILY];
 
-const FAMILY: Family = Family {
+const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["when"], when),
-        Function::scalar(&["if"], if_else),
-        Function::scalar(&["coalesce"], |call| call.expect(1..=usize::MAX).and_then(|()| coalesce(call))),
-        Function::scalar(&["nvl", "ifnull"], |call| call.expect(2..=2).and_then(|()| coalesce(call))),
-        Function::scalar(&["nvl2"], nvl2),
-        Function::scalar(&["nullif"], |call| call.expect(2..=2).and_then(|()| null_if(call))),
-        Function::scalar(&["nullifzero"], |call| null_if(with_zero(call)?)),
-        Function::scalar(&["zeroifnull"], |call| coalesce(with_zero(call)?)),
-        Function::scalar(&["nanvl"], nanvl),
-        Function::scalar(&["isnan"], |call| call.expect(1..=1).and_then(|()| is_nan(call))),
-        Function::scalar(&["isnull"], |call| Ok(tested(call, "IS NULL")?.is_null())),
-        Function::scalar(&["isnotnull"], |call| Ok(tested(call, "IS NOT NULL")?.is_not_null())),
-        Function::scalar(&["greatest"], |call| extreme(call, &core::greatest())),
-        Function::scalar(&["least"], |call| extreme(call, &core::least())),
-        Function::scalar(&["assert_true"], assert_true),
-        Function::scalar(&["raise_error"], raise_error),
+        SparkFunction::scalar(&["when"], when),
+        SparkFunction::scalar(&["if"], if_else),
+        SparkFunction::scalar(&["coalesce"], |call| call.expect(1..=usize::MAX).and_then(|()| coalesce(call))),
+        SparkFunction::scalar(&["nvl", "ifnull"], |call| call.expect(2..=2).and_then(|()| coalesce(call))),
+        SparkFunction::scalar(&["nvl2"], nvl2),
+        SparkFunction::scalar(&["nullif"], |call| call.expect(2..=2).and_then(|()| null_if(call))),
+        SparkFunction::scalar(&["nullifzero"], |call| null_if(with_zero(call)?)),
+        SparkFunction::scalar(&["zeroifnull"], |call| coalesce(with_zero(call)?)),
+        SparkFunction::scalar(&["nanvl"], nanvl),
+        SparkFunction::scalar(&["isnan"], |call| call.expect(1..=1).and_then(|()| is_nan(call))),
+        SparkFunction::scalar(&["isnull"], |call| Ok(tested(call, "IS NULL")?.is_null())),
+        SparkFunction::scalar(&["isnotnull"], |call| Ok(tested(call, "IS NOT NULL")?.is_not_null())),
+        SparkFunction::scalar(&["greatest"], |call| extreme(call, &core::greatest())),
+        SparkFunction::scalar(&["least"], |call| extreme(call, &core::least())),
+        SparkFunction::scalar(&["assert_true"], assert_true),
+        SparkFunction::scalar(&["raise_error"], raise_error),
     ],
     kernels: &[COALESCE, LEAST, NULL_IF, IS_NAN, RAISE],
 };
@@ -63,9 +63,9 @@ const RAISE: Kernel = Kernel {
     },
 };
 
-fn when(call: &mut Call<'_>) -> Result<Expr> {
+fn when(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=usize::MAX)?;
-    let part = |branch: &[Value]| match branch {
+    let part = |branch: &[TypedExpr]| match branch {
         [condition, value] => format!(" WHEN {} THEN {}", condition.name, value.name),
         _ => format!(" ELSE {}", branch[0].name),
     };
@@ -73,7 +73,7 @@ fn when(call: &mut Call<'_>) -> Result<Expr> {
     branches(call)
 }
 
-fn if_else(call: &mut Call<'_>) -> Result<Expr> {
+fn if_else(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(3..=3)?;
     let [condition, one, other] = [0, 1, 2].map(|index| &call.arguments[index].name);
     call.shown = Some(format!("(IF({condition}, {one}, {other}))"));
@@ -81,7 +81,7 @@ fn if_else(call: &mut Call<'_>) -> Result<Expr> {
 }
 
 /// Builds a `CASE` of the arguments `condition, value, …, otherwise`.
-fn branches(call: &Call<'_>) -> Result<Expr> {
+fn branches(call: &FunctionCall<'_>) -> Result<Expr> {
     let condition = |branch: usize| match call.arguments[2 * branch].data_type {
         SparkType::Boolean | SparkType::Null => call.argument(2 * branch, &SparkType::Boolean),
         _ => Err(call.mismatch(2 * branch, "\"BOOLEAN\"")),
@@ -98,16 +98,16 @@ fn case(conditions: Vec<Expr>, values: Vec<Expr>) -> Expr {
     Expr::Case(Case::new(None, branches, values.next()))
 }
 
-fn coerced(values: Vec<Value>, call: &Call<'_>) -> Result<Vec<Expr>> {
+fn coerced(values: Vec<TypedExpr>, call: &FunctionCall<'_>) -> Result<Vec<Expr>> {
     Ok(coerce_all(values, &call.column_name(), call.context)?.into_iter().map(|value| value.expr).collect())
 }
 
-fn nvl2(call: &mut Call<'_>) -> Result<Expr> {
+fn nvl2(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(3..=3)?;
     Ok(case(vec![call.arguments[0].expr.clone().is_not_null()], coerced(call.arguments[1..].to_vec(), call)?))
 }
 
-fn coalesce(call: &Call<'_>) -> Result<Expr> {
+fn coalesce(call: &FunctionCall<'_>) -> Result<Expr> {
     let values = coerce_all(call.arguments.clone(), &call.column_name(), call.context)?;
     let (of, is_nullable) = (values[0].data_type.clone(), values.iter().all(|value| value.is_nullable));
     let exprs: Vec<Expr> = values.into_iter().map(|value| value.expr).collect();
@@ -139,7 +139,7 @@ fn is_plain(expr: &Expr) -> bool {
     }
 }
 
-fn run_coalesce(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_coalesce(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let mut result = arguments.array(0)?;
     for index in 1..arguments.values.len() {
         if result.logical_null_count() > 0 {
@@ -150,14 +150,14 @@ fn run_coalesce(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// Adds a zero as the second argument. It does not show in the name.
-fn with_zero<'a, 'b>(call: &'a mut Call<'b>) -> Result<&'a Call<'b>> {
+fn with_zero<'a, 'b>(call: &'a mut FunctionCall<'b>) -> Result<&'a FunctionCall<'b>> {
     call.expect(1..=1)?;
     call.shown = Some(call.column_name());
     call.default(1, Literal::Integer(0))?;
     Ok(call)
 }
 
-fn null_if(call: &Call<'_>) -> Result<Expr> {
+fn null_if(call: &FunctionCall<'_>) -> Result<Expr> {
     let Some(mut operands) = comparable(call.arguments.clone(), call)? else {
         let what = format!("Cannot resolve \"{}\": its arguments cannot be compared.", call.column_name());
         return Err(error("DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", what));
@@ -166,7 +166,7 @@ fn null_if(call: &Call<'_>) -> Result<Expr> {
     Ok(NULL_IF.call(vec![value.expr.clone(), operands.remove(1), call.time_zone()], &value.data_type))
 }
 
-fn run_null_if(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_null_if(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (values, others) = (arguments.array(0)?, arguments.array(1)?);
     let alike = cast_array(&values, others.data_type(), CastMode::Ansi, arguments.constant_text(2)?)?;
     let is_equal = if others.data_type().is_floating() {
@@ -180,11 +180,11 @@ fn run_null_if(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(nullif(&values, &is_equal)?)
 }
 
-fn is_nan(call: &Call<'_>) -> Result<Expr> {
+fn is_nan(call: &FunctionCall<'_>) -> Result<Expr> {
     Ok(IS_NAN.call_not_null(vec![call.argument(0, &SparkType::Double)?], &SparkType::Boolean))
 }
 
-fn nanvl(call: &mut Call<'_>) -> Result<Expr> {
+fn nanvl(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     call.check_can_repeat(0)?;
     let are_floats = call.arguments.iter().all(|argument| argument.data_type == SparkType::Float);
@@ -192,13 +192,13 @@ fn nanvl(call: &mut Call<'_>) -> Result<Expr> {
     Ok(case(vec![is_nan(call)?], vec![call.argument(1, &of)?, call.argument(0, &of)?]))
 }
 
-fn tested(call: &mut Call<'_>, test: &str) -> Result<Expr> {
+fn tested(call: &mut FunctionCall<'_>, test: &str) -> Result<Expr> {
     call.expect(1..=1)?;
     call.shown = Some(format!("({} {test})", call.arguments[0].name));
     Ok(call.arguments[0].expr.clone())
 }
 
-fn extreme(call: &Call<'_>, function: &ScalarUDF) -> Result<Expr> {
+fn extreme(call: &FunctionCall<'_>, function: &ScalarUDF) -> Result<Expr> {
     call.expect(2..=usize::MAX)?;
     let values = coerce_all(call.arguments.clone(), &call.column_name(), call.context)?;
     let of = &values[0].data_type;
@@ -216,7 +216,7 @@ fn extreme(call: &Call<'_>, function: &ScalarUDF) -> Result<Expr> {
     Ok(if is_ours { LEAST.call(exprs, &of) } else { function.call(exprs) })
 }
 
-fn run_least(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_least(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let mut least = arguments.array(0)?;
     for index in 1..arguments.values.len() {
         let other = arguments.array(index)?;
@@ -227,7 +227,7 @@ fn run_least(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(least)
 }
 
-fn assert_true(call: &mut Call<'_>) -> Result<Expr> {
+fn assert_true(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     let message = Literal::String(format!("'{}' is not true!", call.arguments[0].name));
     call.default(1, message)?;
@@ -235,6 +235,6 @@ fn assert_true(call: &mut Call<'_>) -> Result<Expr> {
     Ok(case(vec![condition], vec![lit(ScalarValue::Null), RAISE.call(vec![message], &SparkType::Null)]))
 }
 
-fn raise_error(call: &mut Call<'_>) -> Result<Expr> {
+fn raise_error(call: &mut FunctionCall<'_>) -> Result<Expr> {
     Ok(RAISE.call(call.arguments_as([SparkType::String])?.into(), &SparkType::Null))
 }

@@ -20,18 +20,18 @@ mod wall_clock;
 mod windows;
 mod zone;
 
-pub(crate) use arithmetic::{Step, arithmetic, count_difference, end_of_difference, is_temporal};
+pub(crate) use arithmetic::{IntervalStep, arithmetic, count_difference, end_of_difference, is_temporal};
 pub(crate) use calendar::{MICROS_PER_DAY, MICROS_PER_SECOND};
 pub(crate) use interval_text::{parse_calendar_interval, parse_day_time, parse_year_month};
 pub(crate) use interval_text::{write_calendar_interval, write_day_time, write_year_month};
-pub use pattern::Pattern;
+pub use pattern::DatetimePattern;
 pub(crate) use text::{has_zone, parse_date, parse_time, parse_timestamp, parse_timestamp_ntz};
 pub(crate) use text::{write_date, write_time, write_timestamp};
-pub use zone::Zone;
+pub use zone::SparkTimeZone;
 
-use crate::function::Family;
+use crate::function::FunctionFamily;
 
-pub(crate) const FAMILIES: &[Family] = &[
+pub(crate) const FAMILIES: &[FunctionFamily] = &[
     arithmetic::FAMILY,
     epoch::FAMILY,
     fields::FAMILY,

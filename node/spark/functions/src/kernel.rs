@@ -21,12 +21,12 @@ use shoal_spark_plan::SparkType;
 pub struct Kernel {
     /// Begins with `spark_`. If it ends in `_or_fail`, the other terms of an `AND` or `OR` keep their rows from it.
     pub name: &'static str,
-    /// Returns one value for each row. The result is cast if its layout is not that of [`Arguments::returns`].
-    pub run: fn(&Arguments<'_>) -> Result<ArrayRef>,
+    /// Returns one value for each row. The result is cast if its layout is not that of [`KernelArguments::returns`].
+    pub run: fn(&KernelArguments<'_>) -> Result<ArrayRef>,
 }
 
 /// The arguments of a kernel for one batch.
-pub struct Arguments<'a> {
+pub struct KernelArguments<'a> {
     pub values: &'a [ColumnarValue],
     pub rows: usize,
     pub returns: &'a DataType,
@@ -35,30 +35,30 @@ pub struct Arguments<'a> {
 impl Kernel {
     /// Returns a call whose result may be NULL.
     pub fn call(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
-        self.typed(returns.to_arrow(), Nulls::Anywhere).call(arguments)
+        self.typed(returns.to_arrow(), Nullability::Anywhere).call(arguments)
     }
 
     /// Returns a call whose result is NULL only where an argument is.
     pub fn call_strict(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
-        self.typed(returns.to_arrow(), Nulls::OfArguments).call(arguments)
+        self.typed(returns.to_arrow(), Nullability::OfArguments).call(arguments)
     }
 
     /// Returns a call whose result may be NULL, and is where an argument is. A filter on it makes an outer join inner.
     pub(crate) fn call_passing_nulls(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
-        self.typed(returns.to_arrow(), Nulls::AtLeastOfArguments).call(arguments)
+        self.typed(returns.to_arrow(), Nullability::AtLeastOfArguments).call(arguments)
     }
 
     /// Returns a call whose result is never NULL.
     pub fn call_not_null(&self, arguments: Vec<Expr>, returns: &SparkType) -> Expr {
-        self.typed(returns.to_arrow(), Nulls::Never).call(arguments)
+        self.typed(returns.to_arrow(), Nullability::Never).call(arguments)
     }
 
     /// An encoded plan has the type of each call, so this one needs none.
     pub(crate) fn for_tasks(&self) -> Arc<ScalarUDF> {
-        Arc::new(self.typed(DataType::Null, Nulls::Anywhere))
+        Arc::new(self.typed(DataType::Null, Nullability::Anywhere))
     }
 
-    fn typed(&self, returns: DataType, nulls: Nulls) -> ScalarUDF {
+    fn typed(&self, returns: DataType, nulls: Nullability) -> ScalarUDF {
         debug_assert!(self.is_listed(), "{} is in no family", self.name);
         let signature =
             Signature::one_of(vec![TypeSignature::VariadicAny, TypeSignature::Nullary], Volatility::Immutable);
@@ -66,7 +66,7 @@ impl Kernel {
     }
 }
 
-impl Arguments<'_> {
+impl KernelArguments<'_> {
     /// Returns an argument with one value for each row.
     pub fn array(&self, index: usize) -> Result<ArrayRef> {
         let value =
@@ -101,7 +101,7 @@ impl Arguments<'_> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Nulls {
+enum Nullability {
     Anywhere,
     OfArguments,
     AtLeastOfArguments,
@@ -112,12 +112,12 @@ enum Nulls {
 struct TypedKernel {
     kernel: Kernel,
     returns: DataType,
-    nulls: Nulls,
+    nulls: Nullability,
     signature: Signature,
 }
 
 impl TypedKernel {
-    fn identity(&self) -> (&str, &DataType, Nulls) {
+    fn identity(&self) -> (&str, &DataType, Nullability) {
         (self.kernel.name, &self.returns, self.nulls)
     }
 }
@@ -151,15 +151,15 @@ impl ScalarUDFImpl for TypedKernel {
 
     fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
         let is_nullable = match self.nulls {
-            Nulls::Anywhere | Nulls::AtLeastOfArguments => true,
-            Nulls::OfArguments => arguments.arg_fields.iter().any(|field| field.is_nullable()),
-            Nulls::Never => false,
+            Nullability::Anywhere | Nullability::AtLeastOfArguments => true,
+            Nullability::OfArguments => arguments.arg_fields.iter().any(|field| field.is_nullable()),
+            Nullability::Never => false,
         };
         Ok(Arc::new(Field::new(self.kernel.name, self.returns.clone(), is_nullable)))
     }
 
     fn is_strict(&self) -> bool {
-        self.nulls == Nulls::AtLeastOfArguments
+        self.nulls == Nullability::AtLeastOfArguments
     }
 
     /// An array may be large. As a literal it would be part of the plan, and be copied for each row unchecked.
@@ -169,7 +169,7 @@ impl ScalarUDFImpl for TypedKernel {
 
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let returns = call.return_field.data_type();
-        let mut result = (self.kernel.run)(&Arguments { values: &call.args, rows: call.number_rows, returns })?;
+        let mut result = (self.kernel.run)(&KernelArguments { values: &call.args, rows: call.number_rows, returns })?;
         if result.data_type() != returns {
             result = cast_with_options(&result, returns, &CastOptions { safe: false, ..CastOptions::default() })?;
         }

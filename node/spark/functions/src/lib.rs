@@ -1,11 +1,11 @@
 //! Spark's casts, operators and functions as expressions of DataFusion.
 //!
-//! A [`Function`] checks and casts its arguments as Spark does, and builds an expression. That uses DataFusion's own
-//! operators and functions where they mean the same, since the optimizer knows those. Each of the others is a
-//! [`Kernel`] of this crate.
+//! A [`SparkFunction`] checks and casts its arguments as Spark does, and builds an expression. That uses
+//! DataFusion's own operators and functions where they mean the same, since the optimizer knows those. Each of the
+//! others is a [`Kernel`] of this crate.
 //!
 //! ```text
-//! name ─▶ function ─▶ Function::call(arguments) ─▶ Value: expression, type, and Spark's name for the column
+//! name ─▶ function ─▶ SparkFunction::call(arguments) ─▶ TypedExpr: expression, type, and Spark's name for the column
 //! ```
 
 mod aggregates;
@@ -31,17 +31,47 @@ mod value;
 
 pub use aggregates::depends_on_order;
 pub use barrier::barrier;
-pub use call::{Call, Lambdas, Modifiers};
+pub use call::{CallModifiers, FunctionCall, LambdaArguments};
 pub use cast::{CastMode, cast, cast_array, shown_text};
 pub use coercion::{coerce_all, common_type};
 pub use collections::{extract, nullable, update_field};
-pub use datetime::{Pattern, Zone};
-pub use function::{Function, Kind};
-pub use kernel::{Arguments, Kernel};
+pub use datetime::{DatetimePattern, SparkTimeZone};
+pub use function::{FunctionKind, SparkFunction};
+pub use kernel::{Kernel, KernelArguments};
 pub use literal::{literal, literal_at};
 pub use records::{CsvDialect, RecordFormat, discard};
 pub use registry::{
     aggregate_functions, function, function_names, higher_order_functions, scalar_functions, window_functions,
 };
 pub use rows::{cast_by_name, copies};
-pub use value::{Context, Value, error, refusal};
+pub use value::{ExprContext, TypedExpr, error, refusal};
+
+#[deprecated(note = "use `KernelArguments`")]
+pub type Arguments<'a> = KernelArguments<'a>;
+
+#[deprecated(note = "use `FunctionCall`")]
+pub type Call<'a> = FunctionCall<'a>;
+
+#[deprecated(note = "use `ExprContext`")]
+pub type Context<'a> = ExprContext<'a>;
+
+#[deprecated(note = "use `SparkFunction`")]
+pub type Function = SparkFunction;
+
+#[deprecated(note = "use `FunctionKind`")]
+pub type Kind = FunctionKind;
+
+#[deprecated(note = "use `LambdaArguments`")]
+pub use self::LambdaArguments as Lambdas;
+
+#[deprecated(note = "use `CallModifiers`")]
+pub type Modifiers = CallModifiers;
+
+#[deprecated(note = "use `DatetimePattern`")]
+pub type Pattern = DatetimePattern;
+
+#[deprecated(note = "use `TypedExpr`")]
+pub type Value = TypedExpr;
+
+#[deprecated(note = "use `SparkTimeZone`")]
+pub type Zone = SparkTimeZone;

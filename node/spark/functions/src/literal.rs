@@ -12,15 +12,15 @@ use shoal_arrow::error::external;
 use shoal_spark_plan::{Literal, SparkType, with_stack};
 
 use crate::cast::{cast_array, decimal_text, double_text, float_text};
-use crate::datetime::{self, Zone};
-use crate::{CastMode, Context, Value, error};
+use crate::datetime::{self, SparkTimeZone};
+use crate::{CastMode, ExprContext, TypedExpr, error};
 
 /// Returns a literal under the name that Spark gives it.
-pub fn literal(value: &Literal, context: Context<'_>) -> Result<Value> {
+pub fn literal(value: &Literal, context: ExprContext<'_>) -> Result<TypedExpr> {
     let zone = context.settings.time_zone.as_str();
     let name = match value {
         Literal::String(text) => text.clone(),
-        _ => name(value, Zone::named(zone)?),
+        _ => name(value, SparkTimeZone::named(zone)?),
     };
     context.value(lit(scalar(value, zone)?), name)
 }
@@ -140,7 +140,7 @@ fn column<'a>(values: impl IntoIterator<Item = &'a Literal>, of: &DataType, zone
     Ok(concat(&rows.iter().map(AsRef::as_ref).collect::<Vec<_>>())?)
 }
 
-fn name(value: &Literal, zone: Zone) -> String {
+fn name(value: &Literal, zone: SparkTimeZone) -> String {
     let typed = |keyword: &str, write: &dyn Fn(&mut String)| {
         let mut text = String::new();
         write(&mut text);
@@ -163,7 +163,7 @@ fn name(value: &Literal, zone: Zone) -> String {
         Literal::Date(days) => typed("DATE", &|out| datetime::write_date(out, days)),
         Literal::Timestamp(micros) => typed("TIMESTAMP", &|out| datetime::write_timestamp(out, micros, zone)),
         Literal::TimestampNtz(micros) => {
-            typed("TIMESTAMP_NTZ", &|out| datetime::write_timestamp(out, micros, Zone::UTC))
+            typed("TIMESTAMP_NTZ", &|out| datetime::write_timestamp(out, micros, SparkTimeZone::UTC))
         }
         Literal::Time(nanos) => typed("TIME", &|out| datetime::write_time(out, nanos)),
         Literal::YearMonthInterval { months } => typed("", &|out| datetime::write_year_month(out, months)),
@@ -184,7 +184,7 @@ fn name(value: &Literal, zone: Zone) -> String {
 }
 
 /// Inside another literal, a number shows its type.
-fn name_of_element(value: &Literal, zone: Zone) -> String {
+fn name_of_element(value: &Literal, zone: SparkTimeZone) -> String {
     let text = name(value, zone);
     match value {
         Literal::Byte(_) => text + "Y",

@@ -7,6 +7,6 @@ mod random;
 mod round;
 mod xorshift;
 
-use crate::function::Family;
+use crate::function::FunctionFamily;
 
-pub(crate) const FAMILIES: &[Family] = &[digits::FAMILY, doubles::FAMILY, random::FAMILY, round::FAMILY];
+pub(crate) const FAMILIES: &[FunctionFamily] = &[digits::FAMILY, doubles::FAMILY, random::FAMILY, round::FAMILY];

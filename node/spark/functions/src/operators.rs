@@ -10,6 +10,7 @@ mod operands;
 
 pub(crate) use comparison::{check_is_ordered, comparable};
 
-use crate::function::Family;
+use crate::function::FunctionFamily;
 
-pub(crate) const FAMILIES: &[Family] = &[arithmetic::FAMILY, bitwise::FAMILY, comparison::FAMILY, logic::FAMILY];
+pub(crate) const FAMILIES: &[FunctionFamily] =
+    &[arithmetic::FAMILY, bitwise::FAMILY, comparison::FAMILY, logic::FAMILY];

@@ -6,11 +6,11 @@ use std::sync::{Arc, LazyLock};
 use datafusion::common::Result;
 use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, WindowUDF};
 
-use crate::function::Family;
-use crate::{Call, Context, Function, Kernel, Value, refusal};
+use crate::function::FunctionFamily;
+use crate::{ExprContext, FunctionCall, Kernel, SparkFunction, TypedExpr, refusal};
 use crate::{aggregates, barrier, cast, collections, conditionals, datetime, math, operators, records, rows, strings};
 
-fn families() -> impl Iterator<Item = &'static Family> {
+fn families() -> impl Iterator<Item = &'static FunctionFamily> {
     [
         aggregates::FAMILIES,
         cast::FAMILIES,
@@ -27,13 +27,13 @@ fn families() -> impl Iterator<Item = &'static Family> {
     .flatten()
 }
 
-static BY_NAME: LazyLock<BTreeMap<&str, &Function>> = LazyLock::new(|| {
+static BY_NAME: LazyLock<BTreeMap<&str, &SparkFunction>> = LazyLock::new(|| {
     let functions = families().flat_map(|family| family.functions);
     functions.flat_map(|function| function.names.iter().map(move |name| (*name, function))).collect()
 });
 
 /// Finds a function by its name in lower case.
-pub fn function(name: &str) -> Option<&'static Function> {
+pub fn function(name: &str) -> Option<&'static SparkFunction> {
     BY_NAME.get(name).copied()
 }
 
@@ -46,11 +46,11 @@ fn kernels() -> impl Iterator<Item = &'static Kernel> {
     families().flat_map(|family| family.kernels)
 }
 
-impl Context<'_> {
+impl ExprContext<'_> {
     /// Calls a scalar function or an operator by its name in Spark.
-    pub fn call(&self, name: &str, arguments: Vec<Value>) -> Result<Value> {
+    pub fn call(&self, name: &str, arguments: Vec<TypedExpr>) -> Result<TypedExpr> {
         let function = function(name).ok_or_else(|| refusal(format!("the function {name}"), ""))?;
-        function.call(Call::new(name, arguments, *self))
+        function.call(FunctionCall::new(name, arguments, *self))
     }
 }
 

@@ -11,16 +11,16 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Settings, SparkType};
 
-use crate::function::Family;
-use crate::{Arguments, CastMode, Context, Kernel, Value, cast, cast_array, error};
+use crate::function::FunctionFamily;
+use crate::{CastMode, ExprContext, Kernel, KernelArguments, TypedExpr, cast, cast_array, error};
 
-pub(crate) const FAMILIES: &[Family] = &[Family { functions: &[], kernels: &[BY_NAME, COPIES] }];
+pub(crate) const FAMILIES: &[FunctionFamily] = &[FunctionFamily { functions: &[], kernels: &[BY_NAME, COPIES] }];
 
 const BY_NAME: Kernel = Kernel { name: "spark_cast_by_name", run: run_cast_by_name };
 const COPIES: Kernel = Kernel { name: "spark_copies", run: run_copies };
 
 /// Like [`cast`], but the fields of structs match by name, and missing ones are NULL. The caller checks the types.
-pub fn cast_by_name(value: Value, to: &SparkType, context: Context<'_>) -> Result<Value> {
+pub fn cast_by_name(value: TypedExpr, to: &SparkType, context: ExprContext<'_>) -> Result<TypedExpr> {
     let is_nested = matches!(value.data_type, SparkType::Struct(_) | SparkType::Array { .. } | SparkType::Map { .. });
     if !is_nested || value.data_type == *to {
         return cast(value, to, CastMode::Ansi, context);
@@ -34,7 +34,7 @@ pub fn copies(drawn: Expr, mean: f64) -> Expr {
     COPIES.call(vec![drawn, lit(mean)], &SparkType::array(SparkType::Boolean))
 }
 
-fn run_cast_by_name(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_cast_by_name(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let is_case_sensitive = arguments.constant(2) == Some(&ScalarValue::from(true));
     let settings = Settings { time_zone: arguments.constant_text(1)?.into(), is_case_sensitive, ..Settings::default() };
     by_name(&arguments.array(0)?, arguments.returns, &settings)
@@ -80,7 +80,7 @@ fn merge_namesakes(one: &ArrayRef, other: &ArrayRef, name: &str) -> Result<Array
     Ok(zip(&has_one, one, other)?)
 }
 
-fn run_copies(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_copies(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (drawn, means) = (arguments.primitive::<Float64Type>(0)?, arguments.primitive::<Float64Type>(1)?);
     let counts = drawn.values().iter().zip(means.values()).map(|(drawn, mean)| {
         let (mut count, mut chance, mut left) = (0, (-mean).exp(), *drawn);

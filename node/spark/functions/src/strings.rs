@@ -17,11 +17,11 @@ mod slices;
 mod urls;
 mod words;
 
-pub(crate) use self::regex::{Matcher, split};
+pub(crate) use self::regex::{RegexMatcher, split};
 
-use crate::function::Family;
+use crate::function::FunctionFamily;
 
-pub(crate) const FAMILIES: &[Family] = &[
+pub(crate) const FAMILIES: &[FunctionFamily] = &[
     digests::FAMILY,
     encodings::FAMILY,
     format_number::FAMILY,

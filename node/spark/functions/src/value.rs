@@ -15,7 +15,7 @@ use shoal_spark_plan::{Settings, SparkType, spark_error, unsupported};
 
 /// An expression with its type.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Value {
+pub struct TypedExpr {
     pub expr: Expr,
     pub data_type: SparkType,
     pub is_nullable: bool,
@@ -25,22 +25,22 @@ pub struct Value {
 
 /// Where an expression is resolved.
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct ExprContext<'a> {
     /// The columns that it may use.
     pub schema: &'a DFSchema,
     pub settings: &'a Settings,
 }
 
-impl Context<'_> {
+impl ExprContext<'_> {
     /// Finds the type of an expression.
-    pub fn value(&self, expr: Expr, name: impl Into<String>) -> Result<Value> {
+    pub fn value(&self, expr: Expr, name: impl Into<String>) -> Result<TypedExpr> {
         let (_, field) = expr.to_field(self.schema)?;
         let data_type = SparkType::of(field.data_type()).map_err(external)?;
-        Ok(Value { expr, data_type, is_nullable: field.is_nullable(), name: name.into() })
+        Ok(TypedExpr { expr, data_type, is_nullable: field.is_nullable(), name: name.into() })
     }
 }
 
-impl Value {
+impl TypedExpr {
     /// Returns its value, if it is a literal. Casts of literals are literals.
     pub fn constant(&self) -> Option<&ScalarValue> {
         self.expr.as_literal()

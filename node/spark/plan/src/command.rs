@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Expression, Options, PythonFunction, RelationId, StructField};
+use crate::{Expression, FormatOptions, PythonFunction, RelationId, StructField};
 
 /// A request of a client, or a statement of SQL. Its ids are those of the plan that was filled with it.
 #[derive(Debug, Clone, PartialEq)]
@@ -57,7 +57,7 @@ pub struct Write {
     pub format: Option<String>,
     pub mode: SaveMode,
     pub partition_by: Vec<String>,
-    pub options: Options,
+    pub options: FormatOptions,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -104,7 +104,7 @@ pub struct CreateTable {
     pub format: Option<String>,
     pub location: Option<String>,
     pub partition_by: Vec<String>,
-    pub options: Options,
+    pub options: FormatOptions,
     /// `Ignore` for `IF NOT EXISTS`, `Overwrite` for `OR REPLACE`.
     pub mode: SaveMode,
 }

@@ -27,10 +27,16 @@ pub use error::{error_class, spark_error, unsupported};
 pub use expression::{Expression, Frame, FrameBound, PythonFunction, SortOrder, SubqueryKind, Window};
 pub use inference::{Inference, Question};
 pub use literal::Literal;
-pub use pin::{DRAWS, PINNED_CALL, Pin};
+pub use pin::{DRAWS, PINNED_CALL, PinnedValues};
 pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
 pub use query::{Query, Settings};
 pub use relation::{
-    Aggregate, Grouping, Join, JoinType, Options, Pivot, Read, Relation, RelationKind, SetOperation, SetOperator,
+    Aggregate, FormatOptions, Grouping, Join, JoinType, Pivot, Read, Relation, RelationKind, SetOperation, SetOperator,
     Statistic, Unpivot,
 };
+
+#[deprecated(note = "use `FormatOptions`")]
+pub type Options = FormatOptions;
+
+#[deprecated(note = "use `PinnedValues`")]
+pub type Pin = PinnedValues;

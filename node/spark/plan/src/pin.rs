@@ -21,7 +21,7 @@ const SEED_STEP: i64 = 0x2545_f491_4f6c_dd1d;
 
 /// The values that the calls of one DataFrame keep.
 #[derive(Debug, Clone, Copy)]
-pub struct Pin {
+pub struct PinnedValues {
     /// Microseconds since 1970.
     pub time: i64,
     pub seed: i64,
@@ -31,7 +31,7 @@ impl Plan {
     /// Pins the calls that draw without a seed or read the clock.
     ///
     /// `pin_of` gets the client's id of the DataFrame that has such a call, and the function's name. `None` leaves the call.
-    pub fn pin(&mut self, mut pin_of: impl FnMut(i64, &str) -> Option<Pin>) {
+    pub fn pin(&mut self, mut pin_of: impl FnMut(i64, &str) -> Option<PinnedValues>) {
         let client_ids = self.client_ids.clone();
         let relations: Vec<_> = self.relations_mut().collect();
         let (mut owner, mut calls) = (None, 0_i64);

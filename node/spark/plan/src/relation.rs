@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Expression, Literal, Plan, PythonFunction, RelationId, SortOrder, StructField};
 
 /// The options of a reader or a writer. The keys are in lower case.
-pub type Options = BTreeMap<String, String>;
+pub type FormatOptions = BTreeMap<String, String>;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Relation {
@@ -24,7 +24,7 @@ pub enum RelationKind {
     /// A table of the catalogue. The session replaces those that name a temporary view by [`RelationKind::View`].
     Table {
         name: Vec<String>,
-        options: Options,
+        options: FormatOptions,
     },
     Read(Read),
     /// A temporary view, as it was when the plan was made. Its ids are those of its own plan.
@@ -199,7 +199,7 @@ pub enum RelationKind {
         input: RelationId,
         format: String,
         schema: Option<Vec<StructField>>,
-        options: Options,
+        options: FormatOptions,
     },
 
     /// `mapInPandas` and `mapInArrow`.
@@ -234,7 +234,7 @@ pub struct Read {
     pub format: Option<String>,
     pub paths: Vec<String>,
     pub schema: Option<Vec<StructField>>,
-    pub options: Options,
+    pub options: FormatOptions,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -7,12 +7,12 @@ use shoal_spark_plan::{
 use shoal_spark_sql::parse_name;
 use shoal_types::Result;
 
-use crate::decoder::{Decoder, decode, missing, no_jvm, no_streaming, options};
+use crate::decoder::{PlanDecoder, decode, missing, no_jvm, no_streaming, options};
 use crate::expression::python_function;
 use crate::messages::commands::{self as messages, CommandKind as Kind, SaveKind};
 use crate::messages::relations::{CachedRemoteRelation, Sql};
 
-impl Decoder<'_> {
+impl PlanDecoder<'_> {
     pub(crate) fn command(&mut self, bytes: Bytes) -> Result<Statement> {
         Ok(Statement::Command(match decode::<messages::Command>(bytes)?.kind.ok_or_else(|| missing("command"))? {
             Kind::SqlCommand(messages::SqlCommand { input: Some(input), .. }) => return self.statement(input),

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
-use shoal_spark_plan::{EXPRESSION_DEPTH_MAX, Options, Plan, RelationId, spark_error, unsupported, with_stack};
-use shoal_spark_sql::Variables;
+use shoal_spark_plan::{EXPRESSION_DEPTH_MAX, FormatOptions, Plan, RelationId, spark_error, unsupported, with_stack};
+use shoal_spark_sql::VariableLookup;
 use shoal_types::{Error, Result};
 
 use crate::messages::MapEntry;
@@ -13,9 +13,9 @@ use crate::messages::MapEntry;
 /// A request has at most this many expressions. Each takes some fifty times the memory of its shortest encoding.
 const EXPRESSIONS_MAX: usize = 2_000_000;
 
-pub(crate) struct Decoder<'a> {
+pub(crate) struct PlanDecoder<'a> {
     pub plan: &'a mut Plan,
-    pub variables: Variables<'a>,
+    pub variables: VariableLookup<'a>,
     /// The relations so far, by the client's ids, with their encodings. A client repeats a DataFrame at each use.
     pub relations: BTreeMap<i64, (RelationId, Bytes)>,
     pub relation_depth: usize,
@@ -24,8 +24,8 @@ pub(crate) struct Decoder<'a> {
     expressions: usize,
 }
 
-impl<'a> Decoder<'a> {
-    pub(crate) fn new(plan: &'a mut Plan, variables: Variables<'a>) -> Self {
+impl<'a> PlanDecoder<'a> {
+    pub(crate) fn new(plan: &'a mut Plan, variables: VariableLookup<'a>) -> Self {
         let (relations, plan_ids) = Default::default();
         Self { plan, variables, relations, relation_depth: 0, plan_ids, expression_depth: 0, expressions: 0 }
     }
@@ -79,7 +79,7 @@ pub(crate) fn text_pairs(entries: Vec<Bytes>) -> Result<Vec<(String, String)>> {
     entries.into_iter().map(pair).collect()
 }
 
-pub(crate) fn options(entries: Vec<Bytes>) -> Result<Options> {
+pub(crate) fn options(entries: Vec<Bytes>) -> Result<FormatOptions> {
     Ok(text_pairs(entries)?.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect())
 }
 

@@ -8,10 +8,10 @@ use shoal_spark_sql::{parse_expression, parse_name, parse_type, substitute};
 use shoal_types::Result;
 
 use crate::data_type::decode_type;
-use crate::decoder::{Decoder, decode, invalid, missing, no_jvm};
+use crate::decoder::{PlanDecoder, decode, invalid, missing, no_jvm};
 use crate::messages::expressions::{self as messages, BoundaryKind, CastKind, ExpressionKind as Kind, FunctionKind};
 
-impl Decoder<'_> {
+impl PlanDecoder<'_> {
     pub(crate) fn expression(&mut self, bytes: Bytes) -> Result<Expression> {
         let kind = decode::<messages::Expression>(bytes)?.kind.ok_or_else(|| missing("expression"))?;
         self.nested(|decoder| decoder.expression_kind(kind))

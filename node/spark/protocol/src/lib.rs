@@ -18,26 +18,26 @@ mod tests;
 use bytes::Bytes;
 use prost::Message;
 use shoal_spark_plan::{Plan, RelationId, Statement, unsupported};
-use shoal_spark_sql::Variables;
+use shoal_spark_sql::VariableLookup;
 use shoal_types::Result;
 
 pub use data_type::encode_type;
 
-use crate::decoder::{Decoder, decode, missing};
+use crate::decoder::{PlanDecoder, decode, missing};
 use crate::messages::{commands, relations};
 
 /// Decodes a `spark.connect.Plan`: a relation or a command. SQL in it is parsed.
-pub fn decode_plan(bytes: Bytes, variables: Variables<'_>, plan: &mut Plan) -> Result<Statement> {
+pub fn decode_plan(bytes: Bytes, variables: VariableLookup<'_>, plan: &mut Plan) -> Result<Statement> {
     match decode::<commands::Plan>(bytes)?.kind.ok_or_else(|| missing("plan"))? {
-        commands::PlanKind::Root(relation) => Decoder::new(plan, variables).statement(relation),
-        commands::PlanKind::Command(command) => Decoder::new(plan, variables).command(command),
+        commands::PlanKind::Root(relation) => PlanDecoder::new(plan, variables).statement(relation),
+        commands::PlanKind::Command(command) => PlanDecoder::new(plan, variables).command(command),
         commands::PlanKind::CompressedOperation(_) => Err(unsupported("compressed plans", "")),
     }
 }
 
 /// Decodes a `spark.connect.Relation`, as for a session without settings.
 pub fn decode_relation(bytes: Bytes, plan: &mut Plan) -> Result<RelationId> {
-    Decoder::new(plan, &|_| None).relation(bytes)
+    PlanDecoder::new(plan, &|_| None).relation(bytes)
 }
 
 /// Whether a `spark.connect.Plan` is a `sql_command`. Its answer is a relation, not rows.

@@ -5,10 +5,10 @@ use shoal_spark_plan::{Literal, SparkType, spark_error, unsupported};
 use shoal_types::Result;
 
 use crate::data_type::{decimal_type, decode_schema, decode_type};
-use crate::decoder::{Decoder, decode, invalid, missing};
+use crate::decoder::{PlanDecoder, decode, invalid, missing};
 use crate::messages::expressions::{self, LiteralKind};
 
-impl Decoder<'_> {
+impl PlanDecoder<'_> {
     pub(crate) fn literal(&mut self, bytes: Bytes) -> Result<Literal> {
         self.literal_of(bytes, None)
     }

@@ -5,15 +5,15 @@ mod sources;
 
 use bytes::Bytes;
 use shoal_spark_plan::{PLAN_DEPTH_MAX, RelationId, RelationKind, Statement, with_stack};
-use shoal_spark_sql::{Bindings, parse_statement, substitute};
+use shoal_spark_sql::{SqlBindings, parse_statement, substitute};
 use shoal_types::Result;
 
 use crate::catalog::catalog_command;
-use crate::decoder::{Decoder, decode, invalid, missing, too_large};
+use crate::decoder::{PlanDecoder, decode, invalid, missing, too_large};
 use crate::messages::MapEntry;
 use crate::messages::relations::{self as messages, RelationKind as Kind};
 
-impl Decoder<'_> {
+impl PlanDecoder<'_> {
     pub(crate) fn relation(&mut self, bytes: Bytes) -> Result<RelationId> {
         match self.statement(bytes)? {
             Statement::Query(id) => Ok(id),
@@ -80,7 +80,7 @@ impl Decoder<'_> {
     }
 
     pub(crate) fn sql(&mut self, sql: messages::Sql, relations: Vec<(String, RelationId)>) -> Result<Statement> {
-        let mut bindings = Bindings { relations, ..Bindings::default() };
+        let mut bindings = SqlBindings { relations, ..SqlBindings::default() };
         // Clients before Spark 4 send literals.
         for entry in sql.args {
             let MapEntry { key, value } = decode(entry)?;

@@ -16,29 +16,34 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, LogicalPlanBuilder, cast, lit};
 use shoal_spark_functions::{depends_on_order, error, refusal};
 
-use crate::column::{Computed, Output, reference};
+use crate::column::{ComputedField, OutputColumn, reference};
 use crate::expression::{has, has_aggregate, has_window};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// `grouping_id` has one bit for each key of grouping sets.
 const SET_KEYS_MAX: usize = 48;
 
 /// An aggregate whose calls are collected from the expressions above it.
-pub(crate) struct Groups {
-    input: Resolved,
-    keys: Vec<Computed>,
+pub(crate) struct PendingAggregate {
+    input: ResolvedRelation,
+    keys: Vec<ComputedField>,
     /// The positions of the keys of each grouping set.
     sets: Option<Vec<Vec<usize>>>,
-    calls: Vec<Computed>,
+    calls: Vec<ComputedField>,
     /// Whether the expressions are now of `HAVING` or `ORDER BY`, to which other columns than keys are unknown.
     pub is_past_list: bool,
 }
 
 impl Resolver<'_> {
     /// Groups by `keys`. `outputs` are all columns of the result: expressions of keys and aggregates over `input`.
-    pub(crate) fn aggregate(&mut self, input: Resolved, keys: Vec<Expr>, mut outputs: Vec<Output>) -> Result<Resolved> {
-        let mut groups = Groups::new(self, input, keys, None)?;
+    pub(crate) fn aggregate(
+        &mut self,
+        input: ResolvedRelation,
+        keys: Vec<Expr>,
+        mut outputs: Vec<OutputColumn>,
+    ) -> Result<ResolvedRelation> {
+        let mut groups = PendingAggregate::new(self, input, keys, None)?;
         for output in &mut outputs {
             groups.rewrite(self, &mut output.expr)?;
         }
@@ -47,10 +52,10 @@ impl Resolver<'_> {
     }
 }
 
-impl Groups {
+impl PendingAggregate {
     pub(crate) fn new(
         resolver: &Resolver<'_>,
-        input: Resolved,
+        input: ResolvedRelation,
         keys: Vec<Expr>,
         sets: Option<Vec<Vec<Expr>>>,
     ) -> Result<Self> {
@@ -198,7 +203,7 @@ impl Groups {
     }
 
     /// Returns the groups. Their columns are those of the input that are keys.
-    pub(crate) fn finish(mut self, resolver: &mut Resolver<'_>) -> Result<Resolved> {
+    pub(crate) fn finish(mut self, resolver: &mut Resolver<'_>) -> Result<ResolvedRelation> {
         // Spark has no grand total of no rows. DataFusion has no aggregate without keys and calls.
         let needs_count = self.sets.is_some() || (self.keys.is_empty() && self.calls.is_empty());
         let rows = needs_count.then(|| self.reference_to(resolver, count(lit(1_i64))));
@@ -223,6 +228,6 @@ impl Groups {
         if let (Some(rows), Some(_)) = (rows, &self.sets) {
             plan = LogicalPlanBuilder::from(plan).filter(rows.gt(lit(0_i64)))?.build()?;
         }
-        Ok(Resolved::new(plan, input.columns))
+        Ok(ResolvedRelation::new(plan, input.columns))
     }
 }

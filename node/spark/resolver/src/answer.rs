@@ -12,12 +12,12 @@ use datafusion::logical_expr::{LogicalPlan, Projection, lit};
 use shoal_spark_plan::{SparkType, StructField};
 use shoal_types::{Error, Result};
 
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 
 const FILLER: &str = "#";
 
 /// Sorts the rows, and gives their visible columns the names of an answer.
-pub(crate) fn plan(rows: Resolved) -> DfResult<LogicalPlan> {
+pub(crate) fn plan(rows: ResolvedRelation) -> DfResult<LogicalPlan> {
     let mut exprs = Vec::new();
     for (position, column) in rows.visible().enumerate() {
         let never_null = if rows.value(column)?.is_nullable { "" } else { "!" };

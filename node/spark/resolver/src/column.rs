@@ -6,14 +6,14 @@ use shoal_spark_plan::Settings;
 use crate::scope::quoted;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Column {
+pub(crate) struct SparkColumn {
     /// The name of its field in the logical plan. No other column of the query has it.
     pub id: String,
     pub name: String,
     /// The alias or the name of its table.
     pub qualifier: Vec<String>,
     /// The DataFrames that have it, from the first to the latest.
-    pub plan_ids: Vec<Place>,
+    pub plan_ids: Vec<DataFramePlace>,
     /// A JSON object.
     pub metadata: Option<String>,
     pub visibility: Visibility,
@@ -23,7 +23,7 @@ pub(crate) struct Column {
 
 /// Where a DataFrame has a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct DataFramePlace {
     pub plan_id: i64,
     /// Tells the uses of one DataFrame apart, as on the two sides of a self-join.
     pub use_number: u32,
@@ -44,16 +44,16 @@ pub(crate) enum Visibility {
 }
 
 /// A field of a projection: its name, and how it is computed.
-pub(crate) type Computed = (String, Expr);
+pub(crate) type ComputedField = (String, Expr);
 
 /// A column of a projection, and how it is computed.
 #[derive(Debug, Clone)]
-pub(crate) struct Output {
-    pub column: Column,
+pub(crate) struct OutputColumn {
+    pub column: SparkColumn,
     pub expr: Expr,
 }
 
-impl Column {
+impl SparkColumn {
     pub(crate) fn expr(&self) -> Expr {
         reference(&self.id)
     }
@@ -72,7 +72,7 @@ impl Column {
         parts.len() <= self.qualifier.len() && pairs.all(|(own, part)| settings.same_name(own, part))
     }
 
-    pub(crate) fn place_in(&self, plan_id: i64) -> Option<Place> {
+    pub(crate) fn place_in(&self, plan_id: i64) -> Option<DataFramePlace> {
         self.plan_ids.iter().rev().find(|place| place.plan_id == plan_id).copied()
     }
 
@@ -86,8 +86,8 @@ impl Column {
     }
 
     /// Passes the column through a projection, with all its names.
-    pub(crate) fn keep(&self) -> Output {
-        Output { column: self.clone(), expr: self.expr() }
+    pub(crate) fn keep(&self) -> OutputColumn {
+        OutputColumn { column: self.clone(), expr: self.expr() }
     }
 }
 

@@ -14,15 +14,15 @@ use std::sync::Arc;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Column as Reference, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
-use shoal_spark_functions::{CastMode, Context, Value, cast, error, extract, literal, refusal, update_field};
+use shoal_spark_functions::{CastMode, ExprContext, TypedExpr, cast, error, extract, literal, refusal, update_field};
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType, with_stack};
 
 pub(crate) use self::call::filter_aggregates;
 pub(crate) use self::subquery::never_unknown;
 use crate::read::FILE_METADATA;
-use crate::resolved::{Resolved, column_value};
+use crate::resolved::{ResolvedRelation, column_value};
 use crate::resolver::Resolver;
-use crate::scope::{OuterScope, Scope, find, foreign_column, unresolved};
+use crate::scope::{NameScope, OuterScope, find, foreign_column, unresolved};
 
 /// The functions that need no parentheses.
 const BARE_FUNCTIONS: [&str; 6] =
@@ -30,20 +30,20 @@ const BARE_FUNCTIONS: [&str; 6] =
 
 impl Resolver<'_> {
     /// Resolves an expression that has no aggregate, window or generator.
-    pub(crate) fn value(&mut self, expression: &Expression, input: &Resolved) -> Result<Value> {
+    pub(crate) fn value(&mut self, expression: &Expression, input: &ResolvedRelation) -> Result<TypedExpr> {
         self.value_over(expression, &[input])
     }
 
     /// Like [`Resolver::value`], over the columns of any number of inputs.
-    pub(crate) fn value_over(&mut self, expression: &Expression, inputs: &[&Resolved]) -> Result<Value> {
-        let mut scope = Scope::new(inputs)?;
+    pub(crate) fn value_over(&mut self, expression: &Expression, inputs: &[&ResolvedRelation]) -> Result<TypedExpr> {
+        let mut scope = NameScope::new(inputs)?;
         let value = self.expression(expression, &mut scope)?;
         check_is_plain(&value.expr, &value.name, &scope)?;
         Ok(value)
     }
 
     /// Resolves the condition of a join.
-    pub(crate) fn condition(&mut self, expression: &Expression, inputs: &[&Resolved]) -> Result<Expr> {
+    pub(crate) fn condition(&mut self, expression: &Expression, inputs: &[&ResolvedRelation]) -> Result<Expr> {
         let value = self.value_over(expression, inputs)?;
         if value.data_type != SparkType::Boolean {
             let what = format!("The join condition \"{}\" has the type \"{}\".", value.name, value.data_type.sql());
@@ -55,10 +55,10 @@ impl Resolver<'_> {
     /// Resolves relations that may use the columns of `outer`, as the right side of a lateral join does.
     pub(crate) fn with_outer<T>(
         &mut self,
-        outer: &Resolved,
+        outer: &ResolvedRelation,
         resolve: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
-        self.inside(Scope::new(&[outer])?.to_outer(), resolve)
+        self.inside(NameScope::new(&[outer])?.to_outer(), resolve)
     }
 
     fn inside<T>(&mut self, outer: OuterScope, resolve: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
@@ -69,12 +69,12 @@ impl Resolver<'_> {
     }
 
     /// Resolves any expression. The value's name is the text that stands for it inside a larger one.
-    pub(crate) fn expression(&mut self, expression: &Expression, scope: &mut Scope<'_>) -> Result<Value> {
+    pub(crate) fn expression(&mut self, expression: &Expression, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         self.growth.count_expression()?;
         with_stack(|| self.expression_of_kind(expression, scope))
     }
 
-    fn expression_of_kind(&mut self, expression: &Expression, scope: &mut Scope<'_>) -> Result<Value> {
+    fn expression_of_kind(&mut self, expression: &Expression, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         use Expression::*;
         match expression {
             Literal(value) => literal(value, self.context(&scope.schema)),
@@ -92,13 +92,13 @@ impl Resolver<'_> {
             Python { function, arguments } => self.python_expression(function, arguments, scope),
             Alias { child, names, .. } => {
                 let value = self.expression(child, scope)?;
-                Ok(Value { name: format!("{} AS {}", value.name, only_name(names)?), ..value })
+                Ok(TypedExpr { name: format!("{} AS {}", value.name, only_name(names)?), ..value })
             }
             Cast { child, data_type, is_try } => {
                 let value = self.expression(child, scope)?;
                 let name = cast_name(&value.name, data_type, *is_try);
                 let mode = if *is_try { CastMode::Try } else { CastMode::Ansi };
-                Ok(Value { name, ..cast(value, data_type, mode, self.context(&scope.schema))? })
+                Ok(TypedExpr { name, ..cast(value, data_type, mode, self.context(&scope.schema))? })
             }
             Extract { child, key } => {
                 let (child, key) = (self.expression(child, scope)?, self.expression(key, scope)?);
@@ -120,7 +120,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn attribute(&mut self, name: &[String], plan_id: Option<i64>, scope: &mut Scope<'_>) -> Result<Value> {
+    fn attribute(&mut self, name: &[String], plan_id: Option<i64>, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         if let Some((base, parts)) = self.base_of(name, plan_id, scope)? {
             let context = self.context(&scope.schema);
             return name[parts..].iter().try_fold(base, |value, field| field_of(value, field, context));
@@ -143,7 +143,12 @@ impl Resolver<'_> {
     }
 
     /// Finds the parameter or the column that a name begins with, and the number of parts that name it.
-    fn base_of(&self, name: &[String], plan_id: Option<i64>, scope: &Scope<'_>) -> Result<Option<(Value, usize)>> {
+    fn base_of(
+        &self,
+        name: &[String],
+        plan_id: Option<i64>,
+        scope: &NameScope<'_>,
+    ) -> Result<Option<(TypedExpr, usize)>> {
         let is_named = |parameter: &str| name.first().is_some_and(|first| self.settings.same_name(parameter, first));
         if plan_id.is_none()
             && let Some((_, value)) = scope.parameters.iter().rev().find(|(parameter, _)| is_named(parameter))
@@ -151,13 +156,16 @@ impl Resolver<'_> {
             return Ok(Some((value.clone(), 1)));
         }
         if let Some((column, parts)) = scope.find(name, plan_id, self.settings)? {
-            return Ok(Some((Value { name: name[parts - 1].clone(), ..column_value(column, &scope.schema)? }, parts)));
+            return Ok(Some((
+                TypedExpr { name: name[parts - 1].clone(), ..column_value(column, &scope.schema)? },
+                parts,
+            )));
         }
         for outer in self.outer.iter().rev() {
             if let Some((column, parts)) = find(outer.columns.iter(), name, plan_id, self.settings)? {
                 let field = Arc::new(outer.schema.inner().field_with_name(&column.id)?.clone());
                 let expr = Expr::OuterReferenceColumn(field, Reference::new_unqualified(&column.id));
-                let value = Value { expr, name: name[parts - 1].clone(), ..column_value(column, &outer.schema)? };
+                let value = TypedExpr { expr, name: name[parts - 1].clone(), ..column_value(column, &outer.schema)? };
                 return Ok(Some((value, parts)));
             }
         }
@@ -165,14 +173,14 @@ impl Resolver<'_> {
     }
 
     /// Resolves a key of a sort or a window, and returns its text too.
-    pub(crate) fn sort_key(&mut self, key: &SortOrder, scope: &mut Scope<'_>) -> Result<(SortExpr, Value)> {
+    pub(crate) fn sort_key(&mut self, key: &SortOrder, scope: &mut NameScope<'_>) -> Result<(SortExpr, TypedExpr)> {
         let value = self.expression(&key.child, scope)?;
         sort_key(key, value)
     }
 }
 
 /// Gives a value the direction of `key`, and its name the text of that.
-pub(crate) fn sort_key(key: &SortOrder, mut value: Value) -> Result<(SortExpr, Value)> {
+pub(crate) fn sort_key(key: &SortOrder, mut value: TypedExpr) -> Result<(SortExpr, TypedExpr)> {
     let direction = if key.is_ascending { "ASC" } else { "DESC" };
     value.name = format!("{} {direction} NULLS {}", value.name, if key.nulls_first { "FIRST" } else { "LAST" });
     if !is_orderable(&value.data_type) {
@@ -192,7 +200,7 @@ fn is_orderable(data_type: &SparkType) -> bool {
 }
 
 /// Returns the name of the column that an expression gives, from the name of its value.
-pub(crate) fn column_name(expression: &Expression, value: &Value) -> String {
+pub(crate) fn column_name(expression: &Expression, value: &TypedExpr) -> String {
     let own = |expression| match expression {
         &Expression::Attribute { ref name, .. } | &Expression::Alias { names: ref name, .. } => name.last(),
         _ => None,
@@ -222,11 +230,11 @@ pub(crate) fn only_name(names: &[String]) -> Result<&str> {
     }
 }
 
-pub(crate) fn field_of(value: Value, field: &str, context: Context<'_>) -> Result<Value> {
+pub(crate) fn field_of(value: TypedExpr, field: &str, context: ExprContext<'_>) -> Result<TypedExpr> {
     extract(value, literal(&Literal::String(field.into()), context)?, context)
 }
 
-fn typed_literal(data_type: &SparkType, text: &str, context: Context<'_>) -> Result<Value> {
+fn typed_literal(data_type: &SparkType, text: &str, context: ExprContext<'_>) -> Result<TypedExpr> {
     let keyword = if *data_type == SparkType::Time { "TIME".into() } else { data_type.sql() };
     let value = cast(literal(&Literal::String(text.into()), context)?, data_type, CastMode::Try, context)?;
     if value.constant().is_some_and(|constant| constant.is_null()) {
@@ -235,11 +243,11 @@ fn typed_literal(data_type: &SparkType, text: &str, context: Context<'_>) -> Res
     }
     let normal = cast(value.clone(), &SparkType::String, CastMode::Ansi, context)?;
     let text = normal.constant().and_then(|constant| constant.try_as_str()?).unwrap_or(text);
-    Ok(Value { name: format!("{keyword} '{text}'"), ..value })
+    Ok(TypedExpr { name: format!("{keyword} '{text}'"), ..value })
 }
 
 /// Returns the expression of a filter's condition.
-pub(crate) fn predicate(value: Value) -> Result<Expr> {
+pub(crate) fn predicate(value: TypedExpr) -> Result<Expr> {
     if value.data_type != SparkType::Boolean {
         let (name, data_type) = (&value.name, value.data_type.sql());
         let what = format!("Filter expression \"{name}\" of type \"{data_type}\" is not a boolean.");
@@ -249,7 +257,7 @@ pub(crate) fn predicate(value: Value) -> Result<Expr> {
 }
 
 /// Refuses what only a select list can compute.
-pub(crate) fn check_is_plain(expr: &Expr, name: &str, scope: &Scope<'_>) -> Result<()> {
+pub(crate) fn check_is_plain(expr: &Expr, name: &str, scope: &NameScope<'_>) -> Result<()> {
     if has_aggregate(expr) || has_window(expr) || scope.time_window.is_some() {
         let what = format!("\"{name}\" has an aggregate or a window, which cannot stand here. Make it a column first.");
         return Err(error("UNSUPPORTED_EXPR_FOR_OPERATOR", what));

@@ -11,9 +11,9 @@ use shoal_spark_plan::{Expression, RelationId};
 
 use crate::column::reference;
 use crate::expression::{check_is_plain, has_aggregate, has_window, predicate};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 use crate::syntax::calls_aggregate;
 
 impl<'a> Resolver<'a> {
@@ -23,7 +23,7 @@ impl<'a> Resolver<'a> {
         input: RelationId,
         condition: &'a Expression,
         is_having: bool,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         if let Some((mut select, input)) = self.as_select(input)
             && select.having.is_none()
             && (is_having || (select.is_grouped() && calls_aggregate(condition)))
@@ -33,7 +33,7 @@ impl<'a> Resolver<'a> {
             return self.select_with(input, &select);
         }
         let input = self.relation_for(input, [condition])?;
-        let mut scope = Scope::new(&[&input])?;
+        let mut scope = NameScope::new(&[&input])?;
         scope.reveal_dropped(&input);
         let value = self.expression(condition, &mut scope)?;
         if has_window(&value.expr) {
@@ -49,12 +49,12 @@ impl<'a> Resolver<'a> {
     }
 
     /// In `a AND rand(1) < 0.5`, only the rows that pass `a` draw a number.
-    pub(crate) fn filter(&mut self, input: Resolved, condition: Expr) -> Result<Resolved> {
+    pub(crate) fn filter(&mut self, input: ResolvedRelation, condition: Expr) -> Result<ResolvedRelation> {
         let terms = if depends_on_position(&condition) { split_conjunction_owned(condition) } else { vec![condition] };
         terms.into_iter().try_fold(input, |input, term| self.filter_by(input, term))
     }
 
-    fn filter_by(&mut self, mut input: Resolved, mut condition: Expr) -> Result<Resolved> {
+    fn filter_by(&mut self, mut input: ResolvedRelation, mut condition: Expr) -> Result<ResolvedRelation> {
         // The optimizer moves a condition without columns below anything, even below a Python function of groups.
         if depends_on_position(&condition) || condition.is_volatile() && !condition.any_column_refs() {
             let id = self.new_id("drawn");
@@ -62,6 +62,6 @@ impl<'a> Resolver<'a> {
         }
         self.growth.count_filter(&condition)?;
         let input = self.compute_below(input, std::slice::from_mut(&mut condition))?;
-        Ok(Resolved { plan: LogicalPlan::Filter(Filter::try_new(condition, Arc::new(input.plan))?), ..input })
+        Ok(ResolvedRelation { plan: LogicalPlan::Filter(Filter::try_new(condition, Arc::new(input.plan))?), ..input })
     }
 }

@@ -12,7 +12,7 @@ use shoal_spark_functions::{aggregate_functions, higher_order_functions, scalar_
 use shoal_spark_plan::Query;
 use shoal_types::{QuerySource, Result};
 
-use crate::read::{Tables, settle, table_requests};
+use crate::read::{OpenedTables, settle, table_requests};
 use crate::resolver::Resolver;
 use crate::write::write_request;
 
@@ -74,7 +74,7 @@ impl ParsedQuery for SparkQuery {
     }
 
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
-        let tables = Tables::open(&self.query, session).await?;
+        let tables = OpenedTables::open(&self.query, session).await?;
         stacker::grow(STACK_BYTES, || {
             let mut resolver = Resolver::new(session, &self.query.settings, &self.query.plan);
             resolver.tables = tables;

@@ -10,7 +10,7 @@ use datafusion::logical_expr::utils::split_conjunction;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-use crate::column::Computed;
+use crate::column::ComputedField;
 
 /// How deep the expressions of projections may nest together. The optimizer merges them, on a stack of fixed size.
 const MERGED_DEPTH_MAX: usize = 4_000;
@@ -25,14 +25,14 @@ const EXPRESSIONS_MAX: usize = 600_000;
 const FIELDS_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub(crate) struct Growth {
+pub(crate) struct PlanGrowth {
     /// The depth of each field's expression, if each field in it is replaced by its own.
     depths: BTreeMap<String, usize>,
     filter_terms: usize,
     expressions: usize,
 }
 
-impl Growth {
+impl PlanGrowth {
     pub(crate) fn count_expression(&mut self) -> Result<()> {
         self.expressions += 1;
         check(self.expressions, EXPRESSIONS_MAX, "values, names and operators")
@@ -43,7 +43,7 @@ impl Growth {
         check(self.filter_terms, FILTER_TERMS_MAX, "conditions")
     }
 
-    pub(crate) fn count_fields(&mut self, fields: &[Computed]) -> Result<()> {
+    pub(crate) fn count_fields(&mut self, fields: &[ComputedField]) -> Result<()> {
         check(fields.len(), FIELDS_MAX, "columns in one step")?;
         for (id, expr) in fields {
             if expr.try_as_col().is_some_and(|field| field.name == *id) {

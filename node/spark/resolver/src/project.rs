@@ -15,17 +15,21 @@ use datafusion::logical_expr::{
 use shoal_functions::volatile::depends_on_position;
 use shoal_spark_functions::{barrier, depends_on_order};
 
-use crate::column::{Column, Computed, Output, Visibility, reference};
+use crate::column::{ComputedField, OutputColumn, SparkColumn, Visibility, reference};
 use crate::expression::{has, has_window};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl Resolver<'_> {
     /// Computes these columns. Their expressions may have windows. The order of the rows stays.
-    pub(crate) fn project(&mut self, mut input: Resolved, outputs: Vec<Output>) -> Result<Resolved> {
+    pub(crate) fn project(
+        &mut self,
+        mut input: ResolvedRelation,
+        outputs: Vec<OutputColumn>,
+    ) -> Result<ResolvedRelation> {
         let (mut columns, mut exprs) = (Vec::new(), Vec::new());
         let mut ids = BTreeSet::new();
-        for Output { mut column, expr } in outputs {
+        for OutputColumn { mut column, expr } in outputs {
             if ids.contains(&column.id) {
                 column.copy_of = Some(column.original().to_owned());
                 column.id = self.new_id(&column.name);
@@ -35,25 +39,25 @@ impl Resolver<'_> {
             exprs.push(expr);
         }
         self.keep_unlisted(std::mem::take(&mut input.columns), &ids, &mut columns);
-        exprs.extend(columns[exprs.len()..].iter().map(Column::expr));
+        exprs.extend(columns[exprs.len()..].iter().map(SparkColumn::expr));
         let input = self.compute_below(input, &mut exprs)?;
 
-        let mut fields: Vec<Computed> = columns.iter().map(|column| column.id.clone()).zip(exprs).collect();
+        let mut fields: Vec<ComputedField> = columns.iter().map(|column| column.id.clone()).zip(exprs).collect();
         let mut order = input.order;
         for key in &mut order {
             // A column may keep its id and change its value, so a key that is not passed on as it is gets a new one.
-            let is_passed = |(id, expr): &Computed| *expr == key.expr && *expr == reference(id);
+            let is_passed = |(id, expr): &ComputedField| *expr == key.expr && *expr == reference(id);
             if !fields.iter().any(is_passed) {
                 let id = self.new_id("order");
                 fields.push((id.clone(), std::mem::replace(&mut key.expr, reference(&id))));
             }
         }
         self.growth.count_fields(&fields)?;
-        Ok(Resolved { plan: projection(input.plan, fields)?, columns, order })
+        Ok(ResolvedRelation { plan: projection(input.plan, fields)?, columns, order })
     }
 
     /// Adds the hidden columns of the input, and the dropped ones that a filter or a sort further up names.
-    fn keep_unlisted(&self, input: Vec<Column>, listed: &BTreeSet<String>, columns: &mut Vec<Column>) {
+    fn keep_unlisted(&self, input: Vec<SparkColumn>, listed: &BTreeSet<String>, columns: &mut Vec<SparkColumn>) {
         let unlisted = input.into_iter().filter(|column| !listed.contains(&column.id));
         let (older, newer): (Vec<_>, Vec<_>) = unlisted.partition(|column| column.visibility == Visibility::Dropped);
         for generation in [newer, older] {
@@ -80,20 +84,24 @@ impl Resolver<'_> {
     }
 
     /// Adds fields to the plan of a relation, but no columns.
-    pub(crate) fn extend(&mut self, input: Resolved, added: Vec<Computed>) -> Result<Resolved> {
+    pub(crate) fn extend(&mut self, input: ResolvedRelation, added: Vec<ComputedField>) -> Result<ResolvedRelation> {
         if added.is_empty() {
             return Ok(input);
         }
         let (ids, mut exprs): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let present = input.plan.schema().columns().into_iter().map(|field| (field.name.clone(), Expr::Column(field)));
         let input = self.compute_below(input, &mut exprs)?;
-        let fields: Vec<Computed> = present.chain(ids.into_iter().zip(exprs)).collect();
+        let fields: Vec<ComputedField> = present.chain(ids.into_iter().zip(exprs)).collect();
         self.growth.count_fields(&fields)?;
-        Ok(Resolved { plan: projection(input.plan, fields)?, ..input })
+        Ok(ResolvedRelation { plan: projection(input.plan, fields)?, ..input })
     }
 
     /// Computes the parts of expressions that need operators of their own, and leaves references in their place.
-    pub(crate) fn compute_below(&mut self, mut input: Resolved, exprs: &mut [Expr]) -> Result<Resolved> {
+    pub(crate) fn compute_below(
+        &mut self,
+        mut input: ResolvedRelation,
+        exprs: &mut [Expr],
+    ) -> Result<ResolvedRelation> {
         if !input.order.is_empty() {
             exprs.iter_mut().try_for_each(number_rows_in_order)?;
         }
@@ -104,7 +112,11 @@ impl Resolver<'_> {
         Ok(input)
     }
 
-    fn compute_innermost_windows(&mut self, mut input: Resolved, exprs: &mut [Expr]) -> Result<Resolved> {
+    fn compute_innermost_windows(
+        &mut self,
+        mut input: ResolvedRelation,
+        exprs: &mut [Expr],
+    ) -> Result<ResolvedRelation> {
         let (mut calls, mut ids) = (Vec::new(), Vec::new());
         let mut pull = |part: Expr| {
             let mut is_innermost = matches!(part, Expr::WindowFunction(_));
@@ -140,7 +152,7 @@ impl Resolver<'_> {
         }
         let plan = self.extract_python(input.plan, &mut calls)?;
         let calls = calls.into_iter().zip(ids).map(|(call, id)| call.alias(id));
-        Ok(Resolved { plan: LogicalPlanBuilder::window_plan(plan, calls)?, ..input })
+        Ok(ResolvedRelation { plan: LogicalPlanBuilder::window_plan(plan, calls)?, ..input })
     }
 }
 
@@ -171,7 +183,7 @@ fn follows_rows(call: &WindowFunction) -> bool {
 }
 
 /// Builds a projection. One below it is merged into it, unless that would compute something twice.
-fn projection(input: LogicalPlan, mut fields: Vec<Computed>) -> Result<LogicalPlan> {
+fn projection(input: LogicalPlan, mut fields: Vec<ComputedField>) -> Result<LogicalPlan> {
     // Without barriers the optimizer would apply later filters first, which changes the positions of rows.
     if fields.iter().any(|(_, expr)| depends_on_position(expr)) {
         for (_, expr) in fields.iter_mut().filter(|(_, expr)| !expr.is_volatile()) {
@@ -212,7 +224,7 @@ fn wide_projection(exprs: Vec<Expr>, input: Arc<LogicalPlan>) -> Result<Projecti
 }
 
 /// Returns the expression of each field of `lower`, if they may stand for their uses in `upper`.
-fn definitions<'p>(lower: &'p Projection, upper: &[Computed]) -> Option<BTreeMap<&'p str, &'p Expr>> {
+fn definitions<'p>(lower: &'p Projection, upper: &[ComputedField]) -> Option<BTreeMap<&'p str, &'p Expr>> {
     let names = lower.schema.fields().iter().map(|field| field.name().as_str());
     let definitions: BTreeMap<_, _> = names.zip(lower.expr.iter().map(shoal_functions::without_alias)).collect();
     let mut used = BTreeSet::new();

@@ -24,13 +24,13 @@ use datafusion::logical_expr::{
 };
 use serde_json::json;
 use shoal_engine::{PipeMode, pipe_through};
-use shoal_spark_functions::{Value, error, refusal};
+use shoal_spark_functions::{TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, PythonFunction};
 
 use crate::column::reference;
 use crate::expression::has;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 /// The evaluation types of functions of rows, and of aggregate functions.
 const SCALAR: [i32; 6] = [100, 101, 200, 204, 250, 251];
@@ -53,8 +53,8 @@ impl Resolver<'_> {
         &mut self,
         function: &PythonFunction,
         arguments: &[Expression],
-        scope: &mut Scope<'_>,
-    ) -> Result<Value> {
+        scope: &mut NameScope<'_>,
+    ) -> Result<TypedExpr> {
         let is_aggregate = AGGREGATE.contains(&function.eval_type);
         if !is_aggregate && !SCALAR.contains(&function.eval_type) {
             return Err(unknown_kind(function));
@@ -72,7 +72,7 @@ impl Resolver<'_> {
                 }
                 Expression::NamedArgument { name, value } => {
                     let value = self.expression(value, scope)?;
-                    values.push(Value { name: format!("{name} => {}", value.name), ..value });
+                    values.push(TypedExpr { name: format!("{name} => {}", value.name), ..value });
                     keyword = Some(name.clone());
                 }
                 _ => values.push(self.expression(argument, scope)?),
@@ -88,7 +88,7 @@ impl Resolver<'_> {
         let signature = Signature::one_of(vec![TypeSignature::VariadicAny, TypeSignature::Nullary], volatility);
         let expr = ScalarUDF::new_from_impl(Marker { function: function.clone(), keywords, id, signature }).call(exprs);
         let name = format!("{}({})", function.name, names.join(", "));
-        Ok(Value { expr, data_type: function.returns.clone(), is_nullable: true, name })
+        Ok(TypedExpr { expr, data_type: function.returns.clone(), is_nullable: true, name })
     }
 
     /// Computes the marked calls in `exprs` as further fields of `input`, and leaves references in their place.

@@ -24,27 +24,27 @@ pub(crate) use self::columns::{check_distinct, unsupported_type};
 pub(crate) use self::file_name::{FILE_METADATA, INPUT_FILE_NAME};
 pub(crate) use self::inference::settle;
 pub(crate) use self::options::{OptionList, plain_path};
-use self::source::{Files, Format, Source};
+use self::source::{ReadSource, SourceFiles, SourceFormat};
 pub(crate) use self::source::{StoredName, format_of};
-pub(crate) use self::tables::{Table, Tables, table_requests};
-use crate::resolved::Resolved;
+pub(crate) use self::tables::{OpenedTable, OpenedTables, table_requests};
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl<'a> Resolver<'a> {
     /// Resolves a `Table`, a `Read` or a `Parse`.
-    pub(crate) fn read(&mut self, kind: &'a RelationKind) -> Result<Resolved> {
+    pub(crate) fn read(&mut self, kind: &'a RelationKind) -> Result<ResolvedRelation> {
         let table = self.tables.of(kind).ok_or_else(|| internal_datafusion_err!("a table was not opened"))?;
-        match Source::of(kind, self.settings)? {
-            Source::Stored { name, .. } => {
+        match ReadSource::of(kind, self.settings)? {
+            ReadSource::Stored { name, .. } => {
                 let mut rows = self.stored(&table)?.ok_or_else(|| name.not_found())?;
                 rows.columns.iter_mut().for_each(|column| column.qualifier = name.qualifier());
                 Ok(rows)
             }
-            Source::Lake { folder, .. } => self.stored(&table)?.ok_or_else(|| {
+            ReadSource::Lake { folder, .. } => self.stored(&table)?.ok_or_else(|| {
                 error("PATH_NOT_FOUND", format!("There is no Delta table at {}.", shoal_types::shown_url(&folder)))
             }),
-            Source::Files(files) => self.files(&files, &table),
-            Source::Column { input, format, schema } => {
+            ReadSource::Files(files) => self.files(&files, &table),
+            ReadSource::Column { input, format, schema } => {
                 let (plan, record) = self.records_in_column(input)?;
                 let columns = schema.or(table.inferred.as_deref()).unwrap_or_default();
                 check_distinct(columns.iter().map(|column| column.name.as_str()), self.settings)?;
@@ -55,7 +55,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// The columns of the files come first, and then those of their folders.
-    fn files(&mut self, files: &Files<'_>, table: &Table) -> Result<Resolved> {
+    fn files(&mut self, files: &SourceFiles<'_>, table: &OpenedTable) -> Result<ResolvedRelation> {
         let Some(scan) = table.scan()? else { return self.no_files(files) };
         let partitions = self.partition_columns(files, table, &scan)?;
         let settings = self.settings;
@@ -63,12 +63,12 @@ impl<'a> Resolver<'a> {
             |column: &&StructField| partitions.iter().all(|(it, _)| !settings.same_name(&it.name, &column.name));
         let given: Option<Vec<_>> = files.schema.map(|schema| schema.iter().filter(is_data).cloned().collect());
         let (plan, mut columns) = match &files.format {
-            Format::Typed(_) => {
+            SourceFormat::Typed(_) => {
                 let columns = self.typed_columns(&scan, given.as_deref())?;
                 (scan, columns)
             }
-            Format::Text => (scan, records::text_column(given)?),
-            Format::Records(format) => {
+            SourceFormat::Text => (scan, records::text_column(given)?),
+            SourceFormat::Records(format) => {
                 let columns = given.or_else(|| table.inferred.clone()).unwrap_or_default();
                 let (plan, record) = records::rows_of_files(scan, format)?;
                 let (plan, values) = self.parse(plan, record, format, &columns)?;

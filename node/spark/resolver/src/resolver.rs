@@ -7,15 +7,15 @@ use std::cell::Cell;
 use datafusion::common::{DFSchema, Result};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use shoal_spark_functions::{Context, Value};
+use shoal_spark_functions::{ExprContext, TypedExpr};
 use shoal_spark_plan::{Plan, Settings};
 
-use crate::column::{Column, Output, Visibility};
-use crate::growth::Growth;
-use crate::read::Tables;
-use crate::resolved::Resolved;
+use crate::column::{OutputColumn, SparkColumn, Visibility};
+use crate::growth::PlanGrowth;
+use crate::read::OpenedTables;
+use crate::resolved::ResolvedRelation;
 use crate::scope::OuterScope;
-use crate::syntax::Mention;
+use crate::syntax::NamePart;
 
 /// An opaque name begins with at most this much of Spark's name, for the readers of plans.
 const ID_PREFIX_CHARS_MAX: usize = 24;
@@ -29,9 +29,9 @@ pub(crate) struct Resolver<'a> {
     /// The queries around the subquery that is being resolved, the innermost last.
     pub outer: Vec<OuterScope>,
     /// The names in the filters and sorts further up. A projection keeps such columns, also where it drops them.
-    pub wanted: Vec<Mention>,
-    pub growth: Growth,
-    pub tables: Tables,
+    pub wanted: Vec<NamePart>,
+    pub growth: PlanGrowth,
+    pub tables: OpenedTables,
     ids: Cell<usize>,
     depth: usize,
     /// A relation with several readers is resolved for each, so this may grow faster than the plan.
@@ -46,19 +46,19 @@ impl<'a> Resolver<'a> {
             plan,
             outer: Vec::new(),
             wanted: Vec::new(),
-            growth: Growth::default(),
-            tables: Tables::default(),
+            growth: PlanGrowth::default(),
+            tables: OpenedTables::default(),
             ids: Cell::new(0),
             depth: 0,
             relations: 0,
         }
     }
 
-    pub(crate) fn context<'s>(&self, schema: &'s DFSchema) -> Context<'s>
+    pub(crate) fn context<'s>(&self, schema: &'s DFSchema) -> ExprContext<'s>
     where
         'a: 's,
     {
-        Context { schema, settings: self.settings }
+        ExprContext { schema, settings: self.settings }
     }
 
     /// Returns a name that no field of the query has yet, such as `age#12`.
@@ -69,22 +69,27 @@ impl<'a> Resolver<'a> {
     }
 
     /// Returns a visible column that has no qualifier and belongs to no DataFrame yet.
-    pub(crate) fn new_column(&self, name: impl Into<String>) -> Column {
+    pub(crate) fn new_column(&self, name: impl Into<String>) -> SparkColumn {
         let (name, visibility) = (name.into(), Visibility::Visible);
         let (qualifier, plan_ids, metadata, copy_of) = Default::default();
-        Column { id: self.new_id(&name), name, qualifier, plan_ids, metadata, visibility, copy_of }
+        SparkColumn { id: self.new_id(&name), name, qualifier, plan_ids, metadata, visibility, copy_of }
     }
 
     /// Makes a new column of a value, under the value's name.
-    pub(crate) fn output(&self, value: Value) -> Output {
-        Output { column: self.new_column(value.name), expr: value.expr }
+    pub(crate) fn output(&self, value: TypedExpr) -> OutputColumn {
+        OutputColumn { column: self.new_column(value.name), expr: value.expr }
     }
 
     /// Makes a relation of any plan. Its fields become new columns, under `names`.
-    pub(crate) fn adopt(&mut self, plan: LogicalPlan, names: impl IntoIterator<Item = String>) -> Result<Resolved> {
+    pub(crate) fn adopt(
+        &mut self,
+        plan: LogicalPlan,
+        names: impl IntoIterator<Item = String>,
+    ) -> Result<ResolvedRelation> {
         let fields = plan.schema().columns().into_iter().map(Expr::Column);
-        let outputs = names.into_iter().zip(fields).map(|(name, expr)| Output { column: self.new_column(name), expr });
+        let outputs =
+            names.into_iter().zip(fields).map(|(name, expr)| OutputColumn { column: self.new_column(name), expr });
         let outputs = outputs.collect();
-        self.project(Resolved::new(plan, Vec::new()), outputs)
+        self.project(ResolvedRelation::new(plan, Vec::new()), outputs)
     }
 }

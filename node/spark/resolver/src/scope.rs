@@ -4,42 +4,42 @@ use std::sync::Arc;
 
 use arrow::datatypes::{Field, Metadata};
 use datafusion::common::{DFSchema, DFSchemaRef, DataFusionError, Result};
-use shoal_spark_functions::{Value, error};
+use shoal_spark_functions::{TypedExpr, error};
 use shoal_spark_plan::Settings;
 
-use crate::column::{Column, Output, Visibility};
-use crate::resolved::Resolved;
+use crate::column::{OutputColumn, SparkColumn, Visibility};
+use crate::resolved::ResolvedRelation;
 
 /// A qualifier has at most a catalogue, a database and a table.
 const QUALIFIER_PARTS_MAX: usize = 3;
 const SUGGESTIONS_MAX: usize = 5;
 
 /// What the names of an expression may stand for.
-pub(crate) struct Scope<'s> {
-    pub columns: Vec<&'s Column>,
+pub(crate) struct NameScope<'s> {
+    pub columns: Vec<&'s SparkColumn>,
     /// It has a field for each column and alias.
     pub schema: DFSchemaRef,
     /// Columns that the same select list computes.
-    pub aliases: Vec<Column>,
+    pub aliases: Vec<SparkColumn>,
     /// Whether an alias hides a column of its name, as in `ORDER BY`.
     pub prefers_aliases: bool,
     /// The parameters of the lambdas around the expression, the innermost last.
-    pub parameters: Vec<(String, Value)>,
+    pub parameters: Vec<(String, TypedExpr)>,
     /// The call of `window`, which adds a column to the input.
-    pub time_window: Option<Output>,
+    pub time_window: Option<OutputColumn>,
 }
 
 /// The columns of a query around a subquery.
 pub(crate) struct OuterScope {
-    pub columns: Vec<Column>,
+    pub columns: Vec<SparkColumn>,
     pub schema: DFSchemaRef,
 }
 
 /// A column, and the number of parts of a name that lead to it. The other parts are fields.
-pub(crate) type Match<'c> = (&'c Column, usize);
+pub(crate) type NameMatch<'c> = (&'c SparkColumn, usize);
 
-impl<'s> Scope<'s> {
-    pub(crate) fn new(inputs: &[&'s Resolved]) -> Result<Self> {
+impl<'s> NameScope<'s> {
+    pub(crate) fn new(inputs: &[&'s ResolvedRelation]) -> Result<Self> {
         let mut schemas = inputs.iter().map(|input| Arc::clone(input.plan.schema()));
         let first = schemas.next().unwrap_or_else(|| Arc::new(DFSchema::empty()));
         let schema = schemas.try_fold(first, |all, next| all.join(&next).map(Arc::new))?;
@@ -50,7 +50,7 @@ impl<'s> Scope<'s> {
     }
 
     /// Adds the columns that projections have left out, for a filter or a sort.
-    pub(crate) fn reveal_dropped(&mut self, input: &'s Resolved) {
+    pub(crate) fn reveal_dropped(&mut self, input: &'s ResolvedRelation) {
         self.columns.extend(input.columns.iter().filter(|column| column.visibility == Visibility::Dropped));
     }
 
@@ -61,7 +61,12 @@ impl<'s> Scope<'s> {
         Ok(())
     }
 
-    pub(crate) fn find(&self, name: &[String], plan_id: Option<i64>, settings: &Settings) -> Result<Option<Match<'_>>> {
+    pub(crate) fn find(
+        &self,
+        name: &[String],
+        plan_id: Option<i64>,
+        settings: &Settings,
+    ) -> Result<Option<NameMatch<'_>>> {
         let column = || find(self.columns.iter().copied(), name, plan_id, settings);
         let alias = || find(self.aliases.iter(), name, plan_id, settings);
         match self.prefers_aliases {
@@ -70,7 +75,7 @@ impl<'s> Scope<'s> {
         }
     }
 
-    pub(crate) fn visible(&self) -> impl Iterator<Item = &'s Column> + Clone {
+    pub(crate) fn visible(&self) -> impl Iterator<Item = &'s SparkColumn> + Clone {
         self.columns.iter().copied().filter(|column| column.is_visible())
     }
 
@@ -81,11 +86,11 @@ impl<'s> Scope<'s> {
 
 /// Finds a column by the first parts of a name. The longest qualifier wins.
 pub(crate) fn find<'c>(
-    columns: impl Iterator<Item = &'c Column> + Clone,
+    columns: impl Iterator<Item = &'c SparkColumn> + Clone,
     name: &[String],
     plan_id: Option<i64>,
     settings: &Settings,
-) -> Result<Option<Match<'c>>> {
+) -> Result<Option<NameMatch<'c>>> {
     for visibility in [Visibility::Visible, Visibility::Hidden, Visibility::Dropped] {
         for (at, part) in name.iter().enumerate().take(QUALIFIER_PARTS_MAX + 1).rev() {
             // Of the hidden columns, only those of a file's metadata answer to a bare name.
@@ -106,7 +111,11 @@ pub(crate) fn find<'c>(
     Ok(None)
 }
 
-fn only_one<'c>(matches: Vec<&'c Column>, name: &[String], plan_id: Option<i64>) -> Result<Option<&'c Column>> {
+fn only_one<'c>(
+    matches: Vec<&'c SparkColumn>,
+    name: &[String],
+    plan_id: Option<i64>,
+) -> Result<Option<&'c SparkColumn>> {
     let Some(first) = matches.first() else { return Ok(None) };
     if matches.iter().all(|column| column.original() == first.original()) {
         return Ok(Some(first));
@@ -145,9 +154,9 @@ fn ambiguous_alias(name: &[String]) -> DataFusionError {
 }
 
 /// Returns the error for an unknown name, with the nearest names.
-pub(crate) fn unresolved<'c>(name: &[String], columns: impl Iterator<Item = &'c Column>) -> DataFusionError {
+pub(crate) fn unresolved<'c>(name: &[String], columns: impl Iterator<Item = &'c SparkColumn>) -> DataFusionError {
     let what = format!("A column, variable, or function parameter with name {} cannot be resolved.", quoted(name));
-    let shown = |column: &Column| if name.len() > 1 { column.quoted_name() } else { quoted(&[&column.name]) };
+    let shown = |column: &SparkColumn| if name.len() > 1 { column.quoted_name() } else { quoted(&[&column.name]) };
     let mut known: Vec<String> = columns.map(shown).collect();
     if known.is_empty() {
         return error("UNRESOLVED_COLUMN.WITHOUT_SUGGESTION", what);

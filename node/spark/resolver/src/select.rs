@@ -18,18 +18,18 @@ use datafusion::logical_expr::{Expr, SortExpr};
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Aggregate, Expression, Grouping, RelationId, RelationKind, SortOrder};
 
-use self::items::{Item, used_ids};
-use self::keys::Keys;
-use crate::aggregate::Groups;
-use crate::column::{Column, Output};
+use self::items::{SelectItem, used_ids};
+use self::keys::GroupingKeys;
+use crate::aggregate::PendingAggregate;
+use crate::column::{OutputColumn, SparkColumn};
 use crate::expression::{check_is_plain, has_aggregate, has_window, only_name, predicate};
-use crate::resolved::{Resolved, tag};
+use crate::resolved::{ResolvedRelation, tag};
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 /// The clauses of a query that have a select list in common.
 #[derive(Clone, Default)]
-pub(crate) struct Select<'e> {
+pub(crate) struct SelectClauses<'e> {
     list: &'e [Expression],
     aggregate: Option<&'e Aggregate>,
     pub having: Option<&'e Expression>,
@@ -41,59 +41,65 @@ pub(crate) struct Select<'e> {
 /// The same, resolved over the rows of the input.
 #[derive(Default)]
 struct Clauses {
-    time_window: Option<Output>,
-    items: Vec<Item>,
-    keys: Option<Keys>,
+    time_window: Option<OutputColumn>,
+    items: Vec<SelectItem>,
+    keys: Option<GroupingKeys>,
     having: Option<Expr>,
     order: Vec<SortExpr>,
 }
 
 impl<'a> Resolver<'a> {
     /// Returns the clauses and the input of a relation that is a select list, perhaps under `HAVING`.
-    pub(crate) fn as_select(&self, id: RelationId) -> Option<(Select<'a>, RelationId)> {
+    pub(crate) fn as_select(&self, id: RelationId) -> Option<(SelectClauses<'a>, RelationId)> {
         let plan = self.plan;
         let (having, list) = match &plan[id].kind {
             RelationKind::Having { input, condition } => (Some(condition), *input),
             _ => (None, id),
         };
         let (select, input) = match &plan[list].kind {
-            RelationKind::Project { input, expressions } => (Select { list: expressions, ..Select::default() }, *input),
+            RelationKind::Project { input, expressions } => {
+                (SelectClauses { list: expressions, ..SelectClauses::default() }, *input)
+            }
             RelationKind::Aggregate(aggregate) if !matches!(aggregate.grouping, Grouping::Pivot(_)) => {
-                (Select::of(aggregate), aggregate.input)
+                (SelectClauses::of(aggregate), aggregate.input)
             }
             _ => return None,
         };
         let plan_ids = plan[list].plan_id.into_iter().chain(plan[id].plan_id).collect();
-        Some((Select { having, plan_ids, ..select }, input))
+        Some((SelectClauses { having, plan_ids, ..select }, input))
     }
 
-    pub(crate) fn aggregate_relation(&mut self, aggregate: &Aggregate) -> Result<Resolved> {
+    pub(crate) fn aggregate_relation(&mut self, aggregate: &Aggregate) -> Result<ResolvedRelation> {
         let input = self.relation(aggregate.input)?;
         match &aggregate.grouping {
             Grouping::Pivot(pivot) => self.pivot(input, aggregate, pivot),
-            _ => self.select_with(input, &Select::of(aggregate)),
+            _ => self.select_with(input, &SelectClauses::of(aggregate)),
         }
     }
 
     /// Resolves a select list, with its stars, aggregates, windows and generators.
-    pub(crate) fn select(&mut self, input: Resolved, expressions: &[Expression]) -> Result<Resolved> {
-        self.select_with(input, &Select { list: expressions, ..Select::default() })
+    pub(crate) fn select(&mut self, input: ResolvedRelation, expressions: &[Expression]) -> Result<ResolvedRelation> {
+        self.select_with(input, &SelectClauses { list: expressions, ..SelectClauses::default() })
     }
 
     /// Like [`Resolver::value`] for each, and expands stars. A plain column keeps its id and its names.
-    pub(crate) fn outputs(&mut self, expressions: &[Expression], input: &Resolved) -> Result<Vec<Output>> {
-        let (mut scope, mut outputs) = (Scope::new(&[input])?, Vec::new());
+    pub(crate) fn outputs(
+        &mut self,
+        expressions: &[Expression],
+        input: &ResolvedRelation,
+    ) -> Result<Vec<OutputColumn>> {
+        let (mut scope, mut outputs) = (NameScope::new(&[input])?, Vec::new());
         for expression in expressions {
             for (column, value) in self.columns_for(expression, &mut scope)? {
                 check_is_plain(&value.expr, &value.name, &scope)?;
-                outputs.push(Output { column, expr: value.expr });
+                outputs.push(OutputColumn { column, expr: value.expr });
             }
         }
         Ok(outputs)
     }
 
     /// Replaces the columns that have the names of `aliases`, and appends the others.
-    pub(crate) fn with_columns(&mut self, input: Resolved, aliases: &[Expression]) -> Result<Resolved> {
+    pub(crate) fn with_columns(&mut self, input: ResolvedRelation, aliases: &[Expression]) -> Result<ResolvedRelation> {
         let mut names: Vec<&str> = Vec::new();
         for alias in aliases {
             let Expression::Alias { names: given, .. } = alias else { continue };
@@ -103,18 +109,19 @@ impl<'a> Resolver<'a> {
             }
             names.push(name);
         }
-        let mut scope = Scope::new(&[&input])?;
+        let mut scope = NameScope::new(&[&input])?;
         let mut items = self.items(aliases, &mut scope)?;
         let time_window = scope.time_window;
-        let added: Vec<Column> = items.iter().filter(|item| item.is_shown).map(|item| item.column.clone()).collect();
+        let added: Vec<SparkColumn> =
+            items.iter().filter(|item| item.is_shown).map(|item| item.column.clone()).collect();
         let mut sequence: Vec<&str> = Vec::new();
-        let kept: Vec<Column> = input.visible().cloned().collect();
+        let kept: Vec<SparkColumn> = input.visible().cloned().collect();
         for column in &kept {
             let replacement = added.iter().find(|new| self.settings.same_name(&new.name, &column.name));
             match replacement {
-                Some(new) if sequence.contains(&new.id.as_str()) => items.push(Item::kept(new)),
+                Some(new) if sequence.contains(&new.id.as_str()) => items.push(SelectItem::kept(new)),
                 Some(_) => {}
-                None => items.push(Item::kept(column)),
+                None => items.push(SelectItem::kept(column)),
             }
             sequence.push(&replacement.unwrap_or(column).id);
         }
@@ -124,15 +131,19 @@ impl<'a> Resolver<'a> {
         for (at, id) in sequence.into_iter().enumerate().rev() {
             positions.entry(id).or_default().push(at);
         }
-        let mut position = |column: &Column| {
+        let mut position = |column: &SparkColumn| {
             [column.id.as_str(), column.original()].into_iter().find_map(|id| positions.get_mut(id)?.pop())
         };
         resolved.columns.sort_by_cached_key(|column| position(column).unwrap_or(usize::MAX));
         Ok(resolved)
     }
 
-    pub(crate) fn select_with(&mut self, input: Resolved, select: &Select<'_>) -> Result<Resolved> {
-        let mut scope = Scope::new(&[&input])?;
+    pub(crate) fn select_with(
+        &mut self,
+        input: ResolvedRelation,
+        select: &SelectClauses<'_>,
+    ) -> Result<ResolvedRelation> {
+        let mut scope = NameScope::new(&[&input])?;
         let (items, keys) = match select.aggregate {
             Some(aggregate) => self.grouped_items(aggregate, &mut scope).map(|(items, keys)| (items, Some(keys)))?,
             None => (self.items(select.list, &mut scope)?, None),
@@ -140,7 +151,7 @@ impl<'a> Resolver<'a> {
         let mut clauses = Clauses { items, keys, ..Clauses::default() };
         if select.having.is_some() || !select.order.is_empty() {
             let shown = || clauses.items.iter().filter(|item| item.is_shown);
-            let mut columns: Vec<Column> = shown().map(|item| item.column.clone()).collect();
+            let mut columns: Vec<SparkColumn> = shown().map(|item| item.column.clone()).collect();
             select.plan_ids.iter().for_each(|plan_id| tag(&mut columns, *plan_id, 0));
             self.declare(&clauses.items, &mut scope)?;
             scope.reveal_dropped(&input);
@@ -158,15 +169,16 @@ impl<'a> Resolver<'a> {
     fn having(
         &mut self,
         condition: &Expression,
-        listed: &[Column],
-        keys: Option<&Keys>,
-        scope: &mut Scope<'_>,
+        listed: &[SparkColumn],
+        keys: Option<&GroupingKeys>,
+        scope: &mut NameScope<'_>,
     ) -> Result<Expr> {
         // A key hides an alias of its name. Any other column of the input is hidden by one.
-        let is_key = |column: &&Column| keys.is_some_and(|keys| keys.exprs.contains(&column.expr()));
-        let keys: Vec<&Column> = scope.visible().filter(is_key).collect();
-        let hides =
-            |key: &Column, alias: &Column| key.id != alias.id && self.settings.same_name(&key.name, &alias.name);
+        let is_key = |column: &&SparkColumn| keys.is_some_and(|keys| keys.exprs.contains(&column.expr()));
+        let keys: Vec<&SparkColumn> = scope.visible().filter(is_key).collect();
+        let hides = |key: &SparkColumn, alias: &SparkColumn| {
+            key.id != alias.id && self.settings.same_name(&key.name, &alias.name)
+        };
         scope.aliases = listed.iter().filter(|alias| !keys.iter().any(|key| hides(key, alias))).cloned().collect();
         let condition = predicate(self.expression(condition, scope)?)?;
         if has_window(&condition) {
@@ -176,7 +188,7 @@ impl<'a> Resolver<'a> {
         Ok(condition)
     }
 
-    fn build(&mut self, mut input: Resolved, mut clauses: Clauses) -> Result<Resolved> {
+    fn build(&mut self, mut input: ResolvedRelation, mut clauses: Clauses) -> Result<ResolvedRelation> {
         if let Some(time_window) = clauses.time_window.take() {
             input = self.add_time_window(input, time_window)?;
         }
@@ -186,7 +198,7 @@ impl<'a> Resolver<'a> {
             input = self.compute_items(input, &mut items, used_ids([&condition]))?;
             input = self.filter(input, condition)?;
         }
-        let ids = |test: fn(&Item) -> bool, items: &[Item]| -> BTreeSet<String> {
+        let ids = |test: fn(&SelectItem) -> bool, items: &[SelectItem]| -> BTreeSet<String> {
             items.iter().filter(|item| test(item)).map(|item| item.column.id.clone()).collect()
         };
         let generators = ids(|item| item.generator.is_some(), &items);
@@ -200,21 +212,21 @@ impl<'a> Resolver<'a> {
             input = self.sort_by(input, order)?;
         }
         let shown = items.into_iter().filter(|item| item.is_shown);
-        self.project(input, shown.map(|item| Output { column: item.column, expr: item.expr }).collect())
+        self.project(input, shown.map(|item| OutputColumn { column: item.column, expr: item.expr }).collect())
     }
 
     /// Aggregates, if the clauses do. Their expressions become those of the groups.
-    fn group(&mut self, input: Resolved, clauses: &mut Clauses) -> Result<Resolved> {
+    fn group(&mut self, input: ResolvedRelation, clauses: &mut Clauses) -> Result<ResolvedRelation> {
         let mut exprs = clauses.items.iter().map(|item| &item.expr).chain(&clauses.having);
         let keys = match clauses.keys.take() {
             Some(keys) => keys,
-            None if exprs.any(has_aggregate) => Keys::default(),
+            None if exprs.any(has_aggregate) => GroupingKeys::default(),
             None if clauses.order.iter().any(|key| has_aggregate(&key.expr)) => {
                 return Err(crate::sort::aggregate_in_sort());
             }
             None => return Ok(input),
         };
-        let mut groups = Groups::new(self, input, keys.exprs, keys.sets)?;
+        let mut groups = PendingAggregate::new(self, input, keys.exprs, keys.sets)?;
         for expr in clauses.items.iter_mut().map(|item| &mut item.expr) {
             groups.rewrite(self, expr)?;
         }
@@ -226,7 +238,7 @@ impl<'a> Resolver<'a> {
     }
 }
 
-impl<'e> Select<'e> {
+impl<'e> SelectClauses<'e> {
     fn of(aggregate: &'e Aggregate) -> Self {
         Self { aggregate: Some(aggregate), ..Self::default() }
     }

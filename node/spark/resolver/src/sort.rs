@@ -1,19 +1,19 @@
-//! Sorts. A sort only notes the order of a relation; see [`Resolved::order`].
+//! Sorts. A sort only notes the order of a relation; see [`ResolvedRelation::order`].
 
 use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::SortExpr;
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Expression, RelationId, SortOrder};
 
-use crate::column::{Column, reference};
+use crate::column::{SparkColumn, reference};
 use crate::expression::{check_is_plain, has_aggregate, sort_key};
-use crate::resolved::{Resolved, column_value};
+use crate::resolved::{ResolvedRelation, column_value};
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 use crate::syntax::{at_ordinal, ordinal};
 
 impl<'a> Resolver<'a> {
-    pub(crate) fn sort_relation(&mut self, input: RelationId, order: &'a [SortOrder]) -> Result<Resolved> {
+    pub(crate) fn sort_relation(&mut self, input: RelationId, order: &'a [SortOrder]) -> Result<ResolvedRelation> {
         let keys = order.iter().map(|key| &key.child);
         if let Some((mut select, input)) = self.as_select(input) {
             select.order = order;
@@ -24,8 +24,8 @@ impl<'a> Resolver<'a> {
         self.sort(input, order)
     }
 
-    pub(crate) fn sort(&mut self, input: Resolved, order: &[SortOrder]) -> Result<Resolved> {
-        let mut scope = Scope::new(&[&input])?;
+    pub(crate) fn sort(&mut self, input: ResolvedRelation, order: &[SortOrder]) -> Result<ResolvedRelation> {
+        let mut scope = NameScope::new(&[&input])?;
         scope.reveal_dropped(&input);
         let keys = self.sort_keys(order, &Vec::from_iter(input.visible()), &mut scope)?;
         if keys.iter().any(|key| has_aggregate(&key.expr)) {
@@ -38,24 +38,24 @@ impl<'a> Resolver<'a> {
     }
 
     /// Gives the rows an order, by any expressions of their fields.
-    pub(crate) fn sort_by(&mut self, input: Resolved, mut order: Vec<SortExpr>) -> Result<Resolved> {
+    pub(crate) fn sort_by(&mut self, input: ResolvedRelation, mut order: Vec<SortExpr>) -> Result<ResolvedRelation> {
         order.retain(|key| key.expr.as_literal().is_none());
         let mut computed = Vec::new();
         for key in order.iter_mut().filter(|key| key.expr.try_as_col().is_none()) {
             let id = self.new_id("order");
             computed.push((id.clone(), std::mem::replace(&mut key.expr, reference(&id))));
         }
-        Ok(Resolved { order, ..self.extend(input, computed)? })
+        Ok(ResolvedRelation { order, ..self.extend(input, computed)? })
     }
 
     /// Resolves the keys of a sort. Positions and `ALL` stand for those of `columns`.
     pub(crate) fn sort_keys(
         &mut self,
         order: &[SortOrder],
-        columns: &[&Column],
-        scope: &mut Scope<'_>,
+        columns: &[&SparkColumn],
+        scope: &mut NameScope<'_>,
     ) -> Result<Vec<SortExpr>> {
-        let by_column = |key, column, scope: &Scope<'_>| Ok(sort_key(key, column_value(column, &scope.schema)?)?.0);
+        let by_column = |key, column, scope: &NameScope<'_>| Ok(sort_key(key, column_value(column, &scope.schema)?)?.0);
         if let [key @ SortOrder { child: Expression::Attribute { name, plan_id: None }, .. }] = order
             && name.concat().eq_ignore_ascii_case("all")
             && scope.find(name, None, self.settings)?.is_none()

@@ -1,23 +1,23 @@
 //! Looks into expressions before they are resolved.
 
-use shoal_spark_functions::{Kind, function};
+use shoal_spark_functions::{FunctionKind, function};
 use shoal_spark_plan::{Expression, Literal};
 
 /// One part of the name of an attribute.
 #[derive(Debug, Clone)]
-pub(crate) struct Mention {
+pub(crate) struct NamePart {
     pub name: String,
     pub plan_id: Option<i64>,
     pub is_qualified: bool,
 }
 
 /// Returns all names that may be those of columns. Subqueries are left out.
-pub(crate) fn mentions<'e>(expressions: impl IntoIterator<Item = &'e Expression>) -> Vec<Mention> {
+pub(crate) fn mentions<'e>(expressions: impl IntoIterator<Item = &'e Expression>) -> Vec<NamePart> {
     let (mut found, mut pending) = (Vec::new(), Vec::from_iter(expressions));
     while let Some(expression) = pending.pop() {
         if let Expression::Attribute { name, plan_id } = expression {
             let mention =
-                |(at, part): (usize, &String)| Mention { name: part.clone(), plan_id: *plan_id, is_qualified: at > 0 };
+                |(at, part): (usize, &String)| NamePart { name: part.clone(), plan_id: *plan_id, is_qualified: at > 0 };
             found.extend(name.iter().enumerate().map(mention));
         }
         expression.push_children(&mut pending);
@@ -30,7 +30,7 @@ pub(crate) fn calls_aggregate(expression: &Expression) -> bool {
     let mut pending = vec![expression];
     while let Some(expression) = pending.pop() {
         if let Expression::Function { name, .. } = expression
-            && (kind_of(expression) == Some(Kind::Aggregate) || name == "grouping" || name == "grouping_id")
+            && (kind_of(expression) == Some(FunctionKind::Aggregate) || name == "grouping" || name == "grouping_id")
         {
             return true;
         }
@@ -40,7 +40,7 @@ pub(crate) fn calls_aggregate(expression: &Expression) -> bool {
 }
 
 /// Returns the kind of function that an expression is a call of.
-pub(crate) fn kind_of(expression: &Expression) -> Option<Kind> {
+pub(crate) fn kind_of(expression: &Expression) -> Option<FunctionKind> {
     let Expression::Function { name, .. } = expression else { return None };
     function(name).map(|function| function.kind)
 }

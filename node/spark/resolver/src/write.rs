@@ -11,12 +11,12 @@ mod target;
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use shoal_engine::{TableRequest, WriteRequest};
-use shoal_spark_functions::{Value, discard, error};
+use shoal_spark_functions::{TypedExpr, discard, error};
 use shoal_spark_plan::{Query, Settings, Write};
 
 pub(crate) use self::comments::stored_metadata;
 use self::comments::with_comments;
-use self::target::{Layout, Target};
+use self::target::{WriteDestination, WriteLayout};
 use crate::read::check_distinct;
 use crate::resolver::Resolver;
 
@@ -25,14 +25,16 @@ pub(crate) const TARGET: &str = "target";
 
 /// Returns what the engine is to do with the rows of a query. It checks the writer's options.
 pub(crate) fn write_request(query: &Query) -> Result<Option<WriteRequest>> {
-    Ok(Target::of(query)?.map(|target| target.request))
+    Ok(WriteDestination::of(query)?.map(|target| target.request))
 }
 
 /// Returns the request for the table whose columns the rows must get.
 pub(crate) fn target_request(query: &Query) -> Result<Option<TableRequest>> {
-    Ok(Target::of(query)?.and_then(|target| match target.layout {
-        Layout::Table(table) if table.keeps_rows => Some(TableRequest::delta(TARGET, target.request.folder, None)),
-        Layout::Table(table) if table.keeps_columns => Some(TableRequest::columns_of(TARGET, target.request.folder)),
+    Ok(WriteDestination::of(query)?.and_then(|target| match target.layout {
+        WriteLayout::Table(table) if table.keeps_rows => Some(TableRequest::delta(TARGET, target.request.folder, None)),
+        WriteLayout::Table(table) if table.keeps_columns => {
+            Some(TableRequest::columns_of(TARGET, target.request.folder))
+        }
         _ => None,
     }))
 }
@@ -45,14 +47,14 @@ impl Resolver<'_> {
         if values.is_empty() {
             return Err(error("EMPTY_SCHEMA_NOT_SUPPORTED_FOR_DATASOURCE", "Rows without columns cannot be written."));
         }
-        let Some(Target { layout, .. }) = Target::of(query)? else {
+        let Some(WriteDestination { layout, .. }) = WriteDestination::of(query)? else {
             return LogicalPlanBuilder::from(plan)
                 .filter(discard(values.into_iter().map(|it| it.expr).collect()))?
                 .build();
         };
         match layout {
-            Layout::Table(table) => with_comments(self.table_rows(write, &table, plan, values)?, &columns),
-            Layout::Files(format) => {
+            WriteLayout::Table(table) => with_comments(self.table_rows(write, &table, plan, values)?, &columns),
+            WriteLayout::Files(format) => {
                 let (data, mut partitions) = split_partitions(values, write, self.settings)?;
                 // Folders are spelled as in `partitionBy`, and those of a table as its columns.
                 partitions.iter_mut().zip(&write.partition_by).for_each(|(value, name)| value.name.clone_from(name));
@@ -63,7 +65,11 @@ impl Resolver<'_> {
 }
 
 /// Returns the columns of the files, and those that name folders.
-fn split_partitions(mut values: Vec<Value>, write: &Write, settings: &Settings) -> Result<(Vec<Value>, Vec<Value>)> {
+fn split_partitions(
+    mut values: Vec<TypedExpr>,
+    write: &Write,
+    settings: &Settings,
+) -> Result<(Vec<TypedExpr>, Vec<TypedExpr>)> {
     check_distinct(values.iter().map(|value| value.name.as_str()), settings)?;
     check_distinct(write.partition_by.iter().map(String::as_str), settings)?;
     let mut partitions = Vec::new();

@@ -3,14 +3,14 @@
 use shoal_spark_plan::{Expression, Literal};
 use shoal_types::Result;
 
-use crate::parser::Parser;
-use crate::token::Kind;
+use crate::parser::SqlParser;
+use crate::token::TokenKind;
 
 /// What `timestampadd` and `timestampdiff` count in.
 const UNITS: [&str; 11] =
     ["YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "DAYOFYEAR", "HOUR", "MINUTE", "SECOND", "MILLISECOND", "MICROSECOND"];
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses a call from its `(` on. `name` is in lower case.
     pub(crate) fn call(&mut self, name: &str) -> Result<Expression> {
         self.expect("(")?;
@@ -86,7 +86,7 @@ impl Parser<'_> {
         let has_unit = |parser: &Self| first.is_any(&UNITS) && second.is(",") && parser.count_ahead(",") == 2;
         let (name, arguments) = match name {
             "extract" if second.is("FROM") => {
-                let field = if first.kind == Kind::Text { self.string()? } else { self.identifier()? };
+                let field = if first.kind == TokenKind::Text { self.string()? } else { self.identifier()? };
                 self.expect("FROM")?;
                 (name, vec![Literal::String(field).into(), self.value()?])
             }

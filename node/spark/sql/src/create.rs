@@ -1,15 +1,15 @@
 //! `CREATE` and `INSERT`.
 
 use shoal_spark_plan::{
-    CatalogOperation, Command, CreateTable, CreateView, Expression, Options, Read, RelationKind, SaveMode, StructField,
-    Write, WriteTarget, unsupported,
+    CatalogOperation, Command, CreateTable, CreateView, Expression, FormatOptions, Read, RelationKind, SaveMode,
+    StructField, Write, WriteTarget, unsupported,
 };
 use shoal_types::Result;
 
 use crate::from::file_of;
-use crate::parser::Parser;
+use crate::parser::SqlParser;
 use crate::statement::DATABASE;
-use crate::token::Kind;
+use crate::token::TokenKind;
 
 /// Clauses of `CREATE` that say what Shoal does not keep.
 const REFUSED_CLAUSES: [&str; 10] = [
@@ -25,7 +25,7 @@ const REFUSED_CLAUSES: [&str; 10] = [
     "WITH PROPERTIES",
 ];
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     pub(crate) fn create(&mut self) -> Result<Command> {
         let replaces = self.eat("OR REPLACE");
         let is_global = self.eat("GLOBAL");
@@ -54,9 +54,9 @@ impl Parser<'_> {
             Some(_) => SaveMode::Overwrite,
             None => return Err(self.expected("INTO or OVERWRITE")),
         };
-        let (mut format, mut options) = (None, Options::new());
+        let (mut format, mut options) = (None, FormatOptions::new());
         let target = if mode == SaveMode::Overwrite && self.eat("DIRECTORY") {
-            let path = (self.peek(0).kind == Kind::Text).then(|| self.string()).transpose()?;
+            let path = (self.peek(0).kind == TokenKind::Text).then(|| self.string()).transpose()?;
             self.expect("USING")?;
             format = Some(self.format()?);
             options = self.after("OPTIONS", Self::options)?.unwrap_or_default();
@@ -71,11 +71,11 @@ impl Parser<'_> {
     }
 
     /// Parses `(key 'value', other.key = 1)`.
-    pub(crate) fn options(&mut self) -> Result<Options> {
+    pub(crate) fn options(&mut self) -> Result<FormatOptions> {
         let option = |parser: &mut Self| {
-            let key = if parser.peek(0).kind == Kind::Text { parser.string()? } else { parser.name()?.join(".") };
+            let key = if parser.peek(0).kind == TokenKind::Text { parser.string()? } else { parser.name()?.join(".") };
             parser.eat("=");
-            let is_bare = parser.peek(0).kind == Kind::Number || parser.peek(0).is_any(&["TRUE", "FALSE"]);
+            let is_bare = parser.peek(0).kind == TokenKind::Number || parser.peek(0).is_any(&["TRUE", "FALSE"]);
             let value = if is_bare { parser.advance().text.to_lowercase() } else { parser.constant_text()? };
             Ok((key.to_lowercase(), value))
         };
@@ -118,7 +118,7 @@ impl Parser<'_> {
             false => SaveMode::ErrorIfExists,
         };
         let (name, schema) = (self.name()?, self.columns()?);
-        let (partition_by, options) = (Vec::new(), Options::new());
+        let (partition_by, options) = (Vec::new(), FormatOptions::new());
         let mut table = CreateTable { name, schema, format: None, location: None, partition_by, options, mode };
         while self.table_clause(&mut table)? {}
         let file = file_of(&table.name);

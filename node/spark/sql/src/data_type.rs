@@ -4,13 +4,13 @@ use shoal_spark_plan::{SparkType, StructField, spark_error, unsupported};
 use shoal_types::Result;
 
 use crate::interval::FIELDS;
-use crate::parser::Parser;
-use crate::token::Kind;
+use crate::parser::SqlParser;
+use crate::token::TokenKind;
 
 /// Types nest at most this deep.
 const TYPE_DEPTH_MAX: usize = 60;
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses `array<int>` or `id int, name string`.
     pub(crate) fn type_or_columns(&mut self) -> Result<SparkType> {
         let is_interval = self.sees("INTERVAL") && self.peek(1).is_any(&FIELDS);
@@ -72,7 +72,7 @@ impl Parser<'_> {
     }
 
     fn simple_type(&mut self) -> Result<SparkType> {
-        if self.peek(0).kind != Kind::Word {
+        if self.peek(0).kind != TokenKind::Word {
             return Err(self.expected("a type"));
         }
         let name = self.advance().text.to_uppercase();

@@ -3,8 +3,8 @@
 use shoal_spark_plan::{Expression, Literal, SubqueryKind, unsupported};
 use shoal_types::Result;
 
-use crate::parser::{Measured, Parser};
-use crate::token::Kind;
+use crate::parser::{MeasuredExpression, SqlParser};
+use crate::token::TokenKind;
 
 /// Binary operators with their functions and precedence. One that begins another comes behind it.
 const OPERATORS: [(&str, &str, u8); 24] = [
@@ -36,7 +36,7 @@ const OPERATORS: [(&str, &str, u8); 24] = [
 
 const PREDICATES: [&str; 6] = ["BETWEEN", "IN", "LIKE", "ILIKE", "RLIKE", "REGEXP"];
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses an expression with its alias, or with the aliases of a generator's columns.
     pub(crate) fn named_expression(&mut self) -> Result<Expression> {
         let child = self.expression()?;
@@ -141,7 +141,7 @@ impl Parser<'_> {
     }
 
     /// The caller negates the result. `NOT LIKE ANY` is the negation of `LIKE ALL`.
-    fn like(&mut self, function: &str, subject: Measured, is_negated: bool) -> Result<Expression> {
+    fn like(&mut self, function: &str, subject: MeasuredExpression, is_negated: bool) -> Result<Expression> {
         if self.peek(1).is("(")
             && let Some(quantifier) = self.eat_any(&["ANY", "SOME", "ALL"])
         {
@@ -178,7 +178,7 @@ impl Parser<'_> {
 
     fn unary(&mut self) -> Result<Expression> {
         let function = match self.peek(0).text {
-            "-" if self.peek(1).kind != Kind::Number => "-",
+            "-" if self.peek(1).kind != TokenKind::Number => "-",
             "+" => "+",
             "~" => "~",
             _ => return self.postfix(),

@@ -2,11 +2,11 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use shoal_spark_plan::{Expression, Join, JoinType, Options, Read, RelationId, RelationKind, unsupported};
+use shoal_spark_plan::{Expression, FormatOptions, Join, JoinType, Read, RelationId, RelationKind, unsupported};
 use shoal_types::Result;
 
 use crate::literal::{integer_of, text_of};
-use crate::parser::Parser;
+use crate::parser::SqlParser;
 use crate::primary::begins_operand;
 
 const JOINS: [(&str, JoinType); 13] = [
@@ -31,7 +31,7 @@ const FORMATS: [&str; 8] = ["parquet", "delta", "csv", "json", "text", "orc", "a
 /// The name that Spark gives to a subquery without one.
 const UNNAMED: &str = "__auto_generated_subquery_name";
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses what follows `FROM`. As in Spark, a comma binds like `JOIN`: from left to right.
     pub(crate) fn tables_and_joins(&mut self) -> Result<RelationId> {
         self.eat("LATERAL");
@@ -161,12 +161,12 @@ impl Parser<'_> {
     }
 
     /// Parses `VERSION AS OF …` or `TIMESTAMP AS OF …`, as the options of a reader.
-    fn version(&mut self) -> Result<Options> {
+    fn version(&mut self) -> Result<FormatOptions> {
         const KINDS: [&str; 4] = ["VERSION", "SYSTEM_VERSION", "TIMESTAMP", "SYSTEM_TIME"];
         let first = usize::from(self.sees("FOR"));
         let kind = self.peek(first);
         if !(kind.is_any(&KINDS) && self.peek(first + 1).is("AS") && self.peek(first + 2).is("OF")) {
-            return Ok(Options::new());
+            return Ok(FormatOptions::new());
         }
         self.at += first + 3;
         let value = match self.value()? {
@@ -175,7 +175,7 @@ impl Parser<'_> {
         };
         let value = value.ok_or_else(|| unsupported("other values than literals behind AS OF", ""))?;
         let key = if kind.is_any(&KINDS[..2]) { "versionasof" } else { "timestampasof" };
-        Ok(Options::from([(key.into(), value)]))
+        Ok(FormatOptions::from([(key.into(), value)]))
     }
 
     fn sample(&mut self, input: RelationId) -> Result<RelationId> {

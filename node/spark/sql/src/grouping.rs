@@ -3,7 +3,7 @@
 use shoal_spark_plan::{Expression, Grouping, spark_error};
 use shoal_types::Result;
 
-use crate::parser::{Measured, Parser};
+use crate::parser::{MeasuredExpression, SqlParser};
 use crate::primary::begins_operand;
 
 /// A clause stands for at most this many grouping sets.
@@ -12,7 +12,7 @@ const SETS_MAX: usize = 4_096;
 /// Indices of keys.
 type Set = Vec<usize>;
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses what follows `GROUP BY`, and returns the keys.
     pub(crate) fn grouping(&mut self) -> Result<(Vec<Expression>, Grouping)> {
         if self.sees("ALL") && !self.peek(1).is_any(&[",", "."]) && !begins_operand(self.peek(1)) {
@@ -52,7 +52,7 @@ impl Parser<'_> {
     }
 
     /// Parses `ROLLUP`, `CUBE` or `GROUPING SETS` if one comes next.
-    fn grouping_sets(&mut self, keys: &mut Vec<Measured>) -> Result<Option<Vec<Set>>> {
+    fn grouping_sets(&mut self, keys: &mut Vec<MeasuredExpression>) -> Result<Option<Vec<Set>>> {
         let Some(kind) = self.eat_any(&["ROLLUP (", "CUBE (", "GROUPING SETS ("]) else { return Ok(None) };
         let mut sets = if kind == "GROUPING SETS (" { Vec::new() } else { vec![Set::new()] };
         let element = |parser: &mut Self| {
@@ -78,7 +78,7 @@ impl Parser<'_> {
     }
 
     /// Parses `(a, b)`, `()` or one key.
-    fn set(&mut self, keys: &mut Vec<Measured>) -> Result<Set> {
+    fn set(&mut self, keys: &mut Vec<MeasuredExpression>) -> Result<Set> {
         if self.eat("( )") {
             Ok(Set::new())
         } else if self.sees("(") && !self.sees_query(1) && self.token(self.peek(0).next).is_any(&[",", ")"]) {
@@ -89,7 +89,7 @@ impl Parser<'_> {
     }
 
     /// Parses a key, and adds it unless it is there.
-    fn key(&mut self, keys: &mut Vec<Measured>) -> Result<usize> {
+    fn key(&mut self, keys: &mut Vec<MeasuredExpression>) -> Result<usize> {
         let key = self.measured(Self::expression)?;
         if let Some(index) = keys.iter().position(|other| other.expression == key.expression) {
             return Ok(index);

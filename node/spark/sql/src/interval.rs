@@ -5,8 +5,8 @@
 use shoal_spark_plan::{Literal, SparkType};
 use shoal_types::{Error, Result};
 
-use crate::parser::Parser;
-use crate::token::Kind;
+use crate::parser::SqlParser;
+use crate::token::TokenKind;
 
 /// The fields of interval types, from the largest.
 pub(crate) const FIELDS: [&str; 6] = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND"];
@@ -47,14 +47,14 @@ struct Sum {
     fields: Option<(usize, usize)>,
 }
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Whether an interval literal comes next, and not a column named `interval`.
     pub(crate) fn sees_interval(&self) -> bool {
         let value = 1 + usize::from(self.peek(1).is_any(&["+", "-"]));
         let has_unit = || unit(self.peek(value + 1).text).is_some();
         self.sees("INTERVAL")
-            && (self.peek(1).kind == Kind::Text
-                || matches!(self.peek(value).kind, Kind::Number | Kind::Text) && has_unit())
+            && (self.peek(1).kind == TokenKind::Text
+                || matches!(self.peek(value).kind, TokenKind::Number | TokenKind::Text) && has_unit())
     }
 
     /// Returns the value and its name. Only the name tells the fields: `INTERVAL '01' HOUR`.
@@ -63,7 +63,7 @@ impl Parser<'_> {
         let mut sum = Sum::default();
         loop {
             let is_negative = self.eat_any(&["+", "-"]) == Some("-");
-            let value = if self.peek(0).kind == Kind::Text { self.string()? } else { self.advance().text.into() };
+            let value = if self.peek(0).kind == TokenKind::Text { self.string()? } else { self.advance().text.into() };
             let added = if self.peek(1).is("TO") {
                 let (first, last) = self.interval_fields()?;
                 sum.add_fields(&value, is_negative, first, last)
@@ -75,7 +75,8 @@ impl Parser<'_> {
             };
             added.ok_or_else(|| self.invalid_interval(&format!("'{value:.60}' is no value of an interval here")))?;
             let value = usize::from(self.peek(0).is_any(&["+", "-"]));
-            if !matches!(self.peek(value).kind, Kind::Number | Kind::Text) || unit(self.peek(value + 1).text).is_none()
+            if !matches!(self.peek(value).kind, TokenKind::Number | TokenKind::Text)
+                || unit(self.peek(value + 1).text).is_none()
             {
                 break;
             }

@@ -4,8 +4,8 @@ use serde_json::Value;
 use shoal_spark_plan::{Plan, SparkType, StructField, spark_error, unsupported};
 use shoal_types::{Error, Result};
 
-use crate::Bindings;
-use crate::parser::Parser;
+use crate::SqlBindings;
+use crate::parser::SqlParser;
 
 /// The JSON parser bounds the depth.
 pub(crate) fn parse(text: &str) -> Result<SparkType> {
@@ -14,7 +14,7 @@ pub(crate) fn parse(text: &str) -> Result<SparkType> {
 
 fn data_type(json: &Value) -> Result<SparkType> {
     if let Some(name) = json.as_str() {
-        return Parser::new(name, &Bindings::default(), &mut Plan::default())?.whole(Parser::data_type);
+        return SqlParser::new(name, &SqlBindings::default(), &mut Plan::default())?.whole(SqlParser::data_type);
     }
     let part = |key: &str| data_type(&json[key]).map(Box::new);
     match json["type"].as_str() {

@@ -1,7 +1,7 @@
 //! Parses Spark SQL into unresolved plans.
 //!
 //! ```text
-//! text ─▶ token ─▶ Parser: statement ─▶ query ─▶ select ─▶ from ─▶ expression ─▶ primary ─▶ Plan
+//! text ─▶ token ─▶ SqlParser: statement ─▶ query ─▶ select ─▶ from ─▶ expression ─▶ primary ─▶ Plan
 //! ```
 //!
 //! The parser descends recursively through Spark's grammar, and adds relations to the plan as it meets them. It never
@@ -32,15 +32,15 @@ mod tests;
 use shoal_spark_plan::{Expression, Plan, RelationId, SparkType, Statement, StructField, spark_error};
 use shoal_types::Result;
 
-use self::parser::Parser;
-pub use self::variables::{Variables, substitute};
+use self::parser::SqlParser;
+pub use self::variables::{VariableLookup, substitute};
 
 /// A text has at most this many bytes. So have the parts that it repeats, such as parameters and named windows.
 pub const TEXT_BYTES_MAX: usize = 4 << 20;
 
 /// What the markers and some names of a text stand for.
 #[derive(Debug, Clone, Default)]
-pub struct Bindings {
+pub struct SqlBindings {
     /// For `:name`.
     pub named: Vec<(String, Expression)>,
     /// For `?`.
@@ -50,13 +50,13 @@ pub struct Bindings {
 }
 
 /// Parses one statement, and adds its relations to `plan`.
-pub fn parse_statement(text: &str, bindings: &Bindings, plan: &mut Plan) -> Result<Statement> {
-    Parser::new(text, bindings, plan)?.whole(Parser::statement)
+pub fn parse_statement(text: &str, bindings: &SqlBindings, plan: &mut Plan) -> Result<Statement> {
+    SqlParser::new(text, bindings, plan)?.whole(SqlParser::statement)
 }
 
 /// Parses the text of `expr` or `selectExpr`, which may be a star or end with an alias.
 pub fn parse_expression(text: &str, plan: &mut Plan) -> Result<Expression> {
-    Parser::new(text, &Bindings::default(), plan)?.whole(Parser::named_expression)
+    SqlParser::new(text, &SqlBindings::default(), plan)?.whole(SqlParser::named_expression)
 }
 
 /// Parses a type: `array<int>`, columns as in `id int, name string`, or Spark's JSON for a type.
@@ -64,7 +64,7 @@ pub fn parse_type(text: &str) -> Result<SparkType> {
     if text.trim_start().starts_with(['{', '"']) {
         return json_type::parse(text);
     }
-    Parser::new(text, &Bindings::default(), &mut Plan::default())?.whole(Parser::type_or_columns)
+    SqlParser::new(text, &SqlBindings::default(), &mut Plan::default())?.whole(SqlParser::type_or_columns)
 }
 
 /// Like [`parse_type`], but the type must be a struct.
@@ -103,3 +103,9 @@ pub fn parse_name(text: &str) -> Result<Vec<String>> {
         rest = after.strip_prefix('.').ok_or_else(invalid)?;
     }
 }
+
+#[deprecated(note = "use `SqlBindings`")]
+pub type Bindings = SqlBindings;
+
+#[deprecated(note = "use `VariableLookup`")]
+pub type Variables<'a> = VariableLookup<'a>;

@@ -3,17 +3,17 @@
 use shoal_spark_plan::{Expression, Literal, SparkType, unsupported, with_stack};
 use shoal_types::Result;
 
-use crate::parser::Parser;
-use crate::token::Kind;
+use crate::parser::SqlParser;
+use crate::token::TokenKind;
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses a literal if one comes next.
     pub(crate) fn literal(&mut self) -> Result<Option<Expression>> {
         let (first, second) = (self.peek(0), self.peek(1));
         let literal = match (first.kind, second.kind) {
-            (Kind::Number, _) => self.number("")?,
-            (_, Kind::Number) if self.eat("-") => self.number("-")?,
-            (Kind::Text, _) => Literal::String(self.string()?),
+            (TokenKind::Number, _) => self.number("")?,
+            (_, TokenKind::Number) if self.eat("-") => self.number("-")?,
+            (TokenKind::Text, _) => Literal::String(self.string()?),
             _ if self.eat("NULL") => Literal::Null(SparkType::Null),
             _ if self.eat("TRUE") => Literal::Boolean(true),
             _ if self.eat("FALSE") => Literal::Boolean(false),
@@ -24,8 +24,8 @@ impl Parser<'_> {
                     vec![literal.into(), Literal::String(name).into()],
                 )));
             }
-            (Kind::Word, Kind::Text) if self.eat("X") => self.binary()?,
-            (Kind::Word, Kind::Text)
+            (TokenKind::Word, TokenKind::Text) if self.eat("X") => self.binary()?,
+            (TokenKind::Word, TokenKind::Text)
                 if first.is_any(&["DATE", "TIME", "TIMESTAMP", "TIMESTAMP_LTZ", "TIMESTAMP_NTZ"]) =>
             {
                 return Ok(Some(Expression::TypedLiteral { data_type: self.data_type()?, text: self.string()? }));
@@ -37,11 +37,11 @@ impl Parser<'_> {
 
     /// Parses adjacent strings as one.
     pub(crate) fn string(&mut self) -> Result<String> {
-        if self.peek(0).kind != Kind::Text {
+        if self.peek(0).kind != TokenKind::Text {
             return Err(self.expected("a string in quotes"));
         }
         let mut text = String::new();
-        while self.peek(0).kind == Kind::Text {
+        while self.peek(0).kind == TokenKind::Text {
             text += &unquote(self.advance().text);
         }
         Ok(text)

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use shoal_spark_plan::{EXPRESSION_DEPTH_MAX, Expression, Plan, RelationId, spark_error, with_stack};
 use shoal_types::{Error, Result};
 
-use crate::token::{Kind, Token, tokenize, without_backticks};
-use crate::{Bindings, TEXT_BYTES_MAX, parse_name, query};
+use crate::token::{Token, TokenKind, tokenize, without_backticks};
+use crate::{SqlBindings, TEXT_BYTES_MAX, parse_name, query};
 
 /// Words that end an expression or a table. Without `AS` they are no alias. Spark reserves no other words.
 const CLAUSE_WORDS: [&str; 34] = [
@@ -52,9 +52,9 @@ const SHOWN_CHARS: usize = 40;
 /// The stack that cloning the deepest expression may take.
 const CLONE_STACK_BYTES: usize = 8 << 20;
 
-pub(crate) struct Parser<'a> {
+pub(crate) struct SqlParser<'a> {
     pub text: &'a str,
-    pub bindings: &'a Bindings,
+    pub bindings: &'a SqlBindings,
     pub plan: &'a mut Plan,
     /// The index of the next token.
     pub at: usize,
@@ -73,13 +73,13 @@ pub(crate) struct Parser<'a> {
 }
 
 /// An expression with the bytes of text that it stands for.
-pub(crate) struct Measured {
+pub(crate) struct MeasuredExpression {
     pub expression: Expression,
     pub bytes: usize,
 }
 
-impl<'a> Parser<'a> {
-    pub(crate) fn new(text: &'a str, bindings: &'a Bindings, plan: &'a mut Plan) -> Result<Self> {
+impl<'a> SqlParser<'a> {
+    pub(crate) fn new(text: &'a str, bindings: &'a SqlBindings, plan: &'a mut Plan) -> Result<Self> {
         if text.len() > TEXT_BYTES_MAX {
             return Err(too_large());
         }
@@ -94,7 +94,7 @@ impl<'a> Parser<'a> {
         with_stack(|| {
             let parsed = rule(&mut self)?;
             while self.eat(";") {}
-            if self.peek(0).kind == Kind::End { Ok(parsed) } else { Err(self.expected("the end of the text")) }
+            if self.peek(0).kind == TokenKind::End { Ok(parsed) } else { Err(self.expected("the end of the text")) }
         })
     }
 
@@ -109,7 +109,7 @@ impl<'a> Parser<'a> {
     /// Returns the tokens from here to the closing bracket, without those in inner brackets.
     pub(crate) fn tokens_ahead(&self) -> impl Iterator<Item = Token<'a>> {
         let tokens = std::iter::successors(Some(self.peek(0)), |token| Some(self.token(token.next)));
-        tokens.take_while(|token| token.kind != Kind::End && !token.is(")"))
+        tokens.take_while(|token| token.kind != TokenKind::End && !token.is(")"))
     }
 
     pub(crate) fn advance(&mut self) -> Token<'a> {
@@ -178,8 +178,8 @@ impl<'a> Parser<'a> {
 
     pub(crate) fn identifier(&mut self) -> Result<String> {
         match self.peek(0).kind {
-            Kind::Word => Ok(self.advance().text.into()),
-            Kind::QuotedName => Ok(without_backticks(self.advance().text)),
+            TokenKind::Word => Ok(self.advance().text.into()),
+            TokenKind::QuotedName => Ok(without_backticks(self.advance().text)),
             _ => Err(self.expected("a name")),
         }
     }
@@ -234,9 +234,12 @@ impl<'a> Parser<'a> {
         Err(Error::invalid(what, "compute a part of it in a column or a view of its own"))
     }
 
-    pub(crate) fn measured(&mut self, rule: impl FnOnce(&mut Self) -> Result<Expression>) -> Result<Measured> {
+    pub(crate) fn measured(
+        &mut self,
+        rule: impl FnOnce(&mut Self) -> Result<Expression>,
+    ) -> Result<MeasuredExpression> {
         let before = self.progress();
-        Ok(Measured { expression: rule(self)?, bytes: self.progress() - before })
+        Ok(MeasuredExpression { expression: rule(self)?, bytes: self.progress() - before })
     }
 
     /// Returns the bytes of text so far, with those that are repeated.
@@ -261,7 +264,7 @@ impl<'a> Parser<'a> {
     /// Returns the syntax error for the next token.
     pub(crate) fn expected(&self, what: &str) -> Error {
         let near = match self.peek(0) {
-            Token { kind: Kind::End, .. } => "end of input".into(),
+            Token { kind: TokenKind::End, .. } => "end of input".into(),
             token => format!("'{}'", token.text.chars().take(SHOWN_CHARS).collect::<String>()),
         };
         self.error("PARSE_SYNTAX_ERROR", &format!("Syntax error at or near {near}: expected {what}."))

@@ -3,9 +3,9 @@
 use shoal_spark_plan::{Aggregate, Expression, Grouping, Pivot, RelationId, RelationKind, Unpivot, unsupported};
 use shoal_types::Result;
 
-use crate::parser::Parser;
+use crate::parser::SqlParser;
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses `(sum(v) FOR k IN (1 AS a, 2))`.
     pub(crate) fn pivot(&mut self, input: RelationId) -> Result<RelationId> {
         self.expect("(")?;

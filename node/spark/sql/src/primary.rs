@@ -3,10 +3,10 @@
 use shoal_spark_plan::{Expression, Literal, SparkType, SubqueryKind, unsupported, with_stack};
 use shoal_types::{Result, wire};
 
-use crate::parser::{Parser, is_clause_word};
-use crate::token::{Kind, Token};
+use crate::parser::{SqlParser, is_clause_word};
+use crate::token::{Token, TokenKind};
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses an operand with the fields, subscripts and casts behind it.
     pub(crate) fn postfix(&mut self) -> Result<Expression> {
         let mut operand = self.primary()?;
@@ -36,7 +36,7 @@ impl Parser<'_> {
             return Ok(literal);
         }
         let (first, second) = (self.peek(0), self.peek(1));
-        if matches!(first.kind, Kind::Marker(_)) || first.is(":") && second.is_name() {
+        if matches!(first.kind, TokenKind::Marker(_)) || first.is(":") && second.is_name() {
             self.parameter()
         } else if (first.is_name() || first.is("(")) && self.token(first.next).is("->") {
             let parameters =
@@ -132,7 +132,7 @@ impl Parser<'_> {
     fn parameter(&mut self) -> Result<Expression> {
         let bindings = self.bindings;
         let (name, value) = match self.advance().kind {
-            Kind::Marker(index) => (format!("_{}", index + 1), bindings.positional.get(index)),
+            TokenKind::Marker(index) => (format!("_{}", index + 1), bindings.positional.get(index)),
             _ => {
                 let name = self.identifier()?;
                 let value = bindings.named.iter().find(|(bound, _)| *bound == name).map(|(_, value)| value);
@@ -169,5 +169,7 @@ pub(crate) fn begins_operand(token: Token<'_>) -> bool {
     const FOLLOWERS: [&str; 12] =
         ["AND", "OR", "IS", "IN", "LIKE", "RLIKE", "BETWEEN", "ASC", "DESC", "THEN", "ELSE", "END"];
     token.is("(")
-        || !matches!(token.kind, Kind::Symbol | Kind::End) && !is_clause_word(token) && !token.is_any(&FOLLOWERS)
+        || !matches!(token.kind, TokenKind::Symbol | TokenKind::End)
+            && !is_clause_word(token)
+            && !token.is_any(&FOLLOWERS)
 }

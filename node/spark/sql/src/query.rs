@@ -4,7 +4,7 @@ use shoal_spark_plan::{RelationId, RelationKind, SetOperation, SetOperator, Sort
 use shoal_types::Result;
 
 use crate::literal::integer_of;
-use crate::parser::Parser;
+use crate::parser::SqlParser;
 use crate::primary::begins_operand;
 use crate::token::Token;
 
@@ -41,7 +41,7 @@ pub(crate) fn beginnings(tokens: &[Token<'_>]) -> Vec<bool> {
     begins
 }
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     pub(crate) fn query(&mut self) -> Result<RelationId> {
         self.nested(|parser| {
             let (tables, windows) = (parser.tables.len(), std::mem::take(&mut parser.windows));

@@ -3,13 +3,13 @@
 use shoal_spark_plan::{Aggregate, Expression, Grouping, RelationId, RelationKind, unsupported};
 use shoal_types::Result;
 
-use crate::parser::Parser;
+use crate::parser::SqlParser;
 use crate::primary::begins_operand;
 
 /// The column that holds the condition of `QUALIFY` until the rows are filtered.
 const QUALIFIES: &str = "__qualifies";
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses what follows `SELECT`. `from` is a `FROM` clause that stood before it.
     pub(crate) fn select(&mut self, from: Option<RelationId>) -> Result<RelationId> {
         self.find_named_windows()?;

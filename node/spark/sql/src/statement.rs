@@ -4,8 +4,8 @@ use shoal_spark_plan::{CatalogOperation, Command, CreateView, Literal, Statement
 use shoal_types::{Error, Result};
 
 use crate::from::file_of;
-use crate::parser::Parser;
-use crate::token::Kind;
+use crate::parser::SqlParser;
+use crate::token::TokenKind;
 
 /// The first words of Spark's other statements.
 const REFUSED: [&str; 20] = [
@@ -15,9 +15,9 @@ const REFUSED: [&str; 20] = [
 
 pub(crate) const DATABASE: [&str; 3] = ["DATABASE", "SCHEMA", "NAMESPACE"];
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     pub(crate) fn statement(&mut self) -> Result<Statement> {
-        if self.peek(0).kind == Kind::End {
+        if self.peek(0).kind == TokenKind::End {
             return Err(self.error("PARSE_EMPTY_STATEMENT", "Syntax error, unexpected empty statement."));
         }
         self.common_tables()?;
@@ -41,7 +41,7 @@ impl Parser<'_> {
     /// Refuses a statement by its first words, up to the next one.
     pub(crate) fn refuse_statement(&self, remedy: &str) -> Error {
         let words: Vec<_> =
-            (0..=self.at).take(5).map(|at| self.token(at)).filter(|word| word.kind == Kind::Word).collect();
+            (0..=self.at).take(5).map(|at| self.token(at)).filter(|word| word.kind == TokenKind::Word).collect();
         let words: Vec<_> = words.iter().map(|word| word.text.to_uppercase()).collect();
         unsupported(format!("the statement {:.80} in Spark SQL", words.join(" ")), remedy)
     }
@@ -63,7 +63,9 @@ impl Parser<'_> {
             }
             "CLEAR" => self.expect("CACHE").map(|()| CatalogOperation::ClearCache)?,
             "REFRESH" if self.sees("TABLE") => CatalogOperation::RefreshTable(self.whole_table()?),
-            "REFRESH" if self.peek(0).kind == Kind::Text => self.string().map(|_| CatalogOperation::RefreshPath)?,
+            "REFRESH" if self.peek(0).kind == TokenKind::Text => {
+                self.string().map(|_| CatalogOperation::RefreshPath)?
+            }
             "REFRESH" => return Err(self.refuse_statement("")),
             "REPAIR" => CatalogOperation::RefreshTable(self.whole_table()?),
             "MSCK" if self.eat("REPAIR") => CatalogOperation::RefreshTable(self.whole_table()?),
@@ -117,7 +119,7 @@ impl Parser<'_> {
     fn show(&mut self) -> Result<CatalogOperation> {
         let place = |parser: &mut Self| parser.eat_any(&["FROM", "IN"]).map(|_| parser.name()).transpose();
         let pattern = |parser: &mut Self| {
-            (parser.eat("LIKE") || parser.peek(0).kind == Kind::Text).then(|| parser.string()).transpose()
+            (parser.eat("LIKE") || parser.peek(0).kind == TokenKind::Text).then(|| parser.string()).transpose()
         };
         Ok(if self.eat_any(&["DATABASES", "SCHEMAS", "NAMESPACES"]).is_some() {
             CatalogOperation::ListDatabases { pattern: pattern(self)? }
@@ -137,7 +139,7 @@ impl Parser<'_> {
     }
 
     fn describe(&mut self) -> Result<Command> {
-        if self.sees_query(0) && !self.sees("TABLE") || self.peek(1).kind != Kind::End && self.eat("QUERY") {
+        if self.sees_query(0) && !self.sees("TABLE") || self.peek(1).kind != TokenKind::End && self.eat("QUERY") {
             return Ok(Command::Describe { input: self.query()? });
         }
         let has_kind = self.peek(1).is_name();
@@ -185,7 +187,7 @@ impl Parser<'_> {
         }
         if self.sees("CATALOG") && !self.peek(1).is_any(&["=", ".", ""]) {
             self.advance();
-            let name = if self.peek(0).kind == Kind::Text { self.string()? } else { self.identifier()? };
+            let name = if self.peek(0).kind == TokenKind::Text { self.string()? } else { self.identifier()? };
             return Ok(Command::CatalogStatement(CatalogOperation::SetCurrentCatalog(name)));
         }
         if self.sees("- v") || self.peek(0).is_any(&["VAR", "VARIABLE", "ROLE", "PATH"]) && self.peek(1).is_name() {
@@ -221,7 +223,7 @@ impl Parser<'_> {
     fn rest(&mut self) -> String {
         let start = self.peek(0).start;
         let mut end = start;
-        while self.peek(0).kind != Kind::End && !self.sees(";") {
+        while self.peek(0).kind != TokenKind::End && !self.sees(";") {
             let token = self.advance();
             end = token.start + token.text.len();
         }

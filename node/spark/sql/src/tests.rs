@@ -49,7 +49,7 @@ impl Random {
 }
 
 fn parse(text: &str) -> Result<Statement> {
-    let bindings = Bindings { positional: vec![Literal::Integer(1).into()], ..Bindings::default() };
+    let bindings = SqlBindings { positional: vec![Literal::Integer(1).into()], ..SqlBindings::default() };
     parse_statement(text, &bindings, &mut Plan::default())
 }
 

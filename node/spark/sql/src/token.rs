@@ -6,7 +6,7 @@ const SYMBOLS: [&str; 14] = ["<=>", "<=", ">=", "<>", "!=", "==", "!<", "!>", "<
 const NUMBER_SUFFIXES: [&str; 7] = ["", "L", "S", "Y", "D", "F", "BD"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum TokenKind {
     /// A keyword or a name.
     Word,
     /// A name in backticks.
@@ -24,7 +24,7 @@ pub(crate) enum Kind {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Token<'a> {
-    pub kind: Kind,
+    pub kind: TokenKind,
     pub text: &'a str,
     /// In bytes.
     pub start: usize,
@@ -43,11 +43,12 @@ impl Token<'_> {
     }
 
     pub(crate) fn is_name(&self) -> bool {
-        matches!(self.kind, Kind::Word | Kind::QuotedName)
+        matches!(self.kind, TokenKind::Word | TokenKind::QuotedName)
     }
 }
 
-/// Returns the tokens of a text, the last of which is [`Kind::End`]. Any text has tokens, since `SET` takes any value.
+/// Returns the tokens of a text, the last of which is [`TokenKind::End`]. Any text has tokens, since `SET`
+/// takes any value.
 pub(crate) fn tokenize(text: &str) -> Vec<Token<'_>> {
     let (mut tokens, mut open) = (Vec::<Token<'_>>::new(), Vec::new());
     let (mut rest, mut markers, mut is_in_hint) = (text.trim_start(), 0, false);
@@ -55,19 +56,19 @@ pub(crate) fn tokenize(text: &str) -> Vec<Token<'_>> {
         let takes_hint = tokens.last().is_some_and(|last| last.is_any(&["SELECT", "*/"]));
         let (kind, length) = if takes_hint && rest.starts_with("/*+") {
             is_in_hint = true;
-            (Kind::Symbol, 3)
+            (TokenKind::Symbol, 3)
         } else if is_in_hint && rest.starts_with("*/") {
             is_in_hint = false;
-            (Kind::Symbol, 2)
+            (TokenKind::Symbol, 2)
         } else if rest.starts_with("--") || rest.starts_with("/*") {
             if let Some(length) = comment_length(rest) {
                 rest = rest[length..].trim_start();
                 continue;
             }
-            (Kind::Symbol, rest.len())
+            (TokenKind::Symbol, rest.len())
         } else if rest.starts_with('?') {
             markers += 1;
-            (Kind::Marker(markers - 1), 1)
+            (TokenKind::Marker(markers - 1), 1)
         } else {
             first_token(rest)
         };
@@ -85,29 +86,29 @@ pub(crate) fn tokenize(text: &str) -> Vec<Token<'_>> {
     for bracket in open {
         tokens[bracket].next = tokens.len();
     }
-    tokens.push(Token { kind: Kind::End, text: "", start: text.len(), next: tokens.len() });
+    tokens.push(Token { kind: TokenKind::End, text: "", start: text.len(), next: tokens.len() });
     tokens
 }
 
 /// Returns the kind and the length of the token that a text begins with.
-fn first_token(text: &str) -> (Kind, usize) {
+fn first_token(text: &str) -> (TokenKind, usize) {
     // A quote that is never closed makes one bad token of all that follows.
-    let closed = |kind, length: Option<usize>| length.map_or((Kind::Symbol, text.len()), |length| (kind, length));
+    let closed = |kind, length: Option<usize>| length.map_or((TokenKind::Symbol, text.len()), |length| (kind, length));
     match text.as_bytes() {
-        [b'`', ..] => return closed(Kind::QuotedName, quoted_length(text, false)),
-        [b'\'' | b'"', ..] => return closed(Kind::Text, quoted_length(text, true)),
+        [b'`', ..] => return closed(TokenKind::QuotedName, quoted_length(text, false)),
+        [b'\'' | b'"', ..] => return closed(TokenKind::Text, quoted_length(text, true)),
         [b'r' | b'R', quote @ (b'\'' | b'"'), ..] => {
-            return closed(Kind::Text, text[2..].find(char::from(*quote)).map(|end| end + 3));
+            return closed(TokenKind::Text, text[2..].find(char::from(*quote)).map(|end| end + 3));
         }
         _ => {}
     }
     if let Some(length) = number_length(text) {
-        return (Kind::Number, length);
+        return (TokenKind::Number, length);
     }
     match (word_length(text), SYMBOLS.iter().find(|symbol| text.starts_with(**symbol))) {
-        (0, Some(symbol)) => (Kind::Symbol, symbol.len()),
-        (0, None) => (Kind::Symbol, text.chars().next().map_or(0, char::len_utf8)),
-        (length, _) => (Kind::Word, length),
+        (0, Some(symbol)) => (TokenKind::Symbol, symbol.len()),
+        (0, None) => (TokenKind::Symbol, text.chars().next().map_or(0, char::len_utf8)),
+        (length, _) => (TokenKind::Word, length),
     }
 }
 

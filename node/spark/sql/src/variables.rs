@@ -11,10 +11,10 @@ use crate::TEXT_BYTES_MAX;
 const DEPTH_MAX: usize = 32;
 
 /// Returns the value that a session has set for a key.
-pub type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub type VariableLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Returns a text with the value of each `${name}` in its place. A name without a value stands for nothing.
-pub fn substitute<'t>(text: &'t str, variables: Variables<'_>) -> Result<Cow<'t, str>> {
+pub fn substitute<'t>(text: &'t str, variables: VariableLookup<'_>) -> Result<Cow<'t, str>> {
     let is_off =
         || variables("spark.sql.variable.substitute").is_some_and(|it| it.trim().eq_ignore_ascii_case("false"));
     if !text.contains("${") || is_off() {
@@ -26,7 +26,7 @@ pub fn substitute<'t>(text: &'t str, variables: Variables<'_>) -> Result<Cow<'t,
 }
 
 struct Substitution<'a> {
-    variables: Variables<'a>,
+    variables: VariableLookup<'a>,
     result: String,
     /// Of the text and of all values. It bounds the work, also where the result stays short.
     bytes_read: usize,

@@ -4,8 +4,8 @@ use shoal_spark_plan::{Expression, Frame, FrameBound, Literal, SortOrder, Window
 use shoal_types::Result;
 
 use crate::literal::integer_of;
-use crate::parser::Parser;
-use crate::token::{Kind, without_backticks};
+use crate::parser::SqlParser;
+use crate::token::{TokenKind, without_backticks};
 
 #[derive(Default)]
 struct Specification {
@@ -14,7 +14,7 @@ struct Specification {
     frame: Option<Frame>,
 }
 
-impl Parser<'_> {
+impl SqlParser<'_> {
     /// Parses what follows `OVER`.
     pub(crate) fn over(&mut self, function: Expression) -> Result<Expression> {
         self.deepen(1)?;
@@ -32,7 +32,7 @@ impl Parser<'_> {
         let mut before = found;
         while let Some(at) = before.map(|token| token.next) {
             let name = self.token(at);
-            let name = if name.kind == Kind::QuotedName { without_backticks(name.text) } else { name.text.into() };
+            let name = if name.kind == TokenKind::QuotedName { without_backticks(name.text) } else { name.text.into() };
             if self.windows.insert(name.to_lowercase(), at + 2).is_some() {
                 let what = format!("The definition of window `{name}` is repetitive.");
                 return Err(self.error("INVALID_SQL_SYNTAX.REPETITIVE_WINDOW_DEFINITION", &what));

@@ -7,19 +7,19 @@ use shoal_engine::CatalogChange;
 use shoal_spark_plan::{spark_error, unsupported};
 use shoal_types::{Error, Result};
 
-use super::{CATALOG, Form, Listing, Pattern, check_catalog};
-use crate::answer::Table;
-use crate::runner::Runner;
+use super::{CATALOG, CatalogListing, NamePattern, RequestForm, check_catalog};
+use crate::answer::LocalTable;
+use crate::runner::PlanRunner;
 use crate::session::GLOBAL_DATABASE;
 
 const DEFAULT: &str = "default";
 
-impl Runner {
-    pub(super) fn current_database(&self, form: Form) -> Result<Table> {
-        let (listing, database) = (Listing::of_one_row(), self.session.settings().database);
+impl PlanRunner {
+    pub(super) fn current_database(&self, form: RequestForm) -> Result<LocalTable> {
+        let (listing, database) = (CatalogListing::of_one_row(), self.session.settings().database);
         match form {
-            Form::Method => listing.text("value", [database]).table(),
-            Form::Statement => listing.text("catalog", [CATALOG]).text("namespace", [database]).table(),
+            RequestForm::Method => listing.text("value", [database]).table(),
+            RequestForm::Statement => listing.text("catalog", [CATALOG]).text("namespace", [database]).table(),
         }
     }
 
@@ -37,20 +37,20 @@ impl Runner {
         Err(Error::invalid(what, "see what there is with: SHOW DATABASES"))
     }
 
-    pub(super) async fn list_databases(&self, pattern: &Pattern, form: Form) -> Result<Table> {
+    pub(super) async fn list_databases(&self, pattern: &NamePattern, form: RequestForm) -> Result<LocalTable> {
         let names: Vec<_> = self.databases().await?.into_iter().filter(|name| pattern.matches(name)).collect();
         match form {
-            Form::Method => listing(&names),
-            Form::Statement => Listing::of(names.len()).text("namespace", names).table(),
+            RequestForm::Method => listing(&names),
+            RequestForm::Statement => CatalogListing::of(names.len()).text("namespace", names).table(),
         }
     }
 
-    pub(super) async fn get_database(&self, name: &[String], form: Form) -> Result<Table> {
+    pub(super) async fn get_database(&self, name: &[String], form: RequestForm) -> Result<LocalTable> {
         let name = self.require_database(name).await?;
-        if form == Form::Method {
+        if form == RequestForm::Method {
             return listing(&[name]);
         }
-        Listing::of(4)
+        CatalogListing::of(4)
             .text("info_name", ["Catalog Name", "Namespace Name", "Comment", "Location"])
             .optional_text("info_value", [CATALOG, &name, description(&name), &location(&name)].into_iter().map(Some))
             .table()
@@ -103,8 +103,8 @@ pub(super) fn database_name(name: &[String]) -> Result<String> {
     }
 }
 
-fn listing(names: &[String]) -> Result<Table> {
-    Listing::of(names.len())
+fn listing(names: &[String]) -> Result<LocalTable> {
+    CatalogListing::of(names.len())
         .text("name", names)
         .text("catalog", repeat(CATALOG))
         .text("description", names.iter().map(|name| description(name)))

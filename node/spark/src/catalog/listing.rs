@@ -8,16 +8,16 @@ use regex::{Regex, RegexBuilder};
 use shoal_spark_plan::StructField;
 use shoal_types::{Error, Result};
 
-use crate::answer::Table;
+use crate::answer::LocalTable;
 
 /// Each column takes as many values as the listing has rows, so a constant can be `repeat(value)`.
-pub(crate) struct Listing {
+pub(crate) struct CatalogListing {
     rows: usize,
     fields: Vec<Field>,
     columns: Vec<ArrayRef>,
 }
 
-impl Listing {
+impl CatalogListing {
     pub(crate) fn of(rows: usize) -> Self {
         Self { rows, fields: Vec::new(), columns: Vec::new() }
     }
@@ -48,11 +48,11 @@ impl Listing {
         self.column("namespace", Arc::new(column.finish()), true)
     }
 
-    pub(crate) fn table(self) -> Result<Table> {
+    pub(crate) fn table(self) -> Result<LocalTable> {
         let fields = self.fields.iter().map(StructField::of).collect::<Result<_>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(self.rows));
         let batch = RecordBatch::try_new_with_options(Arc::new(Schema::new(self.fields)), self.columns, &options);
-        Ok(Table { fields, batches: vec![batch.map_err(|error| Error::bug(format!("a listing: {error}")))?] })
+        Ok(LocalTable { fields, batches: vec![batch.map_err(|error| Error::bug(format!("a listing: {error}")))?] })
     }
 
     fn column(mut self, name: &str, column: ArrayRef, is_nullable: bool) -> Self {
@@ -63,9 +63,9 @@ impl Listing {
 }
 
 /// Spark's pattern: regular expressions between `|`, in which `*` is any text. Capitals do not matter.
-pub(super) struct Pattern(Option<Vec<Regex>>);
+pub(super) struct NamePattern(Option<Vec<Regex>>);
 
-impl Pattern {
+impl NamePattern {
     /// Alternatives that are compiled, and the size of each.
     const ALTERNATIVES_MAX: usize = 1_000;
     const BYTES_MAX: usize = 64 << 10;

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use shoal_engine::CatalogChange;
 use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{
-    Options, Plan, Query, RelationKind, SaveMode, StructField, Write, WriteTarget, error_class, spark_error,
+    FormatOptions, Plan, Query, RelationKind, SaveMode, StructField, Write, WriteTarget, error_class, spark_error,
 };
 use shoal_types::{Error, RequestId, Result};
 
 use super::databases::database_name;
-use super::{CATALOG, Form, Listing, Pattern};
-use crate::answer::Table;
-use crate::runner::Runner;
+use super::{CATALOG, CatalogListing, NamePattern, RequestForm};
+use crate::answer::LocalTable;
+use crate::runner::PlanRunner;
 use crate::schema_text::comment;
 use crate::session::{GLOBAL_DATABASE, ViewName};
 
@@ -22,14 +22,14 @@ const NOT_FOUND: &str = "TABLE_OR_VIEW_NOT_FOUND";
 const TEMPORARY: &str = "TEMPORARY";
 
 /// A row of `listTables`.
-pub(super) struct Entry {
+pub(super) struct TableEntry {
     database: Option<String>,
     pub name: String,
     table_type: &'static str,
     comment: Option<String>,
 }
 
-impl Entry {
+impl TableEntry {
     fn temporary(name: String, is_global: bool) -> Self {
         Self { database: is_global.then(|| GLOBAL_DATABASE.into()), name, table_type: TEMPORARY, comment: None }
     }
@@ -43,16 +43,16 @@ impl Entry {
     }
 }
 
-impl Runner {
+impl PlanRunner {
     pub(super) async fn list_tables(
         &self,
         database: Option<Vec<String>>,
         pattern: Option<String>,
         only_views: bool,
-        form: Form,
-    ) -> Result<Table> {
+        form: RequestForm,
+    ) -> Result<LocalTable> {
         let temporary = |is_global| {
-            self.session.view_names(is_global).into_iter().map(move |name| Entry::temporary(name, is_global))
+            self.session.view_names(is_global).into_iter().map(move |name| TableEntry::temporary(name, is_global))
         };
         let mut entries = match database {
             Some(name) if database_name(&name)? == GLOBAL_DATABASE => temporary(true).collect(),
@@ -60,26 +60,26 @@ impl Runner {
             None => self.stored_tables(&self.session.settings().database).await?,
         };
         entries.extend(temporary(false));
-        let pattern = Pattern::new(pattern.as_deref())?;
+        let pattern = NamePattern::new(pattern.as_deref())?;
         entries.retain(|entry| pattern.matches(&entry.name) && (entry.is_view() || !only_views));
-        if form == Form::Method {
+        if form == RequestForm::Method {
             return listing(&entries);
         }
-        Listing::of(entries.len())
+        CatalogListing::of(entries.len())
             .text("namespace", entries.iter().map(|entry| entry.database.as_deref().unwrap_or_default()))
             .text(if only_views { "viewName" } else { "tableName" }, entries.iter().map(|entry| &entry.name))
-            .flag("isTemporary", entries.iter().map(Entry::is_temporary))
+            .flag("isTemporary", entries.iter().map(TableEntry::is_temporary))
             .table()
     }
 
-    pub(super) async fn get_table(&self, name: &[String]) -> Result<Table> {
+    pub(super) async fn get_table(&self, name: &[String]) -> Result<LocalTable> {
         let written = name.last().cloned().unwrap_or_default();
         if self.session.is_view(name) {
-            return listing(&[Entry::temporary(written, name.len() > 1)]);
+            return listing(&[TableEntry::temporary(written, name.len() > 1)]);
         }
         let (database, table) = self.stored_name(name)?;
         let found = self.stored_tables(&database).await?.into_iter().find(|entry| entry.name == table);
-        listing(&[Entry { name: written, ..found.ok_or_else(|| not_found(name))? }])
+        listing(&[TableEntry { name: written, ..found.ok_or_else(|| not_found(name))? }])
     }
 
     pub(super) async fn has_table(&self, name: &[String]) -> Result<bool> {
@@ -96,7 +96,7 @@ impl Runner {
         self.fields(&self.reading(name).await?).await
     }
 
-    pub(super) async fn list_columns(&self, name: &[String], form: Form) -> Result<Table> {
+    pub(super) async fn list_columns(&self, name: &[String], form: RequestForm) -> Result<LocalTable> {
         let query = self.reading(name).await?;
         let fields = self.fields(&query).await?;
         let is_stored = matches!(query.plan[query.root].kind, RelationKind::Table { .. });
@@ -104,10 +104,10 @@ impl Runner {
         let folders = files.first().into_iter().flat_map(|file| file.split('/'));
         let keys = folders.filter_map(|folder| Some(folder.split_once('=')?.0));
         let partition: Vec<_> = keys.filter_map(|key| fields.iter().find(|field| field.name == key)).collect();
-        if form == Form::Statement {
+        if form == RequestForm::Statement {
             return describe(&fields, &partition);
         }
-        Listing::of(fields.len())
+        CatalogListing::of(fields.len())
             .text("name", fields.iter().map(|field| &field.name))
             .optional_text("description", fields.iter().map(comment))
             .text("dataType", fields.iter().map(|field| field.data_type.to_string()))
@@ -152,10 +152,10 @@ impl Runner {
     /// Replaces a table's rows by none of them.
     pub(super) async fn truncate_table(&self, name: Vec<String>, request: RequestId) -> Result<()> {
         let mut plan = Plan::default();
-        let input = plan.add(RelationKind::Table { name: name.clone(), options: Options::new() })?;
+        let input = plan.add(RelationKind::Table { name: name.clone(), options: FormatOptions::new() })?;
         let input = plan.add(RelationKind::Limit { input, rows: 0 })?;
         let target = WriteTarget::Insert { name, columns: Vec::new(), partition: Vec::new() };
-        let (mode, partition_by, options) = (SaveMode::Overwrite, Vec::new(), Options::new());
+        let (mode, partition_by, options) = (SaveMode::Overwrite, Vec::new(), FormatOptions::new());
         let write = Write { target, format: None, mode, partition_by, options };
         let mut query = self.writing(plan, input, write).await?;
         query.settings.overwrites_partitions = false;
@@ -179,7 +179,7 @@ impl Runner {
         Ok(())
     }
 
-    pub(super) async fn stored_tables(&self, database: &str) -> Result<Vec<Entry>> {
+    pub(super) async fn stored_tables(&self, database: &str) -> Result<Vec<TableEntry>> {
         let sql = "SELECT table_schema, table_name, table_type, comment FROM information_schema.tables ORDER BY 2";
         let entry = |row: Vec<Option<String>>| {
             let [schema, name, table_type, comment] = row.try_into().ok()?;
@@ -188,7 +188,7 @@ impl Runner {
                 "VIEW" | "MATERIALIZED VIEW" => "VIEW",
                 _ => "EXTERNAL",
             };
-            Some(Entry {
+            Some(TableEntry {
                 database: Some(schema.filter(|schema| schema == database)?),
                 name: name?,
                 table_type,
@@ -200,7 +200,7 @@ impl Runner {
 
     async fn reading(&self, name: &[String]) -> Result<Query> {
         let mut plan = Plan::default();
-        let root = plan.add(RelationKind::Table { name: name.to_vec(), options: Options::new() })?;
+        let root = plan.add(RelationKind::Table { name: name.to_vec(), options: FormatOptions::new() })?;
         self.query(plan, root, None).await
     }
 
@@ -233,7 +233,7 @@ impl Runner {
 }
 
 /// Returns the answer of `DESCRIBE`.
-pub(crate) fn describe(fields: &[StructField], partition: &[&StructField]) -> Result<Table> {
+pub(crate) fn describe(fields: &[StructField], partition: &[&StructField]) -> Result<LocalTable> {
     let row = |field: &StructField| (field.name.clone(), field.data_type.to_string(), comment(field));
     let mut rows: Vec<_> = fields.iter().map(row).collect();
     if !partition.is_empty() {
@@ -241,21 +241,21 @@ pub(crate) fn describe(fields: &[StructField], partition: &[&StructField]) -> Re
         rows.push(("# col_name".into(), "data_type".into(), Some("comment".into())));
         rows.extend(partition.iter().copied().map(row));
     }
-    Listing::of(rows.len())
+    CatalogListing::of(rows.len())
         .text("col_name", rows.iter().map(|row| &row.0))
         .text("data_type", rows.iter().map(|row| &row.1))
         .optional_text("comment", rows.iter().map(|row| row.2.as_ref()))
         .table()
 }
 
-fn listing(entries: &[Entry]) -> Result<Table> {
-    Listing::of(entries.len())
+fn listing(entries: &[TableEntry]) -> Result<LocalTable> {
+    CatalogListing::of(entries.len())
         .text("name", entries.iter().map(|entry| &entry.name))
         .optional_text("catalog", entries.iter().map(|entry| (!entry.is_temporary()).then_some(CATALOG)))
         .namespace(entries.iter().map(|entry| Some(entry.database.as_deref())))
         .optional_text("description", entries.iter().map(|entry| entry.comment.as_ref()))
         .text("tableType", entries.iter().map(|entry| entry.table_type))
-        .flag("isTemporary", entries.iter().map(Entry::is_temporary))
+        .flag("isTemporary", entries.iter().map(TableEntry::is_temporary))
         .table()
 }
 

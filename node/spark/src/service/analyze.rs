@@ -8,13 +8,13 @@ use shoal_spark_protocol::encode_type;
 use shoal_spark_sql::{parse_schema, parse_type};
 use shoal_types::Result;
 
-use super::{Client, address};
+use super::{CallerService, address};
 use crate::messages::analyze::{AnalyzePlanRequest, AnalyzePlanResponse, SemanticHash, StorageLevel};
 use crate::messages::{Empty, Encoded, Flag, Text, Texts};
-use crate::runner::Runner;
+use crate::runner::PlanRunner;
 use crate::{SPARK_VERSION, schema_text};
 
-impl Client {
+impl CallerService {
     pub(super) async fn analyze(self, request: AnalyzePlanRequest) -> Result<AnalyzePlanResponse> {
         let runner = self.runner(address(request.session_id, request.user_context, request.observed_session_id))?;
         let session = &runner.session;
@@ -78,7 +78,7 @@ impl Client {
     }
 }
 
-impl Runner {
+impl PlanRunner {
     async fn relation(&self, plan: Bytes) -> Result<(Plan, RelationId)> {
         match self.decode(plan).await? {
             (plan, Statement::Query(root)) => Ok((plan, root)),

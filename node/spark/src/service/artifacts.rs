@@ -6,8 +6,8 @@ use sha2::{Digest, Sha256};
 use shoal_spark_plan::unsupported;
 use shoal_types::{Error, Result};
 
-use super::{Client, address};
-use crate::grpc::Requests;
+use super::{CallerService, address};
+use crate::grpc::RequestStream;
 use crate::messages::Flag;
 use crate::messages::artifacts::{
     AddArtifactsRequest, AddArtifactsResponse, ArtifactChunk, ArtifactStatusesRequest, ArtifactStatusesResponse,
@@ -28,7 +28,7 @@ struct Upload {
     is_intact: bool,
 }
 
-impl Client {
+impl CallerService {
     pub(super) async fn artifact_status(self, request: ArtifactStatusesRequest) -> Result<ArtifactStatusesResponse> {
         let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
         let status = |name: String| {
@@ -42,7 +42,7 @@ impl Client {
 
     pub(super) async fn add_artifacts(
         self,
-        mut requests: Requests<AddArtifactsRequest>,
+        mut requests: RequestStream<AddArtifactsRequest>,
     ) -> Result<AddArtifactsResponse> {
         let mut response = AddArtifactsResponse::default();
         while let Some(request) = requests.next().await? {

@@ -2,11 +2,11 @@
 
 use shoal_types::Result;
 
-use super::{Client, address};
+use super::{CallerService, address};
 use crate::messages::config::{ConfigRequest, ConfigResponse, KeyValue};
-use crate::session::Config;
+use crate::session::SessionConfig;
 
-impl Client {
+impl CallerService {
     pub(super) async fn config(self, request: ConfigRequest) -> Result<ConfigResponse> {
         let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
         let operation = request.operation.unwrap_or_default();
@@ -32,7 +32,7 @@ impl Client {
             answer(&key, config.given(&key).or(value.as_deref()));
         }
         for key in operation.is_modifiable.unwrap_or_default().texts {
-            answer(&key, Some(&Config::is_modifiable(&key).to_string()));
+            answer(&key, Some(&SessionConfig::is_modifiable(&key).to_string()));
         }
         if let Some(prefix) = operation.get_all {
             let below = config.all_given().filter_map(|(key, value)| Some((key.strip_prefix(&prefix.text)?, value)));

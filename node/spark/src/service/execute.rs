@@ -10,24 +10,24 @@ use shoal_spark_protocol::{decode_plan, encode_local_relation, encode_type, is_s
 use shoal_types::{Error, RequestId, Result};
 use uuid::Uuid;
 
-use super::operations::{Responses, responses};
-use super::{Client, address};
-use crate::answer::{Encoder, Table};
-use crate::catalog::Listing;
-use crate::command::{Origin, Outcome};
+use super::operations::{ResponseStream, responses};
+use super::{CallerService, address};
+use crate::answer::{ArrowStreamEncoder, LocalTable};
+use crate::catalog::CatalogListing;
+use crate::command::{CommandOrigin, CommandOutcome};
 use crate::messages::execute::{
     ArrowBatch, CheckpointCommandResult, CommandPlan, ExecutePlanRequest, ExecutePlanResponse, SqlCommand, SqlRelation,
 };
 use crate::messages::{Encoded, Text};
 use crate::operation::{Operation, Responder};
-use crate::runner::Runner;
-use crate::show::Show;
+use crate::runner::PlanRunner;
+use crate::show::ShowFormat;
 
 /// An operation's id and tags are kept with it, up to this size in all.
 const LABEL_BYTES_MAX: usize = 8 << 10;
 
-impl Client {
-    pub(super) fn execute(self, request: ExecutePlanRequest) -> Result<Responses> {
+impl CallerService {
+    pub(super) fn execute(self, request: ExecutePlanRequest) -> Result<ResponseStream> {
         let ExecutePlanRequest { session_id, user_context, observed_session_id, plan, operation_id, tags } = request;
         let id = operation_id.unwrap_or_else(|| Uuid::new_v4().to_string());
         if tags.iter().chain([&id]).map(|label| label.len() + size_of::<String>()).sum::<usize>() > LABEL_BYTES_MAX {
@@ -35,7 +35,7 @@ impl Client {
         }
         let runner = self.runner(address(session_id, user_context, observed_session_id))?;
         let session = runner.session.clone();
-        let origin = Origin { request_id: request_id(&session.id, &id), is_sql: is_sql_command(plan.clone()) };
+        let origin = CommandOrigin { request_id: request_id(&session.id, &id), is_sql: is_sql_command(plan.clone()) };
         let work = |client| async move { Execution { runner, client }.run(plan, origin).await };
         let operation = session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, work))?;
         responses(&session, &operation, None)
@@ -54,7 +54,7 @@ fn request_id(session: &str, operation: &str) -> RequestId {
     RequestId::from_bytes(id)
 }
 
-impl Runner {
+impl PlanRunner {
     /// Decodes a plan on a thread that may block: a large one takes a while.
     pub(super) async fn decode(&self, bytes: Bytes) -> Result<(Plan, Statement)> {
         let session = self.session.clone();
@@ -69,12 +69,12 @@ impl Runner {
 
 /// It sends nothing before the first rows: only a client that has had no response may send its plan again.
 struct Execution {
-    runner: Runner,
+    runner: PlanRunner,
     client: Responder,
 }
 
 impl Execution {
-    async fn run(self, bytes: Bytes, origin: Origin) -> Result<()> {
+    async fn run(self, bytes: Bytes, origin: CommandOrigin) -> Result<()> {
         let (plan, statement) = self.runner.decode(bytes.clone()).await?;
         let command = match statement {
             Statement::Command(command) => command,
@@ -86,11 +86,11 @@ impl Execution {
             Statement::Query(root) => return self.answer(plan, root).await,
         };
         match self.runner.perform(plan, command, origin).await? {
-            Outcome::Done if origin.is_sql => self.send_relation(local_relation(&Table::default())?).await,
-            Outcome::Done => Ok(()),
-            Outcome::Rows(table) if origin.is_sql => self.send_relation(local_relation(&table)?).await,
-            Outcome::Rows(table) => self.send_table(&table).await,
-            Outcome::Checkpoint(id) => {
+            CommandOutcome::Done if origin.is_sql => self.send_relation(local_relation(&LocalTable::default())?).await,
+            CommandOutcome::Done => Ok(()),
+            CommandOutcome::Rows(table) if origin.is_sql => self.send_relation(local_relation(&table)?).await,
+            CommandOutcome::Rows(table) => self.send_table(&table).await,
+            CommandOutcome::Checkpoint(id) => {
                 let checkpoint_command_result = Some(CheckpointCommandResult { relation: Some(Text { text: id }) });
                 self.client.send(ExecutePlanResponse { checkpoint_command_result, ..Default::default() }).await
             }
@@ -99,14 +99,14 @@ impl Execution {
 
     async fn answer(&self, plan: Plan, root: RelationId) -> Result<()> {
         if let RelationKind::Show { input, rows, truncate, is_vertical, is_html } = plan[root].kind {
-            let show = Show { rows: rows as usize, truncate: truncate as usize, is_vertical, is_html };
+            let show = ShowFormat { rows: rows as usize, truncate: truncate as usize, is_vertical, is_html };
             return self.send_table(&self.show(plan, input, show).await?).await;
         }
         let mut rows = self.runner.run(&self.runner.query(plan, root, None).await?, None).await?;
         let mut next = rows.next().await?;
         let fields = rows.fields()?;
         self.send_schema(&fields).await?;
-        let mut encoder = Encoder::new(&fields);
+        let mut encoder = ArrowStreamEncoder::new(&fields);
         while let Some(batch) = next {
             self.send_rows(encoder.push(&batch)?).await?;
             next = rows.next().await?;
@@ -114,7 +114,7 @@ impl Execution {
         self.send_rows(Vec::from_iter(encoder.finish()?)).await
     }
 
-    async fn show(&self, mut plan: Plan, input: RelationId, show: Show) -> Result<Table> {
+    async fn show(&self, mut plan: Plan, input: RelationId, show: ShowFormat) -> Result<LocalTable> {
         let input = plan.add(RelationKind::Limit { input, rows: show.rows as u64 + 1 })?;
         let root = plan.add(RelationKind::AsText { input })?;
         let mut rows = self.runner.run(&self.runner.query(plan, root, None).await?, None).await?;
@@ -130,10 +130,10 @@ impl Execution {
         });
         let names: Vec<_> = fields.iter().map(|field| field.name.as_str()).collect();
         let text = show.draw(&names, &cells.collect::<Vec<_>>());
-        Listing::of_one_row().text(if show.is_html { "html_string" } else { "show_string" }, [text]).table()
+        CatalogListing::of_one_row().text(if show.is_html { "html_string" } else { "show_string" }, [text]).table()
     }
 
-    async fn send_table(&self, table: &Table) -> Result<()> {
+    async fn send_table(&self, table: &LocalTable) -> Result<()> {
         self.send_schema(&table.fields).await?;
         self.send_rows(table.encode()?).await
     }
@@ -156,7 +156,7 @@ impl Execution {
     }
 }
 
-fn local_relation(table: &Table) -> Result<Bytes> {
+fn local_relation(table: &LocalTable) -> Result<Bytes> {
     table.encode_whole().map(encode_local_relation)
 }
 

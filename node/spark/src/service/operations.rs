@@ -6,7 +6,7 @@ use shoal_spark_plan::spark_error;
 use shoal_types::Result;
 use std::sync::Arc;
 
-use super::{Client, address};
+use super::{CallerService, address};
 use crate::messages::execute::{
     ExecutePlanResponse, InterruptRequest, InterruptResponse, ReattachExecuteRequest, ReleaseExecuteRequest,
     ReleaseExecuteResponse,
@@ -14,10 +14,10 @@ use crate::messages::execute::{
 use crate::operation::Operation;
 use crate::session::Session;
 
-pub(super) type Responses = BoxStream<'static, Result<ExecutePlanResponse>>;
+pub(super) type ResponseStream = BoxStream<'static, Result<ExecutePlanResponse>>;
 
 /// Reads an operation's responses, each with the ids that clients check.
-pub(super) fn responses(session: &Session, operation: &Arc<Operation>, after: Option<&str>) -> Result<Responses> {
+pub(super) fn responses(session: &Session, operation: &Arc<Operation>, after: Option<&str>) -> Result<ResponseStream> {
     let ids = (session.id.clone(), session.server_id.clone(), operation.id.clone());
     let with_ids = move |response| {
         let (session_id, server_side_session_id, operation_id) = ids.clone();
@@ -26,8 +26,8 @@ pub(super) fn responses(session: &Session, operation: &Arc<Operation>, after: Op
     Ok(operation.read(after)?.map_ok(with_ids).boxed())
 }
 
-impl Client {
-    pub(super) fn reattach(self, request: ReattachExecuteRequest) -> Result<Responses> {
+impl CallerService {
+    pub(super) fn reattach(self, request: ReattachExecuteRequest) -> Result<ResponseStream> {
         let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
         // On this class, a client that has had no response sends its plan again.
         let unknown = || spark_error("INVALID_HANDLE.OPERATION_NOT_FOUND", "This session has no such operation.");

@@ -5,21 +5,21 @@ mod keys;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use shoal_spark_functions::Zone;
+use shoal_spark_functions::SparkTimeZone;
 use shoal_spark_plan::{Settings, spark_error, unsupported};
 use shoal_types::{Error, Result};
 
-use self::keys::{CASE_SENSITIVE, DEFAULT_FORMAT, IDLE_TIME, KEYS, OVERWRITE_MODE, Rule, TIME_ZONE};
-use super::{Held, Session};
+use self::keys::{CASE_SENSITIVE, DEFAULT_FORMAT, IDLE_TIME, KEYS, OVERWRITE_MODE, TIME_ZONE, ValueRule};
+use super::{ChargedValue, Session};
 
 /// No session stays idle for longer, whatever it asks for.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The values that the client has set.
 #[derive(Default)]
-pub(crate) struct Config(BTreeMap<String, Held<String>>);
+pub(crate) struct SessionConfig(BTreeMap<String, ChargedValue<String>>);
 
-impl Config {
+impl SessionConfig {
     /// Returns the value that was set.
     pub(crate) fn given(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(|value| value.as_str())
@@ -44,7 +44,7 @@ impl Config {
     }
 
     pub(crate) fn is_modifiable(key: &str) -> bool {
-        known(key).is_some_and(|(_, rule)| rule != Rule::Fixed)
+        known(key).is_some_and(|(_, rule)| rule != ValueRule::Fixed)
     }
 
     pub(super) fn settings(&self) -> Settings {
@@ -76,7 +76,7 @@ impl Session {
     }
 }
 
-fn known(key: &str) -> Option<(&'static str, Rule)> {
+fn known(key: &str) -> Option<(&'static str, ValueRule)> {
     KEYS.iter().find(|(known, ..)| *known == key).map(|(_, default, rule)| (*default, *rule))
 }
 
@@ -95,18 +95,18 @@ fn check(key: &str, value: &str) -> Result<()> {
         return if is_legacy { Err(refused("it has the behaviour of Spark 4 only")) } else { Ok(()) };
     };
     match rule {
-        Rule::Fixed if is_among(&[default]) => Ok(()),
-        Rule::Fixed if key == keys::ANSI => {
+        ValueRule::Fixed if is_among(&[default]) => Ok(()),
+        ValueRule::Fixed if key == keys::ANSI => {
             Err(refused("try_cast, try_divide and try_element_at give NULL for errors"))
         }
-        Rule::Fixed => Err(refused(&format!("it is always {default}"))),
-        Rule::Boolean if !is_among(&["true", "false"]) => Err(invalid("TYPE_MISMATCH", "true or false")),
-        Rule::Number if value.parse::<i64>().is_err() => Err(invalid("TYPE_MISMATCH", "a whole number")),
-        Rule::OneOf(values) if !is_among(values) => Err(invalid("OUT_OF_RANGE_OF_OPTIONS", &values.join(" or "))),
-        Rule::Zone if Zone::parse(value).is_none() => {
+        ValueRule::Fixed => Err(refused(&format!("it is always {default}"))),
+        ValueRule::Boolean if !is_among(&["true", "false"]) => Err(invalid("TYPE_MISMATCH", "true or false")),
+        ValueRule::Number if value.parse::<i64>().is_err() => Err(invalid("TYPE_MISMATCH", "a whole number")),
+        ValueRule::OneOf(values) if !is_among(values) => Err(invalid("OUT_OF_RANGE_OF_OPTIONS", &values.join(" or "))),
+        ValueRule::Zone if SparkTimeZone::parse(value).is_none() => {
             Err(invalid("TIME_ZONE", "a zone such as Europe/Paris or +01:00"))
         }
-        Rule::IdleTime if parse_idle_time(value).is_none() => Err(invalid("REQUIREMENT", "a time from 1s to 24h")),
+        ValueRule::IdleTime if parse_idle_time(value).is_none() => Err(invalid("REQUIREMENT", "a time from 1s to 24h")),
         _ => Ok(()),
     }
 }

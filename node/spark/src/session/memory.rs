@@ -11,18 +11,18 @@ const SESSION_KIB_MAX: usize = 512 << 10;
 const PEER_KIB_MAX: usize = 2 << 20;
 
 /// The allowance of a session, within that of its peer.
-pub(crate) struct Memory {
+pub(crate) struct SessionMemory {
     session: Arc<Semaphore>,
     peer: Arc<Semaphore>,
 }
 
 /// A value that counts against the allowance until it is dropped.
-pub(crate) struct Held<T> {
+pub(crate) struct ChargedValue<T> {
     value: T,
     _permits: [OwnedSemaphorePermit; 2],
 }
 
-impl Memory {
+impl SessionMemory {
     pub(super) fn of_peer() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(PEER_KIB_MAX))
     }
@@ -31,7 +31,7 @@ impl Memory {
         Self { session: Arc::new(Semaphore::new(SESSION_KIB_MAX)), peer: peer.clone() }
     }
 
-    pub(crate) fn hold<T>(&self, value: T, bytes: usize) -> Result<Held<T>> {
+    pub(crate) fn hold<T>(&self, value: T, bytes: usize) -> Result<ChargedValue<T>> {
         let kib = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
         let take = |allowance: &Arc<Semaphore>, whose: &str, kib_max: usize| {
             allowance.clone().try_acquire_many_owned(kib).map_err(|_| {
@@ -40,11 +40,11 @@ impl Memory {
             })
         };
         let session = take(&self.session, "this session", SESSION_KIB_MAX)?;
-        Ok(Held { value, _permits: [session, take(&self.peer, "all sessions of this peer", PEER_KIB_MAX)?] })
+        Ok(ChargedValue { value, _permits: [session, take(&self.peer, "all sessions of this peer", PEER_KIB_MAX)?] })
     }
 }
 
-impl<T> Deref for Held<T> {
+impl<T> Deref for ChargedValue<T> {
     type Target = T;
 
     fn deref(&self) -> &T {

@@ -2,16 +2,16 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use shoal_spark_plan::{Pin, Plan};
+use shoal_spark_plan::{PinnedValues, Plan};
 use shoal_types::Result;
 use uuid::Uuid;
 
-use super::{Session, State};
+use super::{Session, SessionState};
 
 /// A pin, which holds while the DataFrame of this key is persisted.
 #[derive(Clone)]
 pub(super) struct CachedPin {
-    pin: Pin,
+    pin: PinnedValues,
     key: [u8; 32],
 }
 
@@ -25,7 +25,7 @@ impl Session {
         });
         let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64;
         for owner in owners {
-            let pin = Pin { time, seed: Uuid::new_v4().as_u64_pair().0 as i64 };
+            let pin = PinnedValues { time, seed: Uuid::new_v4().as_u64_pair().0 as i64 };
             let held = self.hold(CachedPin { pin, key }, size_of::<CachedPin>())?;
             self.state().pins.entry(owner).or_insert(held);
         }
@@ -33,7 +33,7 @@ impl Session {
     }
 }
 
-impl State {
+impl SessionState {
     /// Forgets the pins of DataFrames that are no longer persisted.
     pub(crate) fn forget_pins(&mut self) {
         self.pins.retain(|_, cached| self.persisted.contains_key(&cached.key));

@@ -9,7 +9,7 @@ use shoal_types::{Caller, Error, KeyId, Result};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::{Memory, Session, Views};
+use super::{Session, SessionMemory, TemporaryViews};
 use crate::lock;
 
 const SESSIONS_MAX: usize = 1_000;
@@ -20,7 +20,7 @@ const EVICTED_AFTER: Duration = Duration::from_secs(60);
 const ID_BYTES_MAX: usize = 256;
 
 /// How a request names its session.
-pub(crate) struct Address {
+pub(crate) struct SessionAddress {
     pub user: String,
     pub id: String,
     /// The [`Session::server_id`] that the client has seen.
@@ -29,20 +29,20 @@ pub(crate) struct Address {
 
 type SessionKey = (Option<KeyId>, String, String);
 
-pub(crate) struct Sessions {
+pub(crate) struct SessionRegistry {
     all: Mutex<BTreeMap<SessionKey, Arc<Session>>>,
     /// They last as long as their key has a session.
-    global_views: Mutex<BTreeMap<Option<KeyId>, Weak<Mutex<Views>>>>,
+    global_views: Mutex<BTreeMap<Option<KeyId>, Weak<Mutex<TemporaryViews>>>>,
     memory: Arc<Semaphore>,
 }
 
-impl Sessions {
+impl SessionRegistry {
     pub(crate) fn new() -> Self {
-        Self { all: Mutex::default(), global_views: Mutex::default(), memory: Memory::of_peer() }
+        Self { all: Mutex::default(), global_views: Mutex::default(), memory: SessionMemory::of_peer() }
     }
 
     /// Returns a session, and begins it at its first request.
-    pub(crate) fn open(&self, caller: &Caller, address: Address) -> Result<Arc<Session>> {
+    pub(crate) fn open(&self, caller: &Caller, address: SessionAddress) -> Result<Arc<Session>> {
         if address.id.is_empty() || address.id.len().max(address.user.len()) > ID_BYTES_MAX {
             return Err(spark_error("INVALID_HANDLE.FORMAT", "The id of the session or its user is not valid."));
         }
@@ -61,20 +61,21 @@ impl Sessions {
         }
         let user = caller.key().map(|key| key.name.to_string());
         let user = user.or(Some(address.user).filter(|user| !user.is_empty())).unwrap_or(Settings::default().user);
-        let session = Arc::new(Session::new(address.id, user, Memory::within(&self.memory), self.views_of(key.0)));
+        let session =
+            Arc::new(Session::new(address.id, user, SessionMemory::within(&self.memory), self.views_of(key.0)));
         all.insert(key, session.clone());
         Ok(session)
     }
 
     /// Returns a session if there is one.
-    pub(crate) fn find(&self, caller: &Caller, address: &Address) -> Option<Arc<Session>> {
+    pub(crate) fn find(&self, caller: &Caller, address: &SessionAddress) -> Option<Arc<Session>> {
         let session = lock(&self.all).get(&session_key(caller, address))?.clone();
         session.state().last_used = Instant::now();
         Some(session)
     }
 
     /// Ends a session, and cancels its jobs.
-    pub(crate) fn release(&self, caller: &Caller, address: &Address) {
+    pub(crate) fn release(&self, caller: &Caller, address: &SessionAddress) {
         if let Some(session) = lock(&self.all).remove(&session_key(caller, address)) {
             session.operations.interrupt(|_| true);
         }
@@ -85,7 +86,7 @@ impl Sessions {
         lock(&self.global_views).retain(|_, views| views.strong_count() > 0);
     }
 
-    fn views_of(&self, key: Option<KeyId>) -> Arc<Mutex<Views>> {
+    fn views_of(&self, key: Option<KeyId>) -> Arc<Mutex<TemporaryViews>> {
         let mut all = lock(&self.global_views);
         let views = all.get(&key).and_then(Weak::upgrade).unwrap_or_default();
         all.insert(key, Arc::downgrade(&views));
@@ -107,7 +108,7 @@ impl Session {
     }
 }
 
-fn session_key(caller: &Caller, address: &Address) -> SessionKey {
+fn session_key(caller: &Caller, address: &SessionAddress) -> SessionKey {
     (caller.key().map(|key| key.id), address.user.clone(), address.id.clone())
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use shoal_spark_plan::RelationKind;
 use shoal_types::{Error, Result};
 
-use super::{Held, Session};
+use super::{ChargedValue, Session};
 
 /// Local rows travel in the plan of a stage. This leaves room for the rest of it.
 pub(crate) const LOCAL_BYTES_MAX: usize = 96 << 20;
@@ -14,7 +14,7 @@ pub(crate) const LOCAL_BYTES_MAX: usize = 96 << 20;
 #[derive(Default)]
 pub(super) struct Uploads {
     /// With the number of their last use.
-    by_hash: BTreeMap<String, (u64, Held<Bytes>)>,
+    by_hash: BTreeMap<String, (u64, ChargedValue<Bytes>)>,
     uses: u64,
 }
 
@@ -47,7 +47,7 @@ impl Session {
     }
 
     /// Counts a value against the session's memory. Clients never release uploads, so the oldest make room.
-    pub(crate) fn hold<T: Clone>(&self, value: T, bytes: usize) -> Result<Held<T>> {
+    pub(crate) fn hold<T: Clone>(&self, value: T, bytes: usize) -> Result<ChargedValue<T>> {
         loop {
             let held = self.memory.hold(value.clone(), bytes);
             if held.is_ok() || !self.state().uploads.evict() {

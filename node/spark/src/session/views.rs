@@ -6,7 +6,7 @@ use std::sync::Arc;
 use shoal_spark_plan::{Plan, Query, RelationId, RelationKind, spark_error, unsupported, with_stack};
 use shoal_types::{Error, Result};
 
-use super::{Held, Session};
+use super::{ChargedValue, Session};
 use crate::lock;
 
 pub(crate) const GLOBAL_DATABASE: &str = "global_temp";
@@ -14,7 +14,7 @@ pub(crate) const GLOBAL_DATABASE: &str = "global_temp";
 /// Views nest at most this deep, as in Spark.
 const NESTING_MAX: usize = 100;
 
-pub(super) type Views = BTreeMap<String, Held<View>>;
+pub(super) type TemporaryViews = BTreeMap<String, ChargedValue<TemporaryView>>;
 
 /// The name of a temporary view. Capitals do not matter.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +24,7 @@ pub(crate) struct ViewName {
 }
 
 #[derive(Clone)]
-pub(crate) struct View {
+pub(crate) struct TemporaryView {
     pub plan: Arc<Plan>,
     pub root: RelationId,
     /// Whether its plan is bound at each use. A view of SQL follows the views that it names; a DataFrame does not.
@@ -47,8 +47,8 @@ impl ViewName {
 }
 
 impl Session {
-    fn view(&self, name: &ViewName) -> Option<View> {
-        self.with_views(name.is_global, |views| views.get(&name.key).map(|view| View::clone(view)))
+    fn view(&self, name: &ViewName) -> Option<TemporaryView> {
+        self.with_views(name.is_global, |views| views.get(&name.key).map(|view| TemporaryView::clone(view)))
     }
 
     pub(crate) fn view_names(&self, is_global: bool) -> Vec<String> {
@@ -66,9 +66,9 @@ impl Session {
     }
 
     /// Adds a view, whose bound plan is `query`.
-    pub(crate) fn add_view(&self, name: ViewName, view: View, query: &Query, replaces: bool) -> Result<()> {
+    pub(crate) fn add_view(&self, name: ViewName, view: TemporaryView, query: &Query, replaces: bool) -> Result<()> {
         if view.is_late {
-            Binder { session: self, bound: BTreeMap::new(), open: vec![name.clone()] }
+            ViewBinder { session: self, bound: BTreeMap::new(), open: vec![name.clone()] }
                 .bind(&mut (*view.plan).clone())?;
         }
         if nesting(&query.plan) >= NESTING_MAX {
@@ -88,7 +88,7 @@ impl Session {
     /// Puts the session's views, uploads, checkpoints and pins into a plan, which then stands by itself.
     pub(crate) fn bind(&self, plan: &mut Plan) -> Result<()> {
         self.state().apply_pins(plan);
-        Binder { session: self, bound: BTreeMap::new(), open: Vec::new() }.bind(plan)?;
+        ViewBinder { session: self, bound: BTreeMap::new(), open: Vec::new() }.bind(plan)?;
         plan.all_relations().map(drop)
     }
 
@@ -104,12 +104,12 @@ impl Session {
         }
     }
 
-    fn with_views<T>(&self, is_global: bool, use_them: impl FnOnce(&mut Views) -> T) -> T {
+    fn with_views<T>(&self, is_global: bool, use_them: impl FnOnce(&mut TemporaryViews) -> T) -> T {
         if is_global { use_them(&mut lock(&self.global_views)) } else { use_them(&mut self.state().views) }
     }
 }
 
-struct Binder<'a> {
+struct ViewBinder<'a> {
     session: &'a Session,
     /// Each late view is bound once, however often it is named.
     bound: BTreeMap<ViewName, Arc<Plan>>,
@@ -117,7 +117,7 @@ struct Binder<'a> {
     open: Vec<ViewName>,
 }
 
-impl Binder<'_> {
+impl ViewBinder<'_> {
     fn bind(&mut self, plan: &mut Plan) -> Result<()> {
         for (_, relation) in plan.relations_mut() {
             relation.kind = match &relation.kind {
@@ -144,7 +144,7 @@ impl Binder<'_> {
         if self.open.contains(&name) {
             return Err(spark_error("RECURSIVE_VIEW", format_args!("The view `{}` would read itself.", name.key)));
         }
-        let Some(View { mut plan, root, is_late }) = self.session.view(&name) else { return Ok(None) };
+        let Some(TemporaryView { mut plan, root, is_late }) = self.session.view(&name) else { return Ok(None) };
         if let Some(bound) = self.bound.get(&name) {
             plan = bound.clone();
         } else if is_late {

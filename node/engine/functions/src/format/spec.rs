@@ -10,13 +10,13 @@ const WIDTH_MAX: usize = 10_000;
 const PRECISION_MAX: usize = 1_100;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Piece {
+pub(super) enum TemplatePiece {
     Text(String),
     /// A placeholder: the argument's index, from 0, and its specifier.
-    Value(usize, Spec),
+    Value(usize, FormatSpec),
 }
 
-pub(super) enum Value<'a> {
+pub(super) enum FormatValue<'a> {
     Text(&'a str),
     Whole(i128),
     /// A float and its default text.
@@ -31,7 +31,7 @@ enum Alignment {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
-pub(super) struct Spec {
+pub(super) struct FormatSpec {
     fill: Option<char>,
     side: Option<Alignment>,
     /// The sign of a non-negative number.
@@ -50,7 +50,7 @@ pub(super) struct Spec {
 type Signs<'a> = Peekable<Chars<'a>>;
 
 /// Parses a format such as `'{} has {1:.2f}'`; `{{` is a literal brace.
-pub(super) fn with_braces(format: &str) -> Result<Vec<Piece>, String> {
+pub(super) fn with_braces(format: &str) -> Result<Vec<TemplatePiece>, String> {
     let (mut pieces, mut text, mut next) = (Vec::new(), String::new(), 0);
     let mut signs = format.chars().peekable();
     while let Some(sign) = signs.next() {
@@ -62,7 +62,7 @@ pub(super) fn with_braces(format: &str) -> Result<Vec<Piece>, String> {
             '{' => {
                 let at = number(&mut signs).unwrap_or(next);
                 next = at + 1;
-                let mut spec = Spec::default();
+                let mut spec = FormatSpec::default();
                 if signs.next_if_eq(&':').is_some() {
                     spec.parse_alignment(&mut signs);
                     spec.rest(&mut signs)?;
@@ -71,19 +71,19 @@ pub(super) fn with_braces(format: &str) -> Result<Vec<Piece>, String> {
                 if signs.next() != Some('}') {
                     return Err("a place is written {}, {1} or {:>8.2f}".into());
                 }
-                pieces.push(Piece::Text(std::mem::take(&mut text)));
-                pieces.push(Piece::Value(at, spec));
+                pieces.push(TemplatePiece::Text(std::mem::take(&mut text)));
+                pieces.push(TemplatePiece::Value(at, spec));
             }
             '}' => return Err("a brace alone is written }}".into()),
             other => text.push(other),
         }
     }
-    pieces.push(Piece::Text(text));
+    pieces.push(TemplatePiece::Text(text));
     Ok(pieces)
 }
 
 /// Parses a format such as `'%s has %.2f'`; `%%` is a literal percent sign.
-pub(super) fn with_percent(format: &str) -> Result<Vec<Piece>, String> {
+pub(super) fn with_percent(format: &str) -> Result<Vec<TemplatePiece>, String> {
     let (mut pieces, mut text, mut at) = (Vec::new(), String::new(), 0);
     let mut signs = format.chars().peekable();
     while let Some(sign) = signs.next() {
@@ -95,7 +95,7 @@ pub(super) fn with_percent(format: &str) -> Result<Vec<Piece>, String> {
             text.push('%');
             continue;
         }
-        let mut spec = Spec { side: Some(Alignment::Right), ..Spec::default() };
+        let mut spec = FormatSpec { side: Some(Alignment::Right), ..FormatSpec::default() };
         while signs.next_if_eq(&'-').is_some() {
             spec.side = Some(Alignment::Left);
         }
@@ -106,11 +106,11 @@ pub(super) fn with_percent(format: &str) -> Result<Vec<Piece>, String> {
         if spec.kind.is_none() {
             return Err("a place is written %s, %d or %8.2f, and a percent sign %%".into());
         }
-        pieces.push(Piece::Text(std::mem::take(&mut text)));
-        pieces.push(Piece::Value(at, spec));
+        pieces.push(TemplatePiece::Text(std::mem::take(&mut text)));
+        pieces.push(TemplatePiece::Value(at, spec));
         at += 1;
     }
-    pieces.push(Piece::Text(text));
+    pieces.push(TemplatePiece::Text(text));
     Ok(pieces)
 }
 
@@ -123,7 +123,7 @@ fn number(signs: &mut Signs<'_>) -> Option<usize> {
     found
 }
 
-impl Spec {
+impl FormatSpec {
     /// Parses fill and alignment: `*>` or `>`.
     fn parse_alignment(&mut self, signs: &mut Signs<'_>) {
         let side = |sign: Option<char>| match sign {
@@ -167,25 +167,25 @@ impl Spec {
     }
 
     /// Formats a value and appends it to `to`.
-    pub(super) fn write(&self, value: &Value<'_>, to: &mut String) -> Result<(), String> {
+    pub(super) fn write(&self, value: &FormatValue<'_>, to: &mut String) -> Result<(), String> {
         let kind = self.kind;
         let (is_negative, prefix, digits) = match (value, kind) {
-            (Value::Text(text), None | Some('s')) => {
+            (FormatValue::Text(text), None | Some('s')) => {
                 let cut: String = text.chars().take(self.precision.unwrap_or(usize::MAX)).collect();
                 self.place("", &cut, Alignment::Left, to);
                 return Ok(());
             }
-            (Value::Text(_), Some(kind)) => return Err(format!("'{kind}' is for numbers, and a text is there")),
-            (Value::Whole(number), Some('c')) => {
+            (FormatValue::Text(_), Some(kind)) => return Err(format!("'{kind}' is for numbers, and a text is there")),
+            (FormatValue::Whole(number), Some('c')) => {
                 let sign = u32::try_from(*number).ok().and_then(char::from_u32);
                 let sign = sign.ok_or_else(|| format!("{number} is no character"))?;
                 self.place("", &sign.to_string(), Alignment::Left, to);
                 return Ok(());
             }
-            (Value::Whole(number), None | Some('d' | 'i' | 'u' | 's')) => {
+            (FormatValue::Whole(number), None | Some('d' | 'i' | 'u' | 's')) => {
                 (*number < 0, "", self.group_thousands(&number.unsigned_abs().to_string()))
             }
-            (Value::Whole(number), Some(base @ ('x' | 'X' | 'o' | 'b' | 'B'))) => {
+            (FormatValue::Whole(number), Some(base @ ('x' | 'X' | 'o' | 'b' | 'B'))) => {
                 let size = number.unsigned_abs();
                 let (prefix, digits) = match base {
                     'x' => ("0x", format!("{size:x}")),
@@ -195,14 +195,14 @@ impl Spec {
                 };
                 (*number < 0, if self.prefixed { prefix } else { "" }, digits)
             }
-            (Value::Real(_, text), None | Some('s')) if self.precision.is_none() => {
+            (FormatValue::Real(_, text), None | Some('s')) if self.precision.is_none() => {
                 (text.starts_with('-'), "", self.group_thousands(text.trim_start_matches('-')))
             }
-            (Value::Whole(_) | Value::Real(..), kind) => {
+            (FormatValue::Whole(_) | FormatValue::Real(..), kind) => {
                 let number = match value {
-                    Value::Whole(number) => *number as f64,
-                    Value::Real(number, _) => *number,
-                    Value::Text(_) => f64::NAN,
+                    FormatValue::Whole(number) => *number as f64,
+                    FormatValue::Real(number, _) => *number,
+                    FormatValue::Text(_) => f64::NAN,
                 };
                 (number.is_sign_negative() && !number.is_nan(), "", self.real(number.abs(), kind)?)
             }
@@ -293,12 +293,12 @@ fn scientific(number: f64, digits: usize) -> String {
 mod tests {
     use super::*;
 
-    fn filled(pieces: Result<Vec<Piece>, String>, values: &[Value<'_>]) -> Result<String, String> {
+    fn filled(pieces: Result<Vec<TemplatePiece>, String>, values: &[FormatValue<'_>]) -> Result<String, String> {
         let mut text = String::new();
         for piece in pieces? {
             match piece {
-                Piece::Text(plain) => text.push_str(&plain),
-                Piece::Value(at, spec) => spec.write(values.get(at).ok_or("none")?, &mut text)?,
+                TemplatePiece::Text(plain) => text.push_str(&plain),
+                TemplatePiece::Value(at, spec) => spec.write(values.get(at).ok_or("none")?, &mut text)?,
             }
         }
         Ok(text)
@@ -307,8 +307,8 @@ mod tests {
     // The expected strings are DuckDB's.
     #[test]
     fn values_are_written_as_their_places_say() {
-        let (price, name) = (Value::Real(2.34567, "2.34567"), Value::Text("ab"));
-        let values = [price, name, Value::Whole(42), Value::Whole(1_234_567), Value::Whole(-7)];
+        let (price, name) = (FormatValue::Real(2.34567, "2.34567"), FormatValue::Text("ab"));
+        let values = [price, name, FormatValue::Whole(42), FormatValue::Whole(1_234_567), FormatValue::Whole(-7)];
         for (format, expected) in [
             ("{} has {}", "2.34567 has ab"),
             ("{1} {0:.2f} {{}}", "ab 2.35 {}"),
@@ -327,18 +327,18 @@ mod tests {
         ] {
             assert_eq!(filled(with_percent(format), &values).as_deref(), Ok(expected), "{format}");
         }
-        let real = |number: f64| filled(with_percent("%g"), &[Value::Real(number, "")]).unwrap();
+        let real = |number: f64| filled(with_percent("%g"), &[FormatValue::Real(number, "")]).unwrap();
         assert_eq!([0.0001, 0.00001, 1e6, 123_456.7].map(real), ["0.0001", "1e-05", "1e+06", "123457"]);
     }
 
     #[test]
     fn a_place_that_does_not_fit_its_value_is_refused() {
         for format in ["{:d}", "{", "}", "{:q}", "{1}", "{:99999999}"] {
-            assert!(filled(with_braces(format), &[Value::Real(0.5, "0.5")]).is_err(), "{format}");
+            assert!(filled(with_braces(format), &[FormatValue::Real(0.5, "0.5")]).is_err(), "{format}");
         }
         for format in ["%d", "%", "%s %s", "%y"] {
-            assert!(filled(with_percent(format), &[Value::Real(0.5, "0.5")]).is_err(), "{format}");
+            assert!(filled(with_percent(format), &[FormatValue::Real(0.5, "0.5")]).is_err(), "{format}");
         }
-        assert!(filled(with_braces("{:.1f}"), &[Value::Text("x")]).is_err());
+        assert!(filled(with_braces("{:.1f}"), &[FormatValue::Text("x")]).is_err());
     }
 }

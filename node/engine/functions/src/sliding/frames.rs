@@ -11,7 +11,7 @@ use arrow::datatypes::{DataType, Decimal128Type, DecimalType, Float64Type, Int64
 use datafusion::common::{Result as DfResult, internal_err};
 
 use super::Total;
-use super::queue::{Queue, Summary};
+use super::queue::{FrameSummary, SummaryQueue};
 use crate::decimal_divide::ratio;
 use crate::min_max::flip_negative64;
 use crate::sum::too_large;
@@ -114,7 +114,7 @@ impl FrameAggregator {
 #[derive(Debug, Clone, Default)]
 struct Fold<S> {
     is_sliding: bool,
-    queue: Queue<S>,
+    queue: SummaryQueue<S>,
     /// The rows in the queue.
     rows: Range<usize>,
     /// The summary of each row in the array that is being read, and the numbers of these rows.
@@ -126,7 +126,7 @@ struct Fold<S> {
 /// Summarizes each row of an array by itself. What it gives for NULL does not matter.
 type Read<'a, S> = &'a dyn Fn(&ArrayRef) -> DfResult<Vec<S>>;
 
-impl<S: Summary> Fold<S> {
+impl<S: FrameSummary> Fold<S> {
     fn new(is_sliding: bool) -> Self {
         Self { is_sliding, ..Self::default() }
     }
@@ -174,7 +174,7 @@ struct ExactTotal {
     has_wrapped: bool,
 }
 
-impl Summary for ExactTotal {
+impl FrameSummary for ExactTotal {
     #[inline]
     fn merge(self, later: Self) -> Self {
         let (sum, wraps) = self.sum.overflowing_add(later.sum);
@@ -185,7 +185,7 @@ impl Summary for ExactTotal {
 #[derive(Debug, Clone, Copy, Default)]
 struct Least(Option<i128>);
 
-impl Summary for Least {
+impl FrameSummary for Least {
     #[inline]
     fn merge(self, later: Self) -> Self {
         Self(self.0.zip(later.0).map(|(one, other)| one.min(other)).or(self.0).or(later.0))

@@ -11,7 +11,7 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, ReversedUDAF, Signature,
 };
 
-use super::{FloatSummary, SlidingAccumulator, Summary};
+use super::{FloatSummary, FrameSummary, SlidingAccumulator};
 use crate::co_moments::{CoMoments, moment_ratio};
 use crate::collected;
 
@@ -40,7 +40,7 @@ pub(crate) const STATISTICS: [&str; 17] = [
 
 /// Replaces how one of [`STATISTICS`] slides over frames and collects the rows of groups.
 pub(crate) fn with_sliding_frames(plain: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
-    Arc::new(AggregateUDF::from(Statistic { plain }))
+    Arc::new(AggregateUDF::from(SlidingStatistic { plain }))
 }
 
 impl FloatSummary for CoMoments {
@@ -51,7 +51,7 @@ impl FloatSummary for CoMoments {
     }
 }
 
-impl Summary for CoMoments {
+impl FrameSummary for CoMoments {
     /// Merges by the pairwise formula of Chan, Golub and LeVeque.
     fn merge(self, later: Self) -> Self {
         if self.count == 0.0 || later.count == 0.0 {
@@ -91,11 +91,11 @@ fn finish(name: &str) -> Option<Finish> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Statistic {
+struct SlidingStatistic {
     plain: Arc<AggregateUDF>,
 }
 
-impl AggregateUDFImpl for Statistic {
+impl AggregateUDFImpl for SlidingStatistic {
     fn name(&self) -> &str {
         self.plain.name()
     }

@@ -3,12 +3,12 @@
 use std::fmt::Debug;
 
 /// What an aggregate keeps of some rows. The default is that of no rows.
-pub(super) trait Summary: Copy + Default + Debug + Send + Sync + 'static {
+pub(super) trait FrameSummary: Copy + Default + Debug + Send + Sync + 'static {
     fn merge(self, later: Self) -> Self;
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Queue<S> {
+pub(super) struct SummaryQueue<S> {
     /// The older rows, the oldest last. Each entry summarizes its row and the newer ones of this stack.
     older: Vec<S>,
     /// The newer rows, each by itself.
@@ -16,7 +16,7 @@ pub(super) struct Queue<S> {
     all_newer: S,
 }
 
-impl<S: Summary> Queue<S> {
+impl<S: FrameSummary> SummaryQueue<S> {
     #[inline]
     pub(super) fn push(&mut self, row: S) {
         self.newer.push(row);

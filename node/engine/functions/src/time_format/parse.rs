@@ -4,7 +4,7 @@ use arrow::array::timezone::Tz;
 use chrono::format::{Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Weekday};
 
-use super::pattern::{Part, Pattern};
+use super::pattern::{PatternPart, TimePattern};
 use crate::clock::moment;
 
 /// A time as it is written, and in UTC. The two differ if the text has an offset or a zone.
@@ -13,7 +13,7 @@ pub(super) struct ParsedTime {
     pub utc: NaiveDateTime,
 }
 
-impl Pattern {
+impl TimePattern {
     /// Returns `None` if the text does not fit the pattern, or names no day of the calendar.
     pub(super) fn parse(&self, text: &str) -> Option<ParsedTime> {
         let (mut fields, mut zone, mut rest) = (Parsed::new(), None, text.trim());
@@ -22,31 +22,31 @@ impl Pattern {
                 break;
             }
             rest = match part {
-                Part::Chrono(items, _) => parse_and_remainder(&mut fields, rest, items.iter()).ok()?,
-                Part::Offset => parse_and_remainder(&mut fields, rest, StrftimeItems::new("%#z")).ok()?,
-                Part::Fraction(_) => {
+                PatternPart::Chrono(items, _) => parse_and_remainder(&mut fields, rest, items.iter()).ok()?,
+                PatternPart::Offset => parse_and_remainder(&mut fields, rest, StrftimeItems::new("%#z")).ok()?,
+                PatternPart::Fraction(_) => {
                     let (number, behind) = digits(rest, 9)?;
                     fields.set_nanosecond(number * 10_i64.pow((9 + behind.len() - rest.len()) as u32)).ok()?;
                     behind
                 }
-                Part::ShortYear => {
+                PatternPart::ShortYear => {
                     let (year, behind) = digits(rest.trim_start(), 2)?;
                     let first = if self.is_postgres { 70 } else { 69 };
                     fields.set_year(year + if year < first { 2000 } else { 1900 }).ok()?;
                     behind
                 }
-                Part::Zone => {
+                PatternPart::Zone => {
                     let end = rest.find(|sign: char| !sign.is_alphanumeric() && !"/_+-:".contains(sign));
                     let (name, behind) = rest.split_at(end.unwrap_or(rest.len()));
                     zone = Some(name);
                     behind
                 }
-                Part::Separator(_) if rest.starts_with(' ') => rest.trim_start(),
+                PatternPart::Separator(_) if rest.starts_with(' ') => rest.trim_start(),
                 // A sign after the time of day starts an offset.
-                Part::Separator(' ') if fields.minute().is_some() && rest.starts_with(['+', '-']) => rest,
-                Part::Separator(_) => rest.strip_prefix(|sign: char| !sign.is_alphanumeric()).unwrap_or(rest),
-                Part::Weekday => digits(rest, 1)?.1,
-                Part::WeekOfYear | Part::WeekOfMonth => return None,
+                PatternPart::Separator(' ') if fields.minute().is_some() && rest.starts_with(['+', '-']) => rest,
+                PatternPart::Separator(_) => rest.strip_prefix(|sign: char| !sign.is_alphanumeric()).unwrap_or(rest),
+                PatternPart::Weekday => digits(rest, 1)?.1,
+                PatternPart::WeekOfYear | PatternPart::WeekOfMonth => return None,
             };
         }
         let may_go_on = self.is_postgres && rest.starts_with([' ', 'T', 'Z', '.']);

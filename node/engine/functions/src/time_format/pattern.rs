@@ -43,15 +43,15 @@ const POSTGRES: [(&str, &str); 33] = [
 ];
 
 #[derive(Debug)]
-pub(super) struct Pattern {
-    pub parts: Vec<Part>,
+pub(super) struct TimePattern {
+    pub parts: Vec<PatternPart>,
     /// Whether the format is PostgreSQL's, which lets a text go on or end after its date.
     pub is_postgres: bool,
 }
 
 #[derive(Debug)]
-pub(super) enum Part {
-    Chrono(Vec<Item<'static>>, Case),
+pub(super) enum PatternPart {
+    Chrono(Vec<Item<'static>>, LetterCase),
     /// The digits after the point of the seconds. This many are written; one to nine are read.
     Fraction(u32),
     /// A year of two digits.
@@ -72,13 +72,13 @@ pub(super) enum Part {
 
 /// The capitals in which a name is written.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Case {
+pub(super) enum LetterCase {
     Usual,
     Upper,
     Lower,
 }
 
-impl Pattern {
+impl TimePattern {
     /// Compiles a format of `strftime` if it has a `%`, and one of PostgreSQL otherwise.
     pub(super) fn either(format: &str) -> DfResult<Self> {
         if format.contains('%') { Self::strftime(format) } else { Self::postgres(format) }
@@ -96,7 +96,7 @@ impl Pattern {
                 }
                 None => rest.find('%').unwrap_or(rest.len()),
             };
-            parts.push(Part::of(&rest[..end], Case::Usual).ok_or_else(|| not_understood(format, rest))?);
+            parts.push(PatternPart::of(&rest[..end], LetterCase::Usual).ok_or_else(|| not_understood(format, rest))?);
             rest = &rest[end..];
         }
         Ok(Self { parts, is_postgres: false })
@@ -113,9 +113,9 @@ impl Pattern {
     }
 }
 
-impl Part {
+impl PatternPart {
     /// Compiles one specifier, or text without any.
-    fn of(specifier: &str, case: Case) -> Option<Self> {
+    fn of(specifier: &str, case: LetterCase) -> Option<Self> {
         let specifier = match specifier {
             "%g" => return Some(Self::Fraction(3)),
             "%f" => return Some(Self::Fraction(6)),
@@ -131,38 +131,46 @@ impl Part {
     }
 
     fn text(text: &str) -> Self {
-        Self::Chrono(vec![Item::OwnedLiteral(text.into())], Case::Usual)
+        Self::Chrono(vec![Item::OwnedLiteral(text.into())], LetterCase::Usual)
     }
 }
 
 /// Compiles the first part of a format, and returns what follows it.
-fn postgres_part(format: &str) -> Option<(Part, &str)> {
+fn postgres_part(format: &str) -> Option<(PatternPart, &str)> {
     if let Some(quoted) = format.strip_prefix('"') {
         let (text, behind) = quoted.split_once('"').unwrap_or((quoted, ""));
-        return Some((Part::text(text), behind));
+        return Some((PatternPart::text(text), behind));
     }
     let sign = format.chars().next()?;
     let (first, behind) = format.split_at(sign.len_utf8());
     if !sign.is_ascii_alphabetic() {
-        return Some((if sign.is_alphanumeric() { Part::text(first) } else { Part::Separator(sign) }, behind));
+        return Some((
+            if sign.is_alphanumeric() { PatternPart::text(first) } else { PatternPart::Separator(sign) },
+            behind,
+        ));
     }
     // The prefix FM leaves out the zeros before a number.
     let (is_padded, format) = split_pattern(format, "FM").map_or((true, format), |(_, behind)| (false, behind));
     let known = POSTGRES.iter().find_map(|(pattern, specifier)| Some((split_pattern(format, pattern)?, *specifier)));
     let Some(((written, behind), specifier)) = known else {
         // `T` is the separator of ISO 8601.
-        let others = [("WW", Part::WeekOfYear), ("W", Part::WeekOfMonth), ("D", Part::Weekday), ("T", Part::text("T"))];
+        let others = [
+            ("WW", PatternPart::WeekOfYear),
+            ("W", PatternPart::WeekOfMonth),
+            ("D", PatternPart::Weekday),
+            ("T", PatternPart::text("T")),
+        ];
         return others.into_iter().find_map(|(pattern, part)| Some((part, split_pattern(format, pattern)?.1)));
     };
     let letter = specifier.strip_prefix('%')?;
     let case = match written {
-        _ if !"BbAap".contains(letter) => Case::Usual,
-        _ if written.bytes().all(|letter| letter.is_ascii_uppercase()) => Case::Upper,
-        _ if written.bytes().all(|letter| letter.is_ascii_lowercase()) => Case::Lower,
-        _ => Case::Usual,
+        _ if !"BbAap".contains(letter) => LetterCase::Usual,
+        _ if written.bytes().all(|letter| letter.is_ascii_uppercase()) => LetterCase::Upper,
+        _ if written.bytes().all(|letter| letter.is_ascii_lowercase()) => LetterCase::Lower,
+        _ => LetterCase::Usual,
     };
     let flag = if is_padded || !"YGmMjdHISV".contains(letter) { "" } else { "-" };
-    Some((Part::of(&format!("%{flag}{letter}"), case)?, behind))
+    Some((PatternPart::of(&format!("%{flag}{letter}"), case)?, behind))
 }
 
 fn split_pattern<'a>(format: &'a str, pattern: &str) -> Option<(&'a str, &'a str)> {

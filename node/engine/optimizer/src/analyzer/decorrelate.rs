@@ -47,14 +47,14 @@ use shoal_arrow::error::external;
 use shoal_types::Error;
 
 use expressions::needs_join;
-use nodes::{Names, columns, filter, keep_name, outer_references, project, select, values_as_union};
-use outer::Outer;
+use nodes::{UniqueNames, columns, filter, keep_name, outer_references, project, select, values_as_union};
+use outer::OuterPlan;
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     if !plan.exists(|node| Ok(has_subquery(node) || node.contains_outer_reference()))? {
         return Ok(plan);
     }
-    let names = Names::default();
+    let names = UniqueNames::default();
     // For each node on the way down, whether it is a lateral join.
     let laterals = RefCell::new(Vec::new());
     let down = |node: LogicalPlan| {
@@ -76,7 +76,7 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 }
 
 /// Replaces the subqueries of one node. Those of its inputs and of the subqueries themselves are already gone.
-fn rewrite(names: &Names, node: LogicalPlan, is_lateral: bool) -> DfResult<LogicalPlan> {
+fn rewrite(names: &UniqueNames, node: LogicalPlan, is_lateral: bool) -> DfResult<LogicalPlan> {
     match node {
         LogicalPlan::Join(join) => join_clause::rewrite(names, join, is_lateral),
         LogicalPlan::Subquery(mut subquery) => {
@@ -103,7 +103,7 @@ fn rewrite(names: &Names, node: LogicalPlan, is_lateral: bool) -> DfResult<Logic
 
 /// Gives the scan of a table function a name of its own. DataFusion compares scans by name, so it would take two
 /// subqueries over `range(3)` and `range(5)` for one.
-fn name_apart(names: &Names, scan: TableScan) -> DfResult<LogicalPlan> {
+fn name_apart(names: &UniqueNames, scan: TableScan) -> DfResult<LogicalPlan> {
     let name = TableReference::bare(names.column("function").name);
     LogicalPlanBuilder::scan(name, scan.source, scan.projection)?.alias(scan.table_name)?.build()
 }
@@ -118,19 +118,19 @@ fn has_subquery(node: &LogicalPlan) -> bool {
 }
 
 /// Applies the plain conditions first, so that subqueries are computed for fewer rows.
-fn rewrite_filter(names: &Names, input: LogicalPlan, conditions: Vec<Expr>) -> DfResult<LogicalPlan> {
+fn rewrite_filter(names: &UniqueNames, input: LogicalPlan, conditions: Vec<Expr>) -> DfResult<LogicalPlan> {
     let shown = columns(&input);
     let (joined, plain): (Vec<_>, Vec<_>) = conditions.into_iter().partition(needs_join);
     let input = filter(input, plain)?;
     if joined.is_empty() {
         return Ok(input);
     }
-    let (plan, remaining) = Outer::join_to(names, input, &[], |outer| outer.restrict(joined.clone()))?;
+    let (plan, remaining) = OuterPlan::join_to(names, input, &[], |outer| outer.restrict(joined.clone()))?;
     select(filter(plan, remaining)?, &shown)
 }
 
 /// A subquery in `ORDER BY` may refer to columns that `SELECT` leaves out, so they are added for the sort.
-fn rewrite_sort(names: &Names, mut sort: Sort) -> DfResult<LogicalPlan> {
+fn rewrite_sort(names: &UniqueNames, mut sort: Sort) -> DfResult<LogicalPlan> {
     let shown = columns(&sort.input);
     let mut added = Vec::new();
     if let LogicalPlan::Projection(projection) = sort.input.as_ref() {
@@ -145,10 +145,10 @@ fn rewrite_sort(names: &Names, mut sort: Sort) -> DfResult<LogicalPlan> {
 }
 
 /// Joins the subqueries of a node to its only input. `renamed` lists outer columns that the input has by another name.
-fn rewrite_values(names: &Names, node: LogicalPlan, renamed: &[(Column, Column)]) -> DfResult<LogicalPlan> {
+fn rewrite_values(names: &UniqueNames, node: LogicalPlan, renamed: &[(Column, Column)]) -> DfResult<LogicalPlan> {
     let Some(input) = node.inputs().into_iter().next().cloned() else { return Ok(node) };
     let is_named = !matches!(node, LogicalPlan::Sort(_));
-    let (mut input, values) = Outer::join_to(names, input, renamed, |outer| {
+    let (mut input, values) = OuterPlan::join_to(names, input, renamed, |outer| {
         let mut value = |expr| outer.value(expr);
         let values = node.expressions().into_iter();
         let values = values.map(|expr| if is_named { keep_name(expr, &mut value) } else { value(expr) });

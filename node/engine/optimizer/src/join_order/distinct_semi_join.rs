@@ -19,7 +19,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
-use super::estimate::Estimate;
+use super::estimate::PlanEstimate;
 use super::null_safe_joins::as_key;
 
 #[derive(Debug)]
@@ -146,8 +146,8 @@ fn deciding_extremes(op: Operator) -> &'static [&'static str] {
 }
 
 fn has_few_duplicates(plan: &LogicalPlan, keys: &[Expr]) -> bool {
-    let is_like_row_number = |estimate: Estimate| keys.iter().any(|key| estimate.is_like_row_number(key, plan));
-    is_unique(plan, keys) || Estimate::of(plan).is_some_and(is_like_row_number)
+    let is_like_row_number = |estimate: PlanEstimate| keys.iter().any(|key| estimate.is_like_row_number(key, plan));
+    is_unique(plan, keys) || PlanEstimate::of(plan).is_some_and(is_like_row_number)
 }
 
 /// Whether no two rows agree in these expressions, because they are the keys of an aggregate.

@@ -16,7 +16,7 @@ const ROW_NUMBER_FACTOR: f64 = 8.0;
 
 /// The estimated row count and column statistics of a plan.
 #[derive(Debug, Clone)]
-pub(super) struct Estimate {
+pub(super) struct PlanEstimate {
     pub rows: f64,
     /// The row count before any filter.
     pub unfiltered: f64,
@@ -32,7 +32,7 @@ struct Values {
     greatest: Option<f64>,
 }
 
-impl Estimate {
+impl PlanEstimate {
     /// Estimates a plan; `None` if a table's row count is unknown.
     pub(super) fn of(plan: &LogicalPlan) -> Option<Self> {
         match plan {

@@ -6,8 +6,8 @@ use datafusion::common::{Column, DFSchema, JoinConstraint, JoinType, NullEqualit
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Expr, Join, LogicalPlan, Operator, Projection};
 
-use super::estimate::{Estimate, pair_share};
-use super::search::{Condition, EquivalenceClass, JoinGraph, JoinTree, RelationSet};
+use super::estimate::{PlanEstimate, pair_share};
+use super::search::{EquivalenceClass, JoinCondition, JoinGraph, JoinTree, RelationSet};
 
 /// Joins of more relations keep their written order.
 const RELATIONS_MAX: usize = 40;
@@ -134,14 +134,14 @@ impl JoinRegion {
 
     /// Builds the join graph with its estimates; `None` if statistics are missing.
     pub(super) fn graph(&self) -> Option<JoinGraph> {
-        let estimates: Vec<Estimate> =
-            self.relations.iter().map(|relation| Estimate::of(relation)).collect::<Option<_>>()?;
+        let estimates: Vec<PlanEstimate> =
+            self.relations.iter().map(|relation| PlanEstimate::of(relation)).collect::<Option<_>>()?;
         let mut equal: Vec<_> = self.equal.iter().map(|equal| self.estimate_class(equal, &estimates)).collect();
         let mut conditions = Vec::new();
         for (relations, condition) in &self.conditions {
             match self.null_safe_pair(condition) {
                 Some(pair) => equal.push(self.estimate_class(&pair, &estimates)),
-                None => conditions.push(Condition { relations: *relations, share: pair_share(condition) }),
+                None => conditions.push(JoinCondition { relations: *relations, share: pair_share(condition) }),
             }
         }
         conditions.extend(composite_key_corrections(&equal, &estimates));
@@ -157,7 +157,7 @@ impl JoinRegion {
     }
 
     /// Estimates the domain of an equivalence class. A key defines it; other columns refer to the key.
-    fn estimate_class(&self, equal: &[(usize, Expr)], estimates: &[Estimate]) -> EquivalenceClass {
+    fn estimate_class(&self, equal: &[(usize, Expr)], estimates: &[PlanEstimate]) -> EquivalenceClass {
         let distinct = equal.iter().map(|(at, expr)| (estimates[*at].distinct(expr, &self.relations[*at]), *at));
         let distinct: Vec<_> = distinct.collect();
         let keys = distinct.iter().filter(|(distinct, at)| *distinct >= UNIQUE_SHARE * estimates[*at].unfiltered);
@@ -227,7 +227,7 @@ impl JoinRegion {
 
 /// Corrects the selectivity of composite keys. Their columns are correlated, so a row has more
 /// matches than independence predicts.
-fn composite_key_corrections(equal: &[EquivalenceClass], estimates: &[Estimate]) -> Vec<Condition> {
+fn composite_key_corrections(equal: &[EquivalenceClass], estimates: &[PlanEstimate]) -> Vec<JoinCondition> {
     let mut corrections = Vec::new();
     for left in 0..estimates.len() {
         for right in left + 1..estimates.len() {
@@ -237,7 +237,7 @@ fn composite_key_corrections(equal: &[EquivalenceClass], estimates: &[Estimate])
             let apart: f64 = domains.iter().product();
             let most = estimates[left].unfiltered.min(estimates[right].unfiltered).max(1.0);
             if domains.len() > 1 && apart > most {
-                corrections.push(Condition { relations, share: apart / most });
+                corrections.push(JoinCondition { relations, share: apart / most });
             }
         }
     }

@@ -28,7 +28,7 @@ pub(super) struct EquivalenceClass {
 
 /// A condition on several relations.
 #[derive(Debug, Clone)]
-pub(super) struct Condition {
+pub(super) struct JoinCondition {
     pub relations: RelationSet,
     /// Its selectivity.
     pub share: f64,
@@ -38,17 +38,17 @@ pub(super) struct Condition {
 pub(super) struct JoinGraph {
     pub rows: Vec<f64>,
     pub equal: Vec<EquivalenceClass>,
-    pub conditions: Vec<Condition>,
+    pub conditions: Vec<JoinCondition>,
 }
 
 /// The cost of a join order. Fewer cross joins always win.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
-pub(super) struct Cost {
+pub(super) struct JoinCost {
     cross_joins: u32,
     rows: f64,
 }
 
-impl Cost {
+impl JoinCost {
     const NONE: Self = Self { cross_joins: 0, rows: 0.0 };
 
     pub(super) fn is_clearly_below(self, other: Self) -> bool {
@@ -75,19 +75,19 @@ impl JoinGraph {
     }
 
     /// Estimates one join's cost: its output rows, its build rows, and one probe per row of the larger side.
-    fn join_cost(&self, left: (RelationSet, f64), right: (RelationSet, f64), rows: f64) -> Cost {
+    fn join_cost(&self, left: (RelationSet, f64), right: (RelationSet, f64), rows: f64) -> JoinCost {
         let is_keyed = self.equal.iter().any(|equal| equal.relations & left.0 != 0 && equal.relations & right.0 != 0);
         let (small, large) = (left.1.min(right.1), left.1.max(right.1));
-        Cost { cross_joins: u32::from(!is_keyed), rows: rows + small + large * small.log2() * PROBE_ROWS }
+        JoinCost { cross_joins: u32::from(!is_keyed), rows: rows + small + large * small.log2() * PROBE_ROWS }
     }
 
-    pub(super) fn cost(&self, tree: &JoinTree) -> Cost {
+    pub(super) fn cost(&self, tree: &JoinTree) -> JoinCost {
         self.cost_of(tree).1
     }
 
-    fn cost_of(&self, tree: &JoinTree) -> (RelationSet, Cost) {
+    fn cost_of(&self, tree: &JoinTree) -> (RelationSet, JoinCost) {
         match tree {
-            JoinTree::Relation(at) => (1 << at, Cost::NONE),
+            JoinTree::Relation(at) => (1 << at, JoinCost::NONE),
             JoinTree::Join(left, right) => {
                 let ((left, left_cost), (right, right_cost)) = (self.cost_of(left), self.cost_of(right));
                 let sides = ((left, self.rows_of(left)), (right, self.rows_of(right)));
@@ -106,7 +106,7 @@ impl JoinGraph {
     fn exhaustive(&self) -> JoinTree {
         let sets = 1_usize << self.rows.len();
         let rows: Vec<f64> = (0..sets).map(|set| self.rows_of(set as RelationSet)).collect();
-        let mut best = vec![(Cost::NONE, 0_usize); sets];
+        let mut best = vec![(JoinCost::NONE, 0_usize); sets];
         for set in 1..sets {
             let first = set & set.wrapping_neg();
             let others = set ^ first;
@@ -122,7 +122,7 @@ impl JoinGraph {
                 }
                 right = (right - 1) & others;
             }
-            best[set] = cheapest.unwrap_or((Cost::NONE, 0));
+            best[set] = cheapest.unwrap_or((JoinCost::NONE, 0));
         }
         tree_of(sets - 1, &best, &rows)
     }
@@ -132,7 +132,7 @@ impl JoinGraph {
         let mut parts: Vec<(RelationSet, JoinTree)> =
             (0..self.rows.len()).map(|at| (1 << at, JoinTree::Relation(at))).collect();
         while parts.len() > 1 {
-            let mut cheapest: Option<(Cost, usize, usize)> = None;
+            let mut cheapest: Option<(JoinCost, usize, usize)> = None;
             for (at, (left, _)) in parts.iter().enumerate() {
                 for (other, (right, _)) in parts.iter().enumerate().skip(at + 1) {
                     let sides = ((*left, self.rows_of(*left)), (*right, self.rows_of(*right)));
@@ -152,7 +152,7 @@ impl JoinGraph {
     }
 }
 
-fn tree_of(set: usize, best: &[(Cost, usize)], rows: &[f64]) -> JoinTree {
+fn tree_of(set: usize, best: &[(JoinCost, usize)], rows: &[f64]) -> JoinTree {
     if set.is_power_of_two() {
         return JoinTree::Relation(set.trailing_zeros() as usize);
     }

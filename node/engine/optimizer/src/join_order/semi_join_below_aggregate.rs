@@ -15,7 +15,7 @@ use datafusion::common::{Column, JoinConstraint, JoinType, NullEquality, Result 
 use datafusion::logical_expr::{Expr, Filter, Join, LogicalPlan, Projection, SubqueryAlias};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
-use super::estimate::Estimate;
+use super::estimate::PlanEstimate;
 
 /// The rule skips aggregates with fewer input rows than this.
 const GROUPED_ROWS_MIN: f64 = 100_000.0;
@@ -104,7 +104,7 @@ struct KeySource {
 /// Collects selectively filtered tables that contain all values of a column.
 fn find_keys(plan: &LogicalPlan, column: &Column, found: &mut Vec<KeySource>) {
     if is_filtered_table(plan) {
-        if let Some(estimate) = Estimate::of(plan)
+        if let Some(estimate) = PlanEstimate::of(plan)
             && estimate.rows <= KEYS_SHARE_MAX * estimate.unfiltered
             && estimate.unfiltered <= KEYS_ROWS_MAX
         {
@@ -204,7 +204,7 @@ fn insert_semi_join(plan: &LogicalPlan, at: usize, keys: &KeySource) -> DfResult
 
 /// Whether an aggregate's input is large and has no semi join yet.
 fn is_worth_it(plan: &LogicalPlan) -> bool {
-    !has_semi_join(plan) && Estimate::of(plan).is_some_and(|estimate| estimate.rows >= GROUPED_ROWS_MIN)
+    !has_semi_join(plan) && PlanEstimate::of(plan).is_some_and(|estimate| estimate.rows >= GROUPED_ROWS_MIN)
 }
 
 fn has_semi_join(plan: &LogicalPlan) -> bool {

@@ -1,4 +1,4 @@
-//! DataFusion's three kinds of accumulator, for any [`Method`].
+//! DataFusion's three kinds of accumulator, for any [`AggregateMethod`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, LargeBinaryBuilder};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 
-use super::method::{End, Method};
+use super::method::{AggregateMethod, FrameEnd};
 
 #[derive(Debug)]
-pub(super) struct Groups<M: Method> {
+pub(super) struct ManyGroups<M: AggregateMethod> {
     method: M,
     states: Vec<M::State>,
     heap_bytes: usize,
@@ -18,11 +18,11 @@ pub(super) struct Groups<M: Method> {
 
 /// All rows, or a frame that only grows.
 #[derive(Debug)]
-pub(super) struct OneGroup<M: Method>(Groups<M>);
+pub(super) struct OneGroup<M: AggregateMethod>(ManyGroups<M>);
 
 /// A frame that rows leave. Its value is computed anew for each row, as in Spark.
 #[derive(Debug)]
-pub(super) struct SlidingFrame<M: Method> {
+pub(super) struct SlidingFrame<M: AggregateMethod> {
     method: M,
     /// The rows that count: the position in the partition, the batch, and the position in that.
     rows: VecDeque<(usize, Arc<M::Batch>, usize)>,
@@ -30,7 +30,7 @@ pub(super) struct SlidingFrame<M: Method> {
     end: usize,
 }
 
-impl<M: Method> Groups<M> {
+impl<M: AggregateMethod> ManyGroups<M> {
     pub(super) fn new(method: M) -> Self {
         Self { method, states: Vec::new(), heap_bytes: 0 }
     }
@@ -65,7 +65,7 @@ impl<M: Method> Groups<M> {
     }
 }
 
-fn counted_rows<'a, M: Method>(
+fn counted_rows<'a, M: AggregateMethod>(
     method: &M,
     columns: &[ArrayRef],
     only: Option<&'a BooleanArray>,
@@ -77,7 +77,7 @@ fn counted_rows<'a, M: Method>(
     })
 }
 
-fn encode<M: Method>(method: &M, states: &mut [M::State]) -> ArrayRef {
+fn encode<M: AggregateMethod>(method: &M, states: &mut [M::State]) -> ArrayRef {
     let (mut all, mut one) = (LargeBinaryBuilder::with_capacity(states.len(), 0), Vec::new());
     for state in states {
         one.clear();
@@ -87,7 +87,7 @@ fn encode<M: Method>(method: &M, states: &mut [M::State]) -> ArrayRef {
     Arc::new(all.finish())
 }
 
-impl<M: Method> GroupsAccumulator for Groups<M> {
+impl<M: AggregateMethod> GroupsAccumulator for ManyGroups<M> {
     fn update_batch(
         &mut self,
         columns: &[ArrayRef],
@@ -128,13 +128,13 @@ impl<M: Method> GroupsAccumulator for Groups<M> {
     }
 }
 
-impl<M: Method> OneGroup<M> {
+impl<M: AggregateMethod> OneGroup<M> {
     pub(super) fn new(method: M) -> Self {
-        Self(Groups { method, states: vec![M::State::default()], heap_bytes: 0 })
+        Self(ManyGroups { method, states: vec![M::State::default()], heap_bytes: 0 })
     }
 }
 
-impl<M: Method> Accumulator for OneGroup<M> {
+impl<M: AggregateMethod> Accumulator for OneGroup<M> {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         self.0.add(columns, None, |_| 0)
     }
@@ -157,13 +157,13 @@ impl<M: Method> Accumulator for OneGroup<M> {
     }
 }
 
-impl<M: Method> SlidingFrame<M> {
+impl<M: AggregateMethod> SlidingFrame<M> {
     pub(super) fn new(method: M) -> Self {
         Self { method, rows: VecDeque::new(), start: 0, end: 0 }
     }
 }
 
-impl<M: Method> Accumulator for SlidingFrame<M> {
+impl<M: AggregateMethod> Accumulator for SlidingFrame<M> {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         let (batch, end) = (Arc::new(self.method.read(columns)?), self.end);
         self.rows.extend(counted_rows(&self.method, columns, None).map(|row| (end + row, Arc::clone(&batch), row)));
@@ -187,8 +187,8 @@ impl<M: Method> Accumulator for SlidingFrame<M> {
         let count = self.rows.len();
         let deciding = match self.method.deciding_end() {
             None => 0..count,
-            Some(End::First) => 0..count.min(1),
-            Some(End::Last) => count.saturating_sub(1)..count,
+            Some(FrameEnd::First) => 0..count.min(1),
+            Some(FrameEnd::Last) => count.saturating_sub(1)..count,
         };
         let mut state = M::State::default();
         for (_, batch, row) in self.rows.range(deciding) {

@@ -12,25 +12,25 @@ use datafusion::logical_expr::{Expr, lit, when};
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, constant, expect_plain};
-use super::method::{Definition, Method, Setup};
-use crate::function::Family;
-use crate::{Call, error};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, error};
 
 const DEFAULT_DEVIATION: f64 = 0.05;
 
 /// The bits of a hash that choose its register. A group takes a byte for each register.
 const INDEX_BITS: std::ops::RangeInclusive<f64> = 4.0..=24.0;
 
-pub(super) const FAMILY: Family =
-    Family { functions: &[aggregate(&["approx_count_distinct"], approx_count_distinct)], kernels: &[] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[aggregate(&["approx_count_distinct"], approx_count_distinct)], kernels: &[] };
 
-pub(super) const DEFINITIONS: &[Definition] = &[ESTIMATE];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[ESTIMATE];
 
 /// Its arguments are a hash and the number of index bits.
-const ESTIMATE: Definition =
-    Definition::new::<HyperLogLog>("spark_approx_count_distinct", |_| DataType::Int64).never_null();
+const ESTIMATE: AggregateDefinition =
+    AggregateDefinition::new::<HyperLogLog>("spark_approx_count_distinct", |_| DataType::Int64).never_null();
 
-fn approx_count_distinct(call: &mut Call<'_>) -> Result<Expr> {
+fn approx_count_distinct(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 1..=2)?;
     let deviation = match call.arguments.len() {
         1 => DEFAULT_DEVIATION,
@@ -62,12 +62,12 @@ impl HyperLogLog {
     }
 }
 
-impl Method for HyperLogLog {
+impl AggregateMethod for HyperLogLog {
     /// The registers, or none before the first value.
     type State = Vec<u8>;
     type Batch = Int64Array;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         Ok(Self { index_bits: setup.constant(1)?.clone().try_into()? })
     }
 

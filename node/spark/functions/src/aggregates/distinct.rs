@@ -8,7 +8,7 @@ use arrow::row::Rows;
 use datafusion::common::Result;
 use datafusion::logical_expr::EmitTo;
 
-use super::method::{Method, Setup, words};
+use super::method::{AggregateMethod, AggregateSetup, words};
 use super::row_format::{RowFormat, pairs, put_pair};
 
 /// What an entry of a map takes besides its key's bytes.
@@ -16,12 +16,12 @@ const ENTRY_BYTES: usize = 56;
 
 /// How often each row occurs.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Counts {
+pub(super) struct RowCounts {
     pub of: BTreeMap<Box<[u8]>, u64>,
     pub heap_bytes: usize,
 }
 
-impl Counts {
+impl RowCounts {
     pub(super) fn add(&mut self, row: &[u8], count: u64) {
         if let Some(known) = self.of.get_mut(row) {
             *known += count;
@@ -41,16 +41,16 @@ impl Counts {
 }
 
 #[derive(Debug)]
-pub(super) struct Distinct {
+pub(super) struct DistinctMethod {
     format: RowFormat,
-    setup: Setup,
+    setup: AggregateSetup,
 }
 
-impl Method for Distinct {
-    type State = Counts;
+impl AggregateMethod for DistinctMethod {
+    type State = RowCounts;
     type Batch = Rows;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let mut setup = setup.clone();
         setup.order.clear();
         Ok(Self { format: RowFormat::new(&setup.types)?, setup })
@@ -64,19 +64,19 @@ impl Method for Distinct {
         self.format.keys(&columns[..self.setup.types.len()])
     }
 
-    fn add(&self, state: &mut Counts, batch: &Rows, row: usize) {
+    fn add(&self, state: &mut RowCounts, batch: &Rows, row: usize) {
         state.add(batch.row(row).data(), 1);
     }
 
-    fn encode(&self, state: &mut Counts, out: &mut Vec<u8>) {
+    fn encode(&self, state: &mut RowCounts, out: &mut Vec<u8>) {
         state.encode(out);
     }
 
-    fn merge(&self, state: &mut Counts, encoded: &[u8]) {
+    fn merge(&self, state: &mut RowCounts, encoded: &[u8]) {
         state.merge(encoded);
     }
 
-    fn finish(&self, states: &mut [Counts]) -> Result<ArrayRef> {
+    fn finish(&self, states: &mut [RowCounts]) -> Result<ArrayRef> {
         let columns = self.format.columns(states.iter().flat_map(|state| state.of.keys()).map(|row| &**row))?;
         let groups = states.iter().enumerate().flat_map(|(group, state)| std::iter::repeat_n(group, state.of.len()));
         let mut plain = (self.setup.definition.accumulators.groups)(&self.setup)?;
@@ -84,7 +84,7 @@ impl Method for Distinct {
         plain.evaluate(EmitTo::All)
     }
 
-    fn heap_bytes(state: &Counts) -> usize {
+    fn heap_bytes(state: &RowCounts) -> usize {
         state.heap_bytes
     }
 }

@@ -10,11 +10,11 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, expect_plain};
-use super::method::{Definition, Method, Setup, put_words, words};
-use crate::Call;
-use crate::function::Family;
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words, words};
+use crate::FunctionCall;
+use crate::function::FunctionFamily;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["product"], product),
         aggregate(&["bit_and"], |call| bitwise(call, AND)),
@@ -24,19 +24,19 @@ pub(super) const FAMILY: Family = Family {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[PRODUCT, AND, OR, XOR];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[PRODUCT, AND, OR, XOR];
 
-const PRODUCT: Definition = Definition::new::<Fold>("spark_product", |_| DataType::Float64);
-const AND: Definition = Definition::new::<Fold>("spark_bit_and", |types| types[0].clone());
-const OR: Definition = Definition::new::<Fold>("spark_bit_or", |types| types[0].clone());
-const XOR: Definition = Definition::new::<Fold>("spark_bit_xor", |types| types[0].clone());
+const PRODUCT: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_product", |_| DataType::Float64);
+const AND: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_bit_and", |types| types[0].clone());
+const OR: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_bit_or", |types| types[0].clone());
+const XOR: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_bit_xor", |types| types[0].clone());
 
-fn product(call: &mut Call<'_>) -> Result<Expr> {
+fn product(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     Ok(PRODUCT.call(vec![call.argument(0, &SparkType::Double)?], call))
 }
 
-fn bitwise(call: &Call<'_>, operator: Definition) -> Result<Expr> {
+fn bitwise(call: &FunctionCall<'_>, operator: AggregateDefinition) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     let value = match &call.arguments[0] {
         given if given.data_type.is_integral() => given.expr.clone(),
@@ -59,11 +59,11 @@ impl Fold {
     }
 }
 
-impl Method for Fold {
+impl AggregateMethod for Fold {
     type State = Option<u64>;
     type Batch = Vec<u64>;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let operator: fn(u64, u64) -> u64 = match setup.definition.name {
             name if name == AND.name => |one, other| one & other,
             name if name == OR.name => |one, other| one | other,

@@ -9,7 +9,7 @@ use arrow::row::{Rows, SortField};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, SortExpr, lit};
 
-use super::method::Setup;
+use super::method::AggregateSetup;
 use super::row_format::RowFormat;
 
 /// The position of a constant whose meaning the aggregate defines.
@@ -39,7 +39,7 @@ pub(super) struct KeyedRows {
 }
 
 impl KeyedFormat {
-    pub(super) fn new(setup: &Setup) -> Result<Self> {
+    pub(super) fn new(setup: &AggregateSetup) -> Result<Self> {
         let directions = match setup.constant(DIRECTIONS)? {
             ScalarValue::Binary(Some(directions)) => directions.as_slice(),
             _ => &[],

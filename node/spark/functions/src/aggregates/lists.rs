@@ -12,12 +12,12 @@ use shoal_spark_plan::{Literal, SparkType};
 
 use super::calls::{aggregate, evaluate, refuse_ignore_nulls, refuse_within_group};
 use super::keyed::{self, FIRST_KEY, KeyedFormat, KeyedRows, OPTION};
-use super::method::{Definition, Method, Setup};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup};
 use super::row_format::{pairs, put_pair};
-use crate::function::Family;
-use crate::{Call, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["collect_list", "array_agg"], collect_list),
         aggregate(&["collect_set"], collect_set),
@@ -26,22 +26,25 @@ pub(super) const FAMILY: Family = Family {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[LIST, SET, LIST_WITH_NULLS, SET_WITH_NULLS, JOINED, TOP];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[LIST, SET, LIST_WITH_NULLS, SET_WITH_NULLS, JOINED, TOP];
 
-pub(super) const LIST: Definition = Definition::new::<List>("spark_collect_list", without_nulls).never_null();
-const SET: Definition = Definition::new::<List>("spark_collect_set", without_nulls).never_null().always_distinct();
+pub(super) const LIST: AggregateDefinition =
+    AggregateDefinition::new::<List>("spark_collect_list", without_nulls).never_null();
+const SET: AggregateDefinition =
+    AggregateDefinition::new::<List>("spark_collect_set", without_nulls).never_null().always_distinct();
 
 /// For `RESPECT NULLS`. Their option is true.
-pub(super) const LIST_WITH_NULLS: Definition =
-    Definition::new::<List>("spark_list_with_nulls", with_nulls).never_null();
-const SET_WITH_NULLS: Definition =
-    Definition::new::<List>("spark_set_with_nulls", with_nulls).never_null().always_distinct();
+pub(super) const LIST_WITH_NULLS: AggregateDefinition =
+    AggregateDefinition::new::<List>("spark_list_with_nulls", with_nulls).never_null();
+const SET_WITH_NULLS: AggregateDefinition =
+    AggregateDefinition::new::<List>("spark_set_with_nulls", with_nulls).never_null().always_distinct();
 
 /// Its option is the delimiter.
-pub(super) const JOINED: Definition = Definition::new::<List>("spark_listagg", |types| types[0].clone());
+pub(super) const JOINED: AggregateDefinition =
+    AggregateDefinition::new::<List>("spark_listagg", |types| types[0].clone());
 
 /// Its option is the number of values. It skips the rows whose key is NULL.
-pub(super) const TOP: Definition = Definition::new::<List>("spark_top_by", with_nulls);
+pub(super) const TOP: AggregateDefinition = AggregateDefinition::new::<List>("spark_top_by", with_nulls);
 
 fn with_nulls(types: &[DataType]) -> DataType {
     DataType::new_list(types[0].clone(), true)
@@ -51,12 +54,12 @@ fn without_nulls(types: &[DataType]) -> DataType {
     DataType::new_list(types[0].clone(), types[0].is_null())
 }
 
-fn collect_list(call: &mut Call<'_>) -> Result<Expr> {
+fn collect_list(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.name = "collect_list";
     collect(call, LIST, LIST_WITH_NULLS)
 }
 
-fn collect_set(call: &mut Call<'_>) -> Result<Expr> {
+fn collect_set(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if call.arguments.iter().any(|given| given.data_type.has_map()) {
         let what = format!("Cannot resolve \"{}\": the input cannot have the type \"MAP\".", call.column_name());
         return Err(error("DATATYPE_MISMATCH.UNSUPPORTED_INPUT_TYPE", what));
@@ -64,7 +67,7 @@ fn collect_set(call: &mut Call<'_>) -> Result<Expr> {
     collect(call, SET, SET_WITH_NULLS)
 }
 
-fn collect(call: &mut Call<'_>, plain: Definition, with_nulls: Definition) -> Result<Expr> {
+fn collect(call: &mut FunctionCall<'_>, plain: AggregateDefinition, with_nulls: AggregateDefinition) -> Result<Expr> {
     refuse_within_group(call)?;
     call.expect(1..=1)?;
     let keeps_nulls = call.modifiers.respects_nulls;
@@ -75,7 +78,7 @@ fn collect(call: &mut Call<'_>, plain: Definition, with_nulls: Definition) -> Re
     Ok(if keeps_nulls { with_nulls } else { plain }.call(arguments, call))
 }
 
-fn listagg(call: &mut Call<'_>) -> Result<Expr> {
+fn listagg(call: &mut FunctionCall<'_>) -> Result<Expr> {
     refuse_ignore_nulls(call)?;
     call.expect(1..=2)?;
     call.default(1, Literal::Null(SparkType::Null))?;
@@ -110,12 +113,12 @@ enum Shape {
     Joined(Vec<u8>),
 }
 
-impl Method for List {
+impl AggregateMethod for List {
     /// Pairs of a key and a value.
     type State = Vec<u8>;
     type Batch = KeyedRows;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let shape = match setup.constant(OPTION)? {
             ScalarValue::Binary(delimiter) => Shape::Joined(delimiter.clone().unwrap_or_default()),
             ScalarValue::Int64(Some(count)) => Shape::Top(*count as usize),

@@ -16,20 +16,20 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::expressions::Literal;
 
-use super::accumulators::{Groups, OneGroup, SlidingFrame};
-use super::distinct::Distinct;
-use crate::Call;
+use super::accumulators::{ManyGroups, OneGroup, SlidingFrame};
+use super::distinct::DistinctMethod;
+use crate::FunctionCall;
 
 /// Computes an aggregate from the states of its groups.
 ///
 /// `columns` are the arguments of the call, and then the keys of its `order_by`.
-pub(super) trait Method: Debug + Send + Sync + Sized + 'static {
+pub(super) trait AggregateMethod: Debug + Send + Sync + Sized + 'static {
     /// What a group keeps of its rows. The default is that of no rows.
     type State: Debug + Default + Clone + Send + Sync;
     /// The columns of a batch, in the form from which rows are added.
     type Batch: Debug + Send + Sync;
 
-    fn new(setup: &Setup) -> Result<Self>;
+    fn new(setup: &AggregateSetup) -> Result<Self>;
 
     /// Marks the rows that count. `None` stands for all.
     fn counted(&self, columns: &[ArrayRef]) -> Option<NullBuffer> {
@@ -54,21 +54,21 @@ pub(super) trait Method: Debug + Send + Sync + Sized + 'static {
     }
 
     /// The end of a sliding frame, if its row alone decides the value.
-    fn deciding_end(&self) -> Option<End> {
+    fn deciding_end(&self) -> Option<FrameEnd> {
         None
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum FrameEnd {
     First,
     Last,
 }
 
 /// What a method knows of its call.
 #[derive(Debug, Clone)]
-pub(super) struct Setup {
-    pub definition: Definition,
+pub(super) struct AggregateSetup {
+    pub definition: AggregateDefinition,
     pub types: Vec<DataType>,
     /// The value of each argument that is a literal.
     constants: Vec<Option<ScalarValue>>,
@@ -78,24 +78,24 @@ pub(super) struct Setup {
 
 /// An aggregate that tasks find by name.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Definition {
+pub(super) struct AggregateDefinition {
     /// Begins with `spark_`.
     pub name: &'static str,
     returns: fn(&[DataType]) -> DataType,
     /// If not, no rows give zero or an empty array.
     is_nullable: bool,
     is_distinct: bool,
-    pub accumulators: Accumulators,
+    pub accumulators: AccumulatorFactories,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Accumulators {
-    pub groups: fn(&Setup) -> Result<Box<dyn GroupsAccumulator>>,
-    one_group: fn(&Setup) -> Result<Box<dyn Accumulator>>,
-    sliding: fn(&Setup) -> Result<Box<dyn Accumulator>>,
+pub(super) struct AccumulatorFactories {
+    pub groups: fn(&AggregateSetup) -> Result<Box<dyn GroupsAccumulator>>,
+    one_group: fn(&AggregateSetup) -> Result<Box<dyn Accumulator>>,
+    sliding: fn(&AggregateSetup) -> Result<Box<dyn Accumulator>>,
 }
 
-impl Setup {
+impl AggregateSetup {
     /// Returns an argument that the caller has given as a literal.
     pub(super) fn constant(&self, index: usize) -> Result<&ScalarValue> {
         let value = self.constants.get(index).and_then(Option::as_ref);
@@ -107,19 +107,19 @@ impl Setup {
     }
 }
 
-impl Accumulators {
-    const fn of<M: Method>() -> Self {
+impl AccumulatorFactories {
+    const fn of<M: AggregateMethod>() -> Self {
         Self {
-            groups: |setup| Ok(Box::new(Groups::new(M::new(setup)?))),
+            groups: |setup| Ok(Box::new(ManyGroups::new(M::new(setup)?))),
             one_group: |setup| Ok(Box::new(OneGroup::new(M::new(setup)?))),
             sliding: |setup| Ok(Box::new(SlidingFrame::new(M::new(setup)?))),
         }
     }
 }
 
-impl Definition {
-    pub(super) const fn new<M: Method>(name: &'static str, returns: fn(&[DataType]) -> DataType) -> Self {
-        Self { name, returns, is_nullable: true, is_distinct: false, accumulators: Accumulators::of::<M>() }
+impl AggregateDefinition {
+    pub(super) const fn new<M: AggregateMethod>(name: &'static str, returns: fn(&[DataType]) -> DataType) -> Self {
+        Self { name, returns, is_nullable: true, is_distinct: false, accumulators: AccumulatorFactories::of::<M>() }
     }
 
     pub(super) const fn never_null(self) -> Self {
@@ -130,7 +130,7 @@ impl Definition {
         Self { is_distinct: true, ..self }
     }
 
-    pub(super) fn call(&self, arguments: Vec<Expr>, call: &Call<'_>) -> Expr {
+    pub(super) fn call(&self, arguments: Vec<Expr>, call: &FunctionCall<'_>) -> Expr {
         super::calls::call_of(self.function(), arguments, call)
     }
 
@@ -142,12 +142,12 @@ impl Definition {
 
 #[derive(Debug)]
 struct Aggregate {
-    definition: Definition,
+    definition: AggregateDefinition,
     signature: Signature,
 }
 
 impl Aggregate {
-    fn setup(&self, call: &AccumulatorArgs<'_>) -> Result<(Accumulators, Setup)> {
+    fn setup(&self, call: &AccumulatorArgs<'_>) -> Result<(AccumulatorFactories, AggregateSetup)> {
         let definition = self.definition;
         let types = call.expr_fields.iter().map(|field| field.data_type().clone()).collect();
         let constants = call.exprs.iter().map(|expr| Some(expr.downcast_ref::<Literal>()?.value().clone())).collect();
@@ -156,8 +156,9 @@ impl Aggregate {
             order.push(SortField::new_with_options(key.expr.data_type(call.schema)?, key.options));
         }
         let is_distinct = call.is_distinct || definition.is_distinct;
-        let accumulators = if is_distinct { Accumulators::of::<Distinct>() } else { definition.accumulators };
-        Ok((accumulators, Setup { definition, types, constants, order, returns: call.return_type().clone() }))
+        let accumulators =
+            if is_distinct { AccumulatorFactories::of::<DistinctMethod>() } else { definition.accumulators };
+        Ok((accumulators, AggregateSetup { definition, types, constants, order, returns: call.return_type().clone() }))
     }
 }
 

@@ -10,33 +10,34 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 
 use super::calls::{aggregate, constant_integer, expect_plain, name_with_key, refuse_ignore_nulls, take_flag};
-use super::distinct::Counts;
-use super::method::{Definition, Method, Setup};
+use super::distinct::RowCounts;
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup};
 use super::row_format::RowFormat;
-use crate::function::Family;
-use crate::{Call, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[aggregate(&["mode"], mode), aggregate(&["collect_frequent_items"], frequent_items)],
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[MODE, FREQUENT];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[MODE, FREQUENT];
 
 /// Its second argument says whether the greatest value wins a tie.
-const MODE: Definition = Definition::new::<Mode>("spark_mode", |types| types[0].clone());
+const MODE: AggregateDefinition = AggregateDefinition::new::<Mode>("spark_mode", |types| types[0].clone());
 
 /// Its second argument is the number of values that it keeps.
-const FREQUENT: Definition =
-    Definition::new::<Frequent>("spark_frequent_items", |types| DataType::new_list(types[0].clone(), true))
-        .never_null();
+const FREQUENT: AggregateDefinition = AggregateDefinition::new::<FrequentItems>("spark_frequent_items", |types| {
+    DataType::new_list(types[0].clone(), true)
+})
+.never_null();
 
-fn frequent_items(call: &mut Call<'_>) -> Result<Expr> {
+fn frequent_items(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 2..=2)?;
     Ok(FREQUENT.call(vec![call.arguments[0].expr.clone(), lit(constant_integer(call, 1)?.max(1) as u64)], call))
 }
 
-fn mode(call: &mut Call<'_>) -> Result<Expr> {
+fn mode(call: &mut FunctionCall<'_>) -> Result<Expr> {
     refuse_ignore_nulls(call)?;
     match (&call.modifiers.within_group[..], call.arguments.len()) {
         ([key], 0) => {
@@ -65,11 +66,11 @@ struct Mode {
     prefers_greatest: bool,
 }
 
-impl Method for Mode {
-    type State = Counts;
+impl AggregateMethod for Mode {
+    type State = RowCounts;
     type Batch = Rows;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         Ok(Self { format: RowFormat::new(&setup.types[..1])?, prefers_greatest: setup.flag(1)? })
     }
 
@@ -77,19 +78,19 @@ impl Method for Mode {
         self.format.keys(&columns[..1])
     }
 
-    fn add(&self, state: &mut Counts, batch: &Rows, row: usize) {
+    fn add(&self, state: &mut RowCounts, batch: &Rows, row: usize) {
         state.add(batch.row(row).data(), 1);
     }
 
-    fn encode(&self, state: &mut Counts, out: &mut Vec<u8>) {
+    fn encode(&self, state: &mut RowCounts, out: &mut Vec<u8>) {
         state.encode(out);
     }
 
-    fn merge(&self, state: &mut Counts, encoded: &[u8]) {
+    fn merge(&self, state: &mut RowCounts, encoded: &[u8]) {
         state.merge(encoded);
     }
 
-    fn finish(&self, states: &mut [Counts]) -> Result<ArrayRef> {
+    fn finish(&self, states: &mut [RowCounts]) -> Result<ArrayRef> {
         let modes = states.iter().map(|state| {
             // The last of equal maxima wins.
             let most = match self.prefers_greatest {
@@ -101,7 +102,7 @@ impl Method for Mode {
         self.format.column(&modes.collect::<Vec<_>>())
     }
 
-    fn heap_bytes(state: &Counts) -> usize {
+    fn heap_bytes(state: &RowCounts) -> usize {
         state.heap_bytes
     }
 }
@@ -109,13 +110,13 @@ impl Method for Mode {
 /// Keeps every value that more than one in `kept` rows have, and perhaps others: Misra and Gries, "Finding repeated
 /// elements" (1982).
 #[derive(Debug)]
-struct Frequent {
+struct FrequentItems {
     format: RowFormat,
     kept: usize,
 }
 
-impl Frequent {
-    fn trim(&self, state: &mut Counts) {
+impl FrequentItems {
+    fn trim(&self, state: &mut RowCounts) {
         if state.of.len() > self.kept {
             let mut counts: Vec<u64> = state.of.values().copied().collect();
             let (_, surplus, _) = counts.select_nth_unstable_by(self.kept, |one, other| other.cmp(one));
@@ -126,11 +127,11 @@ impl Frequent {
     }
 }
 
-impl Method for Frequent {
-    type State = Counts;
+impl AggregateMethod for FrequentItems {
+    type State = RowCounts;
     type Batch = Rows;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let kept: u64 = setup.constant(1)?.clone().try_into()?;
         Ok(Self { format: RowFormat::new(&setup.types[..1])?, kept: kept as usize })
     }
@@ -143,21 +144,21 @@ impl Method for Frequent {
         self.format.keys(&columns[..1])
     }
 
-    fn add(&self, state: &mut Counts, batch: &Rows, row: usize) {
+    fn add(&self, state: &mut RowCounts, batch: &Rows, row: usize) {
         state.add(batch.row(row).data(), 1);
         self.trim(state);
     }
 
-    fn encode(&self, state: &mut Counts, out: &mut Vec<u8>) {
+    fn encode(&self, state: &mut RowCounts, out: &mut Vec<u8>) {
         state.encode(out);
     }
 
-    fn merge(&self, state: &mut Counts, encoded: &[u8]) {
+    fn merge(&self, state: &mut RowCounts, encoded: &[u8]) {
         state.merge(encoded);
         self.trim(state);
     }
 
-    fn finish(&self, states: &mut [Counts]) -> Result<ArrayRef> {
+    fn finish(&self, states: &mut [RowCounts]) -> Result<ArrayRef> {
         let values =
             self.format.columns(states.iter().flat_map(|state| state.of.keys()).map(|row| &**row))?.swap_remove(0);
         let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
@@ -165,7 +166,7 @@ impl Method for Frequent {
         Ok(Arc::new(ListArray::try_new(item, offsets, values, None)?))
     }
 
-    fn heap_bytes(state: &Counts) -> usize {
+    fn heap_bytes(state: &RowCounts) -> usize {
         state.heap_bytes
     }
 }

@@ -14,11 +14,11 @@ use shoal_functions::{CoMoments, moment_ratio};
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, expect_plain};
-use super::method::{Definition, Method, Setup, put_words, words};
-use crate::Call;
-use crate::function::Family;
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words, words};
+use crate::FunctionCall;
+use crate::function::FunctionFamily;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["stddev_samp", "stddev", "std"], |call| statistic(call, "stddev_samp", 1)),
         aggregate(&["var_samp", "variance"], |call| statistic(call, "var_samp", 1)),
@@ -30,7 +30,7 @@ pub(super) const FAMILY: Family = Family {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[
     define::<Moments>("spark_stddev_samp"),
     define::<Moments>("spark_stddev_pop"),
     define::<Moments>("spark_var_samp"),
@@ -48,11 +48,11 @@ pub(super) const DEFINITIONS: &[Definition] = &[
     define::<PairStatistic>("spark_regr_syy"),
 ];
 
-const fn define<M: Method>(name: &'static str) -> Definition {
-    Definition::new::<M>(name, |_| DataType::Float64)
+const fn define<M: AggregateMethod>(name: &'static str) -> AggregateDefinition {
+    AggregateDefinition::new::<M>(name, |_| DataType::Float64)
 }
 
-fn statistic(call: &Call<'_>, name: &str, count: usize) -> Result<Expr> {
+fn statistic(call: &FunctionCall<'_>, name: &str, count: usize) -> Result<Expr> {
     expect_plain(call, count..=count)?;
     let mut arguments = (0..count).map(|index| call.argument(index, &SparkType::Double)).collect::<Result<Vec<_>>>()?;
     if name.starts_with("regr_") {
@@ -72,11 +72,11 @@ fn decode<const N: usize>(encoded: &[u8]) -> [f64; N] {
 #[derive(Debug)]
 struct Moments(fn([f64; 5]) -> Option<f64>);
 
-impl Method for Moments {
+impl AggregateMethod for Moments {
     type State = [f64; 5];
     type Batch = Float64Array;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         Ok(Self(match setup.definition.name {
             "spark_stddev_samp" => |[n, _, m2, ..]| moment_ratio(m2, n - 1.0).map(f64::sqrt),
             "spark_stddev_pop" => |[n, _, m2, ..]| moment_ratio(m2, n).map(f64::sqrt),
@@ -133,11 +133,11 @@ impl Method for Moments {
 #[derive(Debug)]
 struct PairStatistic(fn(CoMoments) -> Option<f64>);
 
-impl Method for PairStatistic {
+impl AggregateMethod for PairStatistic {
     type State = CoMoments;
     type Batch = [Float64Array; 2];
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         Ok(Self(match setup.definition.name {
             "spark_corr" => correlation,
             "spark_covar_samp" => |m| moment_ratio(m.xy, m.count - 1.0),

@@ -14,15 +14,15 @@ use shoal_spark_plan::{Literal, SparkType};
 use super::calls::{
     aggregate, constant, constant_integer, expect_plain, name_with_key, out_of_range, refuse_ignore_nulls,
 };
-use super::method::{Definition, Method, Setup, put_words, words};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words, words};
 use super::quantile_summary::QuantileSummary;
 use super::totals::{integer_type, relabel};
-use crate::function::Family;
-use crate::{Call, CastMode, Value, error};
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, TypedExpr, error};
 
 const DEFAULT_ACCURACY: i32 = 10_000;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["median"], median),
         aggregate(&["percentile"], percentile),
@@ -33,25 +33,26 @@ pub(super) const FAMILY: Family = Family {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[CONTINUOUS, DISCRETE, APPROXIMATE];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[CONTINUOUS, DISCRETE, APPROXIMATE];
 
 /// Their arguments are the value, the shares, the frequency, and whether the order is descending.
-const CONTINUOUS: Definition = Definition::new::<Exact>("spark_percentile", returns);
-const DISCRETE: Definition = Definition::new::<Exact>("spark_percentile_disc", returns);
+const CONTINUOUS: AggregateDefinition = AggregateDefinition::new::<ExactPercentile>("spark_percentile", returns);
+const DISCRETE: AggregateDefinition = AggregateDefinition::new::<ExactPercentile>("spark_percentile_disc", returns);
 
 /// Its arguments are the value, the shares and the relative error.
-const APPROXIMATE: Definition = Definition::new::<Approximate>("spark_percentile_approx", returns);
+const APPROXIMATE: AggregateDefinition =
+    AggregateDefinition::new::<ApproximatePercentile>("spark_percentile_approx", returns);
 
 fn returns(types: &[DataType]) -> DataType {
     if types[1].is_nested() { DataType::new_list(types[0].clone(), false) } else { types[0].clone() }
 }
 
-fn median(call: &mut Call<'_>) -> Result<Expr> {
+fn median(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     Ok(CONTINUOUS.call(vec![measure(call, &call.arguments[0])?, lit(0.5), lit(1_i64), lit(false)], call))
 }
 
-fn percentile(call: &mut Call<'_>) -> Result<Expr> {
+fn percentile(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 2..=3)?;
     call.default(2, Literal::Integer(1))?;
     if !call.arguments[2].data_type.is_integral() {
@@ -61,7 +62,7 @@ fn percentile(call: &mut Call<'_>) -> Result<Expr> {
     Ok(CONTINUOUS.call(vec![value, shares(call, 1)?, frequency, lit(false)], call))
 }
 
-fn within_group(call: &mut Call<'_>, definition: Definition) -> Result<Expr> {
+fn within_group(call: &mut FunctionCall<'_>, definition: AggregateDefinition) -> Result<Expr> {
     refuse_ignore_nulls(call)?;
     call.expect(1..=1)?;
     let [key] = &call.modifiers.within_group[..] else {
@@ -75,7 +76,7 @@ fn within_group(call: &mut Call<'_>, definition: Definition) -> Result<Expr> {
     Ok(definition.call(vec![value, shares(call, 0)?, lit(1_i64), lit(is_descending)], call))
 }
 
-fn approximate(call: &mut Call<'_>) -> Result<Expr> {
+fn approximate(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 2..=3)?;
     call.default(2, Literal::Integer(DEFAULT_ACCURACY))?;
     let accuracy = constant_integer(call, 2)?;
@@ -84,14 +85,16 @@ fn approximate(call: &mut Call<'_>) -> Result<Expr> {
     }
     let value = match &call.arguments[0] {
         given if given.data_type.is_numeric() => given.expr.clone(),
-        Value { data_type: SparkType::Date | SparkType::Timestamp | SparkType::TimestampNtz, expr, .. } => expr.clone(),
+        TypedExpr { data_type: SparkType::Date | SparkType::Timestamp | SparkType::TimestampNtz, expr, .. } => {
+            expr.clone()
+        }
         given => measure(call, given)?,
     };
     Ok(APPROXIMATE.call(vec![value, shares(call, 1)?, lit(1.0 / accuracy as f64)], call))
 }
 
 /// Returns a value as a double, unless it is an interval.
-fn measure(call: &Call<'_>, value: &Value) -> Result<Expr> {
+fn measure(call: &FunctionCall<'_>, value: &TypedExpr) -> Result<Expr> {
     match &value.data_type {
         SparkType::YearMonthInterval | SparkType::DayTimeInterval => Ok(value.expr.clone()),
         of if of.is_numeric() || matches!(of, SparkType::String | SparkType::Null) => {
@@ -102,7 +105,7 @@ fn measure(call: &Call<'_>, value: &Value) -> Result<Expr> {
 }
 
 /// Returns a constant share between 0 and 1, or an array of them.
-fn shares(call: &Call<'_>, index: usize) -> Result<Expr> {
+fn shares(call: &FunctionCall<'_>, index: usize) -> Result<Expr> {
     let is_array = matches!(call.arguments[index].data_type, SparkType::Array { .. });
     let shares =
         constant(call, index, &if is_array { SparkType::array(SparkType::Double) } else { SparkType::Double })?;
@@ -121,7 +124,7 @@ struct Shares {
 }
 
 impl Shares {
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let shares = Self::numbers(setup.constant(1)?)?;
         Ok(Self { shares, value_type: setup.types[0].clone(), returns: setup.returns.clone() })
     }
@@ -167,13 +170,13 @@ fn from_doubles(doubles: &Float64Array, to: &DataType) -> Result<ArrayRef> {
 }
 
 #[derive(Debug)]
-struct Exact {
+struct ExactPercentile {
     shares: Shares,
     is_discrete: bool,
     is_descending: bool,
 }
 
-impl Exact {
+impl ExactPercentile {
     fn at(&self, sorted: &[(f64, u64)], share: f64) -> Option<f64> {
         let count = sorted.iter().fold(0_u64, |count, (_, frequency)| count.saturating_add(*frequency));
         let nth = |position: f64| {
@@ -194,12 +197,12 @@ impl Exact {
     }
 }
 
-impl Method for Exact {
+impl AggregateMethod for ExactPercentile {
     /// Values with their frequencies.
     type State = Vec<(f64, u64)>;
     type Batch = (Float64Array, Int64Array);
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let is_discrete = setup.definition.name == DISCRETE.name;
         Ok(Self { shares: Shares::new(setup)?, is_discrete, is_descending: setup.flag(3)? })
     }
@@ -254,16 +257,16 @@ fn sort_and_count(values: &mut Vec<(f64, u64)>, is_descending: bool) {
 }
 
 #[derive(Debug)]
-struct Approximate {
+struct ApproximatePercentile {
     shares: Shares,
     error: f64,
 }
 
-impl Method for Approximate {
+impl AggregateMethod for ApproximatePercentile {
     type State = QuantileSummary;
     type Batch = Float64Array;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         Ok(Self { shares: Shares::new(setup)?, error: setup.constant(2)?.clone().try_into()? })
     }
 

@@ -10,15 +10,15 @@ use super::calls::{
 };
 use super::keyed::{self, FIRST_KEY, KeyedFormat, KeyedRows, OPTION};
 use super::lists;
-use super::method::{Definition, End, Method, Setup};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, FrameEnd};
 use super::row_format::{pairs, put_pair};
-use crate::Call;
-use crate::function::Family;
+use crate::FunctionCall;
+use crate::function::FunctionFamily;
 
 /// Spark's limit for the `k` of `max_by`.
 const TOP_ROWS_MAX: i64 = 100_000;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["first", "first_value", "any_value"], |call| at_end(call, FIRST)),
         aggregate(&["last", "last_value"], |call| at_end(call, LAST)),
@@ -27,16 +27,16 @@ pub(super) const FAMILY: Family = Family {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[Definition] = &[FIRST, LAST, LAST_BY];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[FIRST, LAST, LAST_BY];
 
 /// Their option says whether NULLs are skipped.
-pub(super) const FIRST: Definition = Definition::new::<Pick>("spark_first", |types| types[0].clone());
-pub(super) const LAST: Definition = Definition::new::<Pick>("spark_last", |types| types[0].clone());
+pub(super) const FIRST: AggregateDefinition = AggregateDefinition::new::<Pick>("spark_first", |types| types[0].clone());
+pub(super) const LAST: AggregateDefinition = AggregateDefinition::new::<Pick>("spark_last", |types| types[0].clone());
 
 /// It skips the rows whose key is NULL.
-const LAST_BY: Definition = Definition::new::<Pick>("spark_last_by", |types| types[0].clone());
+const LAST_BY: AggregateDefinition = AggregateDefinition::new::<Pick>("spark_last_by", |types| types[0].clone());
 
-fn at_end(call: &mut Call<'_>, end: Definition) -> Result<Expr> {
+fn at_end(call: &mut FunctionCall<'_>, end: AggregateDefinition) -> Result<Expr> {
     refuse_within_group(call)?;
     call.expect(1..=2)?;
     let ignores_nulls = take_flag(call, 1)? || call.modifiers.ignores_nulls;
@@ -45,7 +45,7 @@ fn at_end(call: &mut Call<'_>, end: Definition) -> Result<Expr> {
     Ok(end.function().call(arguments))
 }
 
-fn by_key(call: &mut Call<'_>) -> Result<Expr> {
+fn by_key(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 2..=3)?;
     let (value, key, is_max) = (call.arguments[0].expr.clone(), orderable(call, 1)?, call.name == "max_by");
     if call.arguments.len() == 2 {
@@ -59,21 +59,21 @@ fn by_key(call: &mut Call<'_>) -> Result<Expr> {
 }
 
 /// Returns the value at the greatest or the least key. A NULL inside a key is less than all values.
-pub(super) fn at_extreme(value: Expr, key: Expr, is_max: bool, call: &Call<'_>) -> Expr {
+pub(super) fn at_extreme(value: Expr, key: Expr, is_max: bool, call: &FunctionCall<'_>) -> Expr {
     LAST_BY.call(keyed::arguments(value, false.into(), &[key.sort(is_max, is_max)]), call)
 }
 
 #[derive(Debug)]
 struct Pick {
     format: KeyedFormat,
-    end: End,
+    end: FrameEnd,
     /// The column in which a row must have a value.
     required: Option<usize>,
 }
 
 impl Pick {
     fn offer(&self, picked: &mut Vec<u8>, (key, value): (&[u8], &[u8])) {
-        let wins = |(known, _)| if self.end == End::First { key < known } else { key >= known };
+        let wins = |(known, _)| if self.end == FrameEnd::First { key < known } else { key >= known };
         if pairs(picked).next().is_none_or(wins) {
             picked.clear();
             put_pair(picked, key, value);
@@ -81,14 +81,14 @@ impl Pick {
     }
 }
 
-impl Method for Pick {
+impl AggregateMethod for Pick {
     /// The key and the value, or nothing.
     type State = Vec<u8>;
     type Batch = KeyedRows;
 
-    fn new(setup: &Setup) -> Result<Self> {
+    fn new(setup: &AggregateSetup) -> Result<Self> {
         let name = setup.definition.name;
-        let end = if name == FIRST.name { End::First } else { End::Last };
+        let end = if name == FIRST.name { FrameEnd::First } else { FrameEnd::Last };
         let required = if name == LAST_BY.name { Some(FIRST_KEY) } else { setup.flag(OPTION)?.then_some(0) };
         Ok(Self { format: KeyedFormat::new(setup)?, end, required })
     }
@@ -122,7 +122,7 @@ impl Method for Pick {
         state.capacity()
     }
 
-    fn deciding_end(&self) -> Option<End> {
+    fn deciding_end(&self) -> Option<FrameEnd> {
         (self.required != Some(FIRST_KEY)).then_some(self.end)
     }
 }

@@ -12,8 +12,8 @@ use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, call_of, expect_plain, orderable};
 use super::row_format::RowFormat;
-use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Kernel, Value, error};
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, TypedExpr, error};
 
 const PRECISION_MAX: u8 = SparkType::PRECISION_MAX;
 
@@ -26,7 +26,7 @@ const AVERAGE_DIGITS: u8 = 4;
 /// It holds every long.
 const WHOLE_NUMBER: DataType = DataType::Decimal128(20, 0);
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["count"], count),
         aggregate(&["count_if"], count_if),
@@ -50,22 +50,22 @@ const RELABEL: Kernel =
     Kernel { name: "spark_relabel", run: |arguments| relabel(&arguments.array(0)?, arguments.returns) };
 const ROW_KEY: Kernel = Kernel { name: "spark_row_key", run: row_keys };
 
-fn engine(name: &str, value: Expr, call: &Call<'_>) -> Result<Expr> {
+fn engine(name: &str, value: Expr, call: &FunctionCall<'_>) -> Result<Expr> {
     let function = shoal_functions::aggregate_function(name);
     Ok(call_of(function.ok_or_else(|| internal_datafusion_err!("the engine lacks {name}"))?, vec![value], call))
 }
 
-fn count_of(value: Expr, call: &Call<'_>) -> Expr {
+fn count_of(value: Expr, call: &FunctionCall<'_>) -> Expr {
     call_of(count_udaf(), vec![value], call)
 }
 
 /// Returns `value` for the rows in which no argument is NULL.
-fn if_complete(value: Expr, call: &Call<'_>) -> Result<Expr> {
+fn if_complete(value: Expr, call: &FunctionCall<'_>) -> Result<Expr> {
     let is_complete = conjunction(call.arguments.iter().map(|given| given.expr.clone().is_not_null()));
     when(is_complete.unwrap_or_else(|| lit(true)), value).end()
 }
 
-fn count(call: &mut Call<'_>) -> Result<Expr> {
+fn count(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 1..=usize::MAX)?;
     let counted = match &call.arguments[..] {
         [only] if !(call.modifiers.is_distinct && only.data_type.to_arrow().is_nested()) => only.expr.clone(),
@@ -78,31 +78,31 @@ fn count(call: &mut Call<'_>) -> Result<Expr> {
 }
 
 /// Turns each row into bytes. DataFusion counts a whole batch as the memory of each distinct struct.
-fn row_keys(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn row_keys(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let columns = (0..arguments.values.len()).map(|index| arguments.array(index)).collect::<Result<Vec<_>>>()?;
     let types: Vec<_> = columns.iter().map(|column| column.data_type().clone()).collect();
     Ok(Arc::new(RowFormat::new(&types)?.keys(&columns)?.try_into_binary()?))
 }
 
-fn count_if(call: &mut Call<'_>) -> Result<Expr> {
+fn count_if(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     Ok(count_of(when(call.argument(0, &SparkType::Boolean)?, lit(true)).end()?, call))
 }
 
-fn regr_count(call: &mut Call<'_>) -> Result<Expr> {
+fn regr_count(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 2..=2)?;
     call.arguments_as([SparkType::Double, SparkType::Double])?;
     count(call)
 }
 
-fn regr_avg(call: &Call<'_>, index: usize) -> Result<Expr> {
+fn regr_avg(call: &FunctionCall<'_>, index: usize) -> Result<Expr> {
     expect_plain(call, 2..=2)?;
     call.arguments_as([SparkType::Double, SparkType::Double])?;
     let value = summand(call, index)?;
-    average(Value { expr: if_complete(value.expr.clone(), call)?, ..value }, CastMode::Ansi, call)
+    average(TypedExpr { expr: if_complete(value.expr.clone(), call)?, ..value }, CastMode::Ansi, call)
 }
 
-fn extreme(call: &mut Call<'_>) -> Result<Expr> {
+fn extreme(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     let value = orderable(call, 0)?;
     match call.arguments[0].data_type {
@@ -114,13 +114,13 @@ fn extreme(call: &mut Call<'_>) -> Result<Expr> {
     }
 }
 
-fn logical(call: &Call<'_>, name: &str) -> Result<Expr> {
+fn logical(call: &FunctionCall<'_>, name: &str) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     engine(name, call.argument(0, &SparkType::Boolean)?, call)
 }
 
 /// Returns an argument as a number or an interval.
-fn summand(call: &Call<'_>, index: usize) -> Result<Value> {
+fn summand(call: &FunctionCall<'_>, index: usize) -> Result<TypedExpr> {
     use SparkType::*;
     let given = call.arguments[index].clone();
     match given.data_type {
@@ -130,9 +130,9 @@ fn summand(call: &Call<'_>, index: usize) -> Result<Value> {
     }
 }
 
-fn sum(call: &Call<'_>, mode: CastMode) -> Result<Expr> {
+fn sum(call: &FunctionCall<'_>, mode: CastMode) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
-    let Value { expr, data_type, .. } = summand(call, 0)?;
+    let TypedExpr { expr, data_type, .. } = summand(call, 0)?;
     let is_try = mode == CastMode::Try;
     match data_type {
         SparkType::Double => engine("sum", expr, call),
@@ -150,17 +150,17 @@ fn sum(call: &Call<'_>, mode: CastMode) -> Result<Expr> {
     }
 }
 
-fn avg(call: &Call<'_>, mode: CastMode) -> Result<Expr> {
+fn avg(call: &FunctionCall<'_>, mode: CastMode) -> Result<Expr> {
     expect_plain(call, 1..=1)?;
     average(summand(call, 0)?, mode, call)
 }
 
-fn average(value: Value, mode: CastMode, call: &Call<'_>) -> Result<Expr> {
+fn average(value: TypedExpr, mode: CastMode, call: &FunctionCall<'_>) -> Result<Expr> {
     let mean = |summed: Expr, counted: Expr, returns| {
         let kernel = if mode == CastMode::Try { TRY_MEAN } else { MEAN };
         Ok(kernel.call_passing_nulls(vec![engine("sum", summed, call)?, count_of(counted, call)], &returns))
     };
-    let Value { expr, data_type, .. } = value;
+    let TypedExpr { expr, data_type, .. } = value;
     match data_type {
         SparkType::Decimal { precision, scale } => {
             let may_overflow = mode == CastMode::Try && precision + SUM_DIGITS > PRECISION_MAX;
@@ -206,7 +206,7 @@ pub(super) fn relabel(values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
 }
 
 /// Divides decimal sums by counts, and rounds half away from zero.
-fn mean(arguments: &Arguments<'_>, mode: CastMode) -> Result<ArrayRef> {
+fn mean(arguments: &KernelArguments<'_>, mode: CastMode) -> Result<ArrayRef> {
     let (sums, counts) = (arguments.array(0)?, arguments.primitive::<Int64Type>(1)?);
     let (&DataType::Decimal128(precision, scale), DataType::Decimal128(_, given) | DataType::Decimal256(_, given)) =
         (arguments.returns, sums.data_type())

@@ -17,10 +17,10 @@ use shoal_spark_plan::{Literal, SparkType};
 use super::calls::{
     constant_integer, evaluate, expect_plain, out_of_range, refuse_within_group, take_flag, unsupported_clause,
 };
-use crate::function::Family;
-use crate::{Call, CastMode, Function, Kind};
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, FunctionKind, SparkFunction};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         window(&["row_number"], |call| position(call, row_number_udwf()).map(as_integer)),
         window(&["rank"], |call| rank(call, rank_udwf()).map(as_integer)),
@@ -31,18 +31,18 @@ pub(super) const FAMILY: Family = Family {
         window(&["lag", "lead"], shift),
         window(&["nth_value"], nth_value),
         // The client sends it for `zipWithIndex`, without a window. The resolver gives it the order of the rows.
-        Function::scalar(&["distributed_sequence_id"], |call| {
+        SparkFunction::scalar(&["distributed_sequence_id"], |call| {
             Ok(cast(position(call, row_number_udwf())?, DataType::Int64) - lit(1_i64))
         }),
     ],
     kernels: &[],
 };
 
-const fn window(names: &'static [&'static str], build: fn(&mut Call<'_>) -> Result<Expr>) -> Function {
-    Function::new(names, Kind::Window, build)
+const fn window(names: &'static [&'static str], build: fn(&mut FunctionCall<'_>) -> Result<Expr>) -> SparkFunction {
+    SparkFunction::new(names, FunctionKind::Window, build)
 }
 
-fn over(function: Arc<WindowUDF>, arguments: Vec<Expr>, call: &Call<'_>) -> Result<Expr> {
+fn over(function: Arc<WindowUDF>, arguments: Vec<Expr>, call: &FunctionCall<'_>) -> Result<Expr> {
     refuse_within_group(call)?;
     if call.modifiers.is_distinct {
         return Err(unsupported_clause(call, "DISTINCT"));
@@ -56,30 +56,30 @@ fn as_integer(position: Expr) -> Expr {
     cast(position, DataType::Int32)
 }
 
-fn position(call: &Call<'_>, function: Arc<WindowUDF>) -> Result<Expr> {
+fn position(call: &FunctionCall<'_>, function: Arc<WindowUDF>) -> Result<Expr> {
     expect_plain(call, 0..=0)?;
     over(function, Vec::new(), call)
 }
 
-fn rank(call: &mut Call<'_>, function: Arc<WindowUDF>) -> Result<Expr> {
+fn rank(call: &mut FunctionCall<'_>, function: Arc<WindowUDF>) -> Result<Expr> {
     call.shown = Some(format!("{}()", call.name.to_uppercase()));
     position(call, function)
 }
 
-fn positive(call: &Call<'_>, index: usize, what: &str) -> Result<Expr> {
+fn positive(call: &FunctionCall<'_>, index: usize, what: &str) -> Result<Expr> {
     match constant_integer(call, index)? {
         number if number > 0 && i32::try_from(number).is_ok() => Ok(lit(number)),
         _ => Err(out_of_range(call, &format!("the {what} must be between 1 and {}", i32::MAX))),
     }
 }
 
-fn ntile(call: &mut Call<'_>) -> Result<Expr> {
+fn ntile(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 0..=1)?;
     call.default(0, Literal::Integer(1))?;
     over(ntile_udwf(), vec![positive(call, 0, "buckets")?], call).map(as_integer)
 }
 
-fn nth_value(call: &mut Call<'_>) -> Result<Expr> {
+fn nth_value(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=3)?;
     call.modifiers.ignores_nulls |= take_flag(call, 2)?;
     if call.modifiers.ignores_nulls {
@@ -88,7 +88,7 @@ fn nth_value(call: &mut Call<'_>) -> Result<Expr> {
     over(nth_value_udwf(), vec![call.arguments[0].expr.clone(), positive(call, 1, "offset")?], call)
 }
 
-fn shift(call: &mut Call<'_>) -> Result<Expr> {
+fn shift(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=4)?;
     call.default(1, Literal::Integer(1))?;
     call.default(2, Literal::Null(SparkType::Null))?;

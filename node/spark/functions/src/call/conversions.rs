@@ -4,9 +4,9 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::{Literal, SparkType};
 
-use crate::{Call, CastMode, Value, cast, coercion, literal};
+use crate::{CastMode, FunctionCall, TypedExpr, cast, coercion, literal};
 
-impl Call<'_> {
+impl FunctionCall<'_> {
     /// Adds an argument at `index` if it is the first that is missing. It shows in the name: `round(x, 0)`.
     pub fn default(&mut self, index: usize, value: Literal) -> Result<()> {
         if self.arguments.len() == index {
@@ -26,7 +26,7 @@ impl Call<'_> {
     }
 
     /// Returns a numeric argument as it is. Text and NULL become doubles.
-    pub fn number(&self, index: usize) -> Result<Value> {
+    pub fn number(&self, index: usize) -> Result<TypedExpr> {
         self.expect(index + 1..=usize::MAX)?;
         let given = self.arguments[index].clone();
         match given.data_type {

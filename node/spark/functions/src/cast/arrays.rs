@@ -11,7 +11,7 @@ use shoal_arrow::error::external;
 use shoal_spark_plan::SparkType;
 
 use super::{CastMode, numbers, parse, print};
-use crate::datetime::{self, MICROS_PER_DAY, Zone};
+use crate::datetime::{self, MICROS_PER_DAY, SparkTimeZone};
 use crate::error;
 
 /// Casts an array as Spark does. Structs are cast by position. `zone` is the session's time zone.
@@ -23,14 +23,14 @@ pub fn cast_array(array: &ArrayRef, to: &DataType, mode: CastMode, zone: &str) -
         return Ok(new_null_array(to, array.len()));
     }
     let spark_type = |of| SparkType::of(of).map_err(external);
-    let step = Step { from: spark_type(array.data_type())?, to: spark_type(to)?, mode, zone };
+    let step = CastStep { from: spark_type(array.data_type())?, to: spark_type(to)?, mode, zone };
     let array = usual_layout(array, &step.from)?;
     let result = match (&step.from, &step.to) {
         (SparkType::Array { .. }, SparkType::Array { .. })
         | (SparkType::Map { .. }, SparkType::Map { .. })
         | (SparkType::Struct(_), SparkType::Struct(_)) => step.nested(&array, to)?,
         (from, to) if from == to => array,
-        (_, SparkType::String) => print::texts(&array, Zone::named(zone)?)?,
+        (_, SparkType::String) => print::texts(&array, SparkTimeZone::named(zone)?)?,
         (SparkType::String, _) => step.parse(array.as_string_view())?,
         (from, to) if from.is_numeric() || to.is_numeric() => numbers::cast(&array, &step)?,
         _ => step.between_times(&array)?,
@@ -51,14 +51,14 @@ pub(super) fn with_layout(array: &dyn Array, to: &DataType) -> Result<ArrayRef> 
 }
 
 /// One level of a cast.
-pub(super) struct Step<'a> {
+pub(super) struct CastStep<'a> {
     pub from: SparkType,
     pub to: SparkType,
     pub mode: CastMode,
     zone: &'a str,
 }
 
-impl Step<'_> {
+impl CastStep<'_> {
     /// Converts each value. Where that gives none, the cast fails or gives NULL, as its mode says.
     pub(super) fn each<From: Copy, To, Out: FromIterator<Option<To>>>(
         &self,
@@ -116,7 +116,7 @@ impl Step<'_> {
             }
             SparkType::Date => self.parse_as::<Date32Type>(texts, datetime::parse_date),
             SparkType::Timestamp => {
-                let zone = Zone::named(self.zone)?;
+                let zone = SparkTimeZone::named(self.zone)?;
                 self.parse_as::<TimestampMicrosecondType>(texts, |text| datetime::parse_timestamp(text, zone))
             }
             SparkType::TimestampNtz => self.parse_as::<TimestampMicrosecondType>(texts, datetime::parse_timestamp_ntz),
@@ -142,7 +142,7 @@ impl Step<'_> {
 
     /// Casts among dates and both kinds of timestamps, by way of the session's wall clock.
     fn between_times(&self, array: &ArrayRef) -> Result<ArrayRef> {
-        let zone = Zone::named(self.zone)?;
+        let zone = SparkTimeZone::named(self.zone)?;
         let is_time = |of| matches!(of, &(SparkType::Date | SparkType::Timestamp | SparkType::TimestampNtz));
         if !is_time(&self.from) || !is_time(&self.to) {
             return self.impossible();

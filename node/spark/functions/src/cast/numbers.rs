@@ -9,13 +9,13 @@ use arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type};
 use datafusion::common::{DataFusionError, Result};
 use shoal_spark_plan::SparkType;
 
-use super::arrays::{Step, with_layout};
+use super::arrays::{CastStep, with_layout};
 use super::{decimal_text, double_text, parse_decimal};
 use crate::error;
 
 const TIMESTAMP_SCALE: i8 = 6;
 
-pub(super) fn cast(array: &ArrayRef, step: &Step<'_>) -> Result<ArrayRef> {
+pub(super) fn cast(array: &ArrayRef, step: &CastStep<'_>) -> Result<ArrayRef> {
     let integers = || {
         Ok::<_, DataFusionError>(with_layout(array, &DataType::Int64)?.as_primitive::<Int64Type>().unary(i128::from))
     };
@@ -32,7 +32,7 @@ pub(super) fn cast(array: &ArrayRef, step: &Step<'_>) -> Result<ArrayRef> {
     }
 }
 
-fn cast_decimals(values: &Decimal128Array, scale: i8, step: &Step<'_>) -> Result<ArrayRef> {
+fn cast_decimals(values: &Decimal128Array, scale: i8, step: &CastStep<'_>) -> Result<ArrayRef> {
     let overflow = |value| step.overflow(&decimal_text(value, scale));
     let Some(unit) = power_of_ten(scale.into()) else { return step.impossible() };
     Ok(match step.to {
@@ -68,7 +68,7 @@ fn cast_decimals(values: &Decimal128Array, scale: i8, step: &Step<'_>) -> Result
     })
 }
 
-fn cast_doubles(values: &Float64Array, step: &Step<'_>) -> Result<ArrayRef> {
+fn cast_doubles(values: &Float64Array, step: &CastStep<'_>) -> Result<ArrayRef> {
     let truncate = |value: f64, (least, most): (i64, i64)| {
         (value.floor() <= most as f64 && value.ceil() >= least as f64).then_some(value as i64)
     };
@@ -97,7 +97,7 @@ fn cast_doubles(values: &Float64Array, step: &Step<'_>) -> Result<ArrayRef> {
     }
 }
 
-fn bounds(step: &Step<'_>) -> Result<(i64, i64)> {
+fn bounds(step: &CastStep<'_>) -> Result<(i64, i64)> {
     let most = match step.to {
         SparkType::Byte => i8::MAX.into(),
         SparkType::Short => i16::MAX.into(),

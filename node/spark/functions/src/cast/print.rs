@@ -11,22 +11,22 @@ use shoal_arrow::error::external;
 use shoal_spark_plan::SparkType;
 
 use super::arrays::usual_layout;
-use crate::datetime::{self, Zone};
+use crate::datetime::{self, SparkTimeZone};
 
 /// Appends the text of one row.
 type Printer = Box<dyn Fn(&mut String, usize)>;
 
 #[derive(Clone, Copy)]
 struct Style {
-    zone: Zone,
+    zone: SparkTimeZone,
     is_for_show: bool,
 }
 
-pub(super) fn texts(array: &ArrayRef, zone: Zone) -> Result<ArrayRef> {
+pub(super) fn texts(array: &ArrayRef, zone: SparkTimeZone) -> Result<ArrayRef> {
     print_all(array, Style { zone, is_for_show: false })
 }
 
-pub(super) fn shown(array: &ArrayRef, zone: Zone) -> Result<ArrayRef> {
+pub(super) fn shown(array: &ArrayRef, zone: SparkTimeZone) -> Result<ArrayRef> {
     print_all(array, Style { zone, is_for_show: true })
 }
 
@@ -75,7 +75,7 @@ fn value_printer(array: ArrayRef, of: &SparkType, style: Style) -> Result<Printe
         }),
         SparkType::Date => primitive::<Date32Type>(&array, datetime::write_date),
         SparkType::Timestamp | SparkType::TimestampNtz => {
-            let zone = if *of == SparkType::Timestamp { style.zone } else { Zone::UTC };
+            let zone = if *of == SparkType::Timestamp { style.zone } else { SparkTimeZone::UTC };
             primitive::<TimestampMicrosecondType>(&array, move |out, at| datetime::write_timestamp(out, at, zone))
         }
         SparkType::Time => primitive::<Time64NanosecondType>(&array, datetime::write_time),

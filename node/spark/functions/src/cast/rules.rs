@@ -4,7 +4,7 @@ use datafusion::common::Result;
 use shoal_spark_plan::SparkType::{self, *};
 use shoal_spark_plan::StructField;
 
-use crate::{Value, error, refusal};
+use crate::{TypedExpr, error, refusal};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CastMode {
@@ -15,7 +15,7 @@ pub enum CastMode {
 }
 
 /// Fails if ANSI mode has no such cast.
-pub(super) fn check(value: &Value, to: &SparkType) -> Result<()> {
+pub(super) fn check(value: &TypedExpr, to: &SparkType) -> Result<()> {
     let from = &value.data_type;
     if exists(from, to) {
         return Ok(());

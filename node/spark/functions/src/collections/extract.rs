@@ -8,16 +8,16 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{SparkType, StructField};
 
 use super::keys::find;
-use super::lists::{Lists, column, field_of, select};
-use super::typing::{Element, call_kernel, compared_type, different_types, elements, entries, null, widen};
-use crate::function::Family;
-use crate::{Arguments, Call, Context, Function, Kernel, Value, error};
+use super::lists::{ListColumn, column, field_of, select};
+use super::typing::{ElementType, call_kernel, compared_type, different_types, elements, entries, null, widen};
+use crate::function::FunctionFamily;
+use crate::{ExprContext, FunctionCall, Kernel, KernelArguments, SparkFunction, TypedExpr, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["element_at"], |call| element_at(call, &ELEMENT_AT)),
-        Function::scalar(&["try_element_at"], |call| element_at(call, &TRY_ELEMENT_AT)),
-        Function::scalar(&["get"], |call| by_index(call, &GET)),
+        SparkFunction::scalar(&["element_at"], |call| element_at(call, &ELEMENT_AT)),
+        SparkFunction::scalar(&["try_element_at"], |call| element_at(call, &TRY_ELEMENT_AT)),
+        SparkFunction::scalar(&["get"], |call| by_index(call, &GET)),
     ],
     kernels: &[FIELD, FIELDS, ITEM, GET, ELEMENT_AT, TRY_ELEMENT_AT, LOOKUP],
 };
@@ -29,7 +29,7 @@ const FIELD: Kernel =
 pub(super) const FIELDS: Kernel = Kernel {
     name: "spark_fields",
     run: |arguments| {
-        let lists = Lists::spread(arguments, 0)?;
+        let lists = ListColumn::spread(arguments, 0)?;
         lists.with_values(lists.field(field_position(arguments)?)?).finish(arguments.returns)
     },
 };
@@ -61,13 +61,13 @@ const TRY_ELEMENT_AT: Kernel = Kernel { name: "spark_try_element_at", run: |argu
 const LOOKUP: Kernel = Kernel {
     name: "spark_map_value",
     run: |arguments| {
-        let maps = Lists::argument(arguments, 0)?;
+        let maps = ListColumn::argument(arguments, 0)?;
         select(&maps.field(1)?, find(&maps, &maps.field(0)?, &column(arguments, 1)?)?)
     },
 };
 
 /// Returns a field of a struct (or of an array of structs), an element of an array, or a value of a map.
-pub fn extract(child: Value, key: Value, context: Context<'_>) -> Result<Value> {
+pub fn extract(child: TypedExpr, key: TypedExpr, context: ExprContext<'_>) -> Result<TypedExpr> {
     let text = key.constant().and_then(|key| key.try_as_str()?);
     match (&child.data_type, text) {
         (SparkType::Null, _) => context.value(null(), "NULL"),
@@ -84,14 +84,14 @@ pub fn extract(child: Value, key: Value, context: Context<'_>) -> Result<Value> 
         (SparkType::Array { element, contains_null }, Some(name)) if let SparkType::Struct(fields) = &**element => {
             let position = find_field(fields, name, context)?;
             let field =
-                Element::new(fields[position].data_type.clone(), fields[position].is_nullable || *contains_null);
+                ElementType::new(fields[position].data_type.clone(), fields[position].is_nullable || *contains_null);
             let expr = FIELDS.call_strict(vec![child.expr, lit(position as i32)], &field.array());
             context.value(expr, format!("{}.{name}", child.name))
         }
         (SparkType::Array { .. } | SparkType::Map { .. }, _) => {
             let (name, is_map) =
                 (format!("{}[{}]", child.name, key.name), matches!(child.data_type, SparkType::Map { .. }));
-            let mut call = Call::new("[]", vec![child, key], context);
+            let mut call = FunctionCall::new("[]", vec![child, key], context);
             call.shown = Some(name.clone());
             let expr = match is_map {
                 true => {
@@ -119,7 +119,7 @@ pub fn extract(child: Value, key: Value, context: Context<'_>) -> Result<Value> 
 }
 
 /// Returns the position of the one field that has this name.
-pub(super) fn find_field(fields: &[StructField], name: &str, context: Context<'_>) -> Result<usize> {
+pub(super) fn find_field(fields: &[StructField], name: &str, context: ExprContext<'_>) -> Result<usize> {
     let found: Vec<_> = (0..fields.len()).filter(|at| context.settings.same_name(&fields[*at].name, name)).collect();
     match found[..] {
         [position] => Ok(position),
@@ -134,7 +134,7 @@ pub(super) fn find_field(fields: &[StructField], name: &str, context: Context<'_
     }
 }
 
-fn element_at(call: &mut Call<'_>, kernel: &Kernel) -> Result<Expr> {
+fn element_at(call: &mut FunctionCall<'_>, kernel: &Kernel) -> Result<Expr> {
     call.expect(2..=2)?;
     match &call.arguments[0].data_type {
         SparkType::Map { value, .. } => Ok(LOOKUP.call(map_and_key(call)?, value)),
@@ -144,14 +144,14 @@ fn element_at(call: &mut Call<'_>, kernel: &Kernel) -> Result<Expr> {
 }
 
 /// Returns a map and a key, with the keys of both in one type.
-pub(super) fn map_and_key(call: &Call<'_>) -> Result<Vec<Expr>> {
+pub(super) fn map_and_key(call: &FunctionCall<'_>) -> Result<Vec<Expr>> {
     let [key, value] = entries(call, 0)?;
     let key = compared_type(&key.data_type, &call.arguments[1].data_type, call.context)
         .ok_or_else(|| different_types(call, "MAP_FUNCTION_DIFF_TYPES"))?;
     Ok(vec![widen(&call.arguments[0], &value.map(&key), call.context)?, widen(&call.arguments[1], &key, call.context)?])
 }
 
-fn by_index(call: &mut Call<'_>, kernel: &Kernel) -> Result<Expr> {
+fn by_index(call: &mut FunctionCall<'_>, kernel: &Kernel) -> Result<Expr> {
     call.expect(2..=2)?;
     let (element, index) = (elements(call, 0)?, &call.arguments[1]);
     if !index.data_type.is_integral() && !matches!(index.data_type, SparkType::Null | SparkType::String) {
@@ -164,8 +164,8 @@ fn by_index(call: &mut Call<'_>, kernel: &Kernel) -> Result<Expr> {
 }
 
 /// Takes an element of each array. `locate` gets the index and the array's length.
-fn index(arguments: &Arguments<'_>, locate: fn(i64, usize) -> Result<Option<usize>>) -> Result<ArrayRef> {
-    let lists = Lists::argument(arguments, 0)?;
+fn index(arguments: &KernelArguments<'_>, locate: fn(i64, usize) -> Result<Option<usize>>) -> Result<ArrayRef> {
+    let lists = ListColumn::argument(arguments, 0)?;
     let position = |(row, index): (usize, Option<i64>)| match lists.range(row).zip(index) {
         Some((range, index)) => Ok(locate(index, range.len())?.map(|at| range.start + at)),
         None => Ok(None),
@@ -197,7 +197,7 @@ fn outside(class: &str, index: i64, length: usize, remedy: &str) -> DataFusionEr
     error(class, format!("{what} Use `{remedy}` to get NULL instead."))
 }
 
-fn field_position(arguments: &Arguments<'_>) -> Result<usize> {
+fn field_position(arguments: &KernelArguments<'_>) -> Result<usize> {
     match arguments.constant(1) {
         Some(ScalarValue::Int32(Some(position))) => Ok(*position as usize),
         _ => internal_err!("the position of a field is no constant"),

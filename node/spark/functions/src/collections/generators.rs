@@ -8,27 +8,27 @@ use shoal_spark_plan::{SparkType, StructField};
 
 use super::arrays::ARRAY;
 use super::layout::structs;
-use super::lists::Lists;
+use super::lists::ListColumn;
 use super::structs::STRUCT;
-use super::typing::{Element, elements, entries, exprs, null, type_error};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, Kind, refusal};
+use super::typing::{ElementType, elements, entries, exprs, null, type_error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, FunctionKind, Kernel, KernelArguments, SparkFunction, refusal};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::new(&["explode"], INNER, |call| explode(call, false)),
-        Function::new(&["explode_outer"], OUTER, |call| explode(call, false)),
-        Function::new(&["posexplode"], INNER, |call| explode(call, true)),
-        Function::new(&["posexplode_outer"], OUTER, |call| explode(call, true)),
-        Function::new(&["inline"], INNER, inline),
-        Function::new(&["inline_outer"], OUTER, inline),
-        Function::new(&["stack"], INNER, stack),
+        SparkFunction::new(&["explode"], INNER, |call| explode(call, false)),
+        SparkFunction::new(&["explode_outer"], OUTER, |call| explode(call, false)),
+        SparkFunction::new(&["posexplode"], INNER, |call| explode(call, true)),
+        SparkFunction::new(&["posexplode_outer"], OUTER, |call| explode(call, true)),
+        SparkFunction::new(&["inline"], INNER, inline),
+        SparkFunction::new(&["inline_outer"], OUTER, inline),
+        SparkFunction::new(&["stack"], INNER, stack),
     ],
     kernels: &[EXPLODE, POSEXPLODE, INLINE],
 };
 
-pub(super) const INNER: Kind = Kind::Generator { is_outer: false };
-const OUTER: Kind = Kind::Generator { is_outer: true };
+pub(super) const INNER: FunctionKind = FunctionKind::Generator { is_outer: false };
+const OUTER: FunctionKind = FunctionKind::Generator { is_outer: true };
 
 /// The rows of `stack` are expressions of the plan.
 const STACK_ROWS_MAX: usize = 10_000;
@@ -40,12 +40,12 @@ const INLINE: Kernel = Kernel { name: "spark_inline", run: |arguments| rows(argu
 
 /// Returns the type of a generator's result.
 pub(super) fn table(columns: Vec<StructField>) -> SparkType {
-    Element::new(SparkType::Struct(columns), false).array()
+    ElementType::new(SparkType::Struct(columns), false).array()
 }
 
-fn explode(call: &Call<'_>, has_position: bool) -> Result<Expr> {
+fn explode(call: &FunctionCall<'_>, has_position: bool) -> Result<Expr> {
     call.expect(1..=1)?;
-    let mut columns = Vec::from_iter(has_position.then(|| Element::new(SparkType::Integer, false).field("pos")));
+    let mut columns = Vec::from_iter(has_position.then(|| ElementType::new(SparkType::Integer, false).field("pos")));
     match call.arguments[0].data_type {
         SparkType::Array { .. } => columns.push(elements(call, 0)?.field("col")),
         SparkType::Map { .. } => {
@@ -57,22 +57,22 @@ fn explode(call: &Call<'_>, has_position: bool) -> Result<Expr> {
     Ok(if has_position { POSEXPLODE } else { EXPLODE }.call_strict(exprs(call), &table(columns)))
 }
 
-fn inline(call: &mut Call<'_>) -> Result<Expr> {
+fn inline(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=1)?;
-    let Ok(Element { data_type: SparkType::Struct(mut columns), is_nullable }) = elements(call, 0) else {
+    let Ok(ElementType { data_type: SparkType::Struct(mut columns), is_nullable }) = elements(call, 0) else {
         return Err(call.mismatch(0, "\"ARRAY<STRUCT>\""));
     };
     columns.iter_mut().for_each(|column| column.is_nullable |= is_nullable);
     Ok(INLINE.call_strict(exprs(call), &table(columns)))
 }
 
-fn is_map(arguments: &Arguments<'_>) -> bool {
+fn is_map(arguments: &KernelArguments<'_>) -> bool {
     arguments.values.first().is_some_and(|value| matches!(value.data_type(), DataType::Map(..)))
 }
 
 /// Makes a row of each element. If it `has_fields`, they are the columns.
-fn rows(arguments: &Arguments<'_>, has_position: bool, has_fields: bool) -> Result<ArrayRef> {
-    let lists = Lists::spread(arguments, 0)?;
+fn rows(arguments: &KernelArguments<'_>, has_position: bool, has_fields: bool) -> Result<ArrayRef> {
+    let lists = ListColumn::spread(arguments, 0)?;
     let mut columns = Vec::from_iter(has_position.then(|| lists.positions()));
     match lists.values.as_struct_opt().filter(|_| has_fields) {
         Some(elements) => {
@@ -83,7 +83,7 @@ fn rows(arguments: &Arguments<'_>, has_position: bool, has_fields: bool) -> Resu
     lists.with_values(structs(columns, None, lists.values.len())?).finish(arguments.returns)
 }
 
-fn stack(call: &mut Call<'_>) -> Result<Expr> {
+fn stack(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=usize::MAX)?;
     let rows = match call.arguments[0].constant() {
         Some(ScalarValue::Int32(Some(rows @ 1..))) => *rows as usize,

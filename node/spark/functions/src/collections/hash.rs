@@ -12,15 +12,15 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 use twox_hash::XxHash64;
 
-use super::lists::{Lists, column, null_test};
+use super::lists::{ListColumn, column, null_test};
 use super::typing::{exprs, has_map, type_error};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["hash"], |call| build(call, &MURMUR3, &SparkType::Integer)),
-        Function::scalar(&["xxhash64"], |call| build(call, &XXHASH64, &SparkType::Long)),
+        SparkFunction::scalar(&["hash"], |call| build(call, &MURMUR3, &SparkType::Integer)),
+        SparkFunction::scalar(&["xxhash64"], |call| build(call, &XXHASH64, &SparkType::Long)),
     ],
     kernels: &[MURMUR3, XXHASH64],
 };
@@ -52,7 +52,7 @@ type Algorithm = fn(u64, &[u8]) -> u64;
 /// Hashes the value at a position with a seed.
 type Hasher = Box<dyn Fn(u64, usize) -> u64>;
 
-fn build(call: &Call<'_>, kernel: &Kernel, returns: &SparkType) -> Result<Expr> {
+fn build(call: &FunctionCall<'_>, kernel: &Kernel, returns: &SparkType) -> Result<Expr> {
     call.expect(1..=usize::MAX)?;
     if call.arguments.iter().any(|argument| has_map(&argument.data_type)) {
         return Err(type_error(call, "HASH_MAP_TYPE", "equal maps may have different hashes"));
@@ -60,7 +60,7 @@ fn build(call: &Call<'_>, kernel: &Kernel, returns: &SparkType) -> Result<Expr> 
     Ok(kernel.call_not_null(exprs(call), returns))
 }
 
-fn hash_rows(arguments: &Arguments<'_>, algorithm: Algorithm) -> Result<Vec<u64>> {
+fn hash_rows(arguments: &KernelArguments<'_>, algorithm: Algorithm) -> Result<Vec<u64>> {
     let mut hashes = vec![SEED; arguments.rows];
     for index in 0..arguments.values.len() {
         let hasher = hasher(&column(arguments, index)?, algorithm)?;
@@ -112,7 +112,7 @@ fn hasher(array: &ArrayRef, hash: Algorithm) -> Result<Hasher> {
         }
         DataType::Dictionary(_, values) => return hasher(&cast(array, values)?, hash),
         nested if nested.is_nested() => {
-            let lists = Lists::of(array)?;
+            let lists = ListColumn::of(array)?;
             let element = hasher(&lists.values, hash)?;
             Box::new(move |seed, at| lists.range(at).into_iter().flatten().fold(seed, &element))
         }

@@ -22,8 +22,8 @@ use std::borrow::Cow;
 pub(super) use functions::FAMILY;
 pub(crate) use functions::TO;
 pub(crate) use infer::{infer, merge, settle};
-pub(crate) use options::{JsonOptions, Mode};
-pub(crate) use parse::Parser;
+pub(crate) use options::{JsonOptions, ParseMode};
+pub(crate) use parse::JsonParser;
 pub(crate) use read::{malformed_record, read_records};
 
 /// A value of JSON.

@@ -9,7 +9,7 @@ use arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::Result;
 
 use super::layout::{pool, structs_as};
-use super::lists::{Lists, null_test};
+use super::lists::{ListColumn, null_test};
 
 /// Returns a key for each value. Keys are ordered and hashed in the place of their values.
 pub(crate) fn keys(values: &ArrayRef) -> Result<Rows> {
@@ -18,7 +18,7 @@ pub(crate) fn keys(values: &ArrayRef) -> Result<Rows> {
 }
 
 /// Finds each row's needle in its list, whose elements are `haystack`. Returns positions in that. NULL is never found.
-pub(super) fn find(lists: &Lists, haystack: &ArrayRef, needles: &ArrayRef) -> Result<Vec<Option<usize>>> {
+pub(super) fn find(lists: &ListColumn, haystack: &ArrayRef, needles: &ArrayRef) -> Result<Vec<Option<usize>>> {
     let (keys, is_null) = (keys(&pool(&[haystack, needles])?.0)?, null_test(needles));
     let index: Option<HashMap<_, _>> =
         lists.is_constant.then(|| (0..haystack.len()).rev().map(|at| (keys.row(at), at)).collect());
@@ -44,7 +44,7 @@ pub(super) fn normalize(values: &ArrayRef) -> Result<ArrayRef> {
             Arc::new(floats.unary::<_, Float64Type>(|x| if x.is_nan() { f64::NAN } else { x + 0.0 }))
         }
         DataType::List(_) => {
-            let lists = Lists::of(values)?;
+            let lists = ListColumn::of(values)?;
             lists.with_values(normalize(&lists.values)?).finish(values.data_type())?
         }
         DataType::Struct(_) => {

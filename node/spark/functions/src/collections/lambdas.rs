@@ -10,22 +10,22 @@ use std::sync::Arc;
 
 use datafusion::logical_expr::HigherOrderUDF;
 
-use crate::Function;
-use crate::function::Family;
+use crate::SparkFunction;
+use crate::function::FunctionFamily;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["transform"], mapping::transform),
-        Function::scalar(&["filter"], mapping::filter),
-        Function::scalar(&["exists"], |call| mapping::quantify(call, &mapping::EXISTS)),
-        Function::scalar(&["forall"], |call| mapping::quantify(call, &mapping::FORALL)),
-        Function::scalar(&["zip_with"], mapping::zip_with),
-        Function::scalar(&["transform_keys"], mapping::transform_keys),
-        Function::scalar(&["transform_values"], mapping::transform_values),
-        Function::scalar(&["map_filter"], mapping::map_filter),
-        Function::scalar(&["map_zip_with"], mapping::map_zip_with),
-        Function::scalar(&["aggregate", "reduce"], fold::aggregate),
-        Function::scalar(&["array_sort"], sort::array_sort),
+        SparkFunction::scalar(&["transform"], mapping::transform),
+        SparkFunction::scalar(&["filter"], mapping::filter),
+        SparkFunction::scalar(&["exists"], |call| mapping::quantify(call, &mapping::EXISTS)),
+        SparkFunction::scalar(&["forall"], |call| mapping::quantify(call, &mapping::FORALL)),
+        SparkFunction::scalar(&["zip_with"], mapping::zip_with),
+        SparkFunction::scalar(&["transform_keys"], mapping::transform_keys),
+        SparkFunction::scalar(&["transform_values"], mapping::transform_values),
+        SparkFunction::scalar(&["map_filter"], mapping::map_filter),
+        SparkFunction::scalar(&["map_zip_with"], mapping::map_zip_with),
+        SparkFunction::scalar(&["aggregate", "reduce"], fold::aggregate),
+        SparkFunction::scalar(&["array_sort"], sort::array_sort),
     ],
     kernels: &[],
 };

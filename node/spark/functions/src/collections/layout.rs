@@ -10,14 +10,14 @@ use datafusion::common::{Result, internal_err};
 use shoal_arrow::error::external;
 use shoal_spark_plan::{SparkType, StructField};
 
-use super::lists::Lists;
+use super::lists::ListColumn;
 
 /// Returns the same values in another layout. Fields match by position, since their names may repeat.
 pub(super) fn relayout(array: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
     match (array.data_type(), to) {
         (from, _) if from == to => Ok(array.clone()),
         (DataType::Null, _) => Ok(new_null_array(to, array.len())),
-        (_, DataType::List(_) | DataType::Map(..)) => Lists::of(array)?.finish(to),
+        (_, DataType::List(_) | DataType::Map(..)) => ListColumn::of(array)?.finish(to),
         (DataType::Struct(_), DataType::Struct(_)) => {
             structs_as(to, array.as_struct().columns(), array.nulls().cloned(), array.len())
         }

@@ -13,11 +13,11 @@ use datafusion::logical_expr::ColumnarValue;
 
 use super::layout::relayout;
 use super::limit::{check_elements, take_within_limit};
-use crate::Arguments;
+use crate::KernelArguments;
 
 /// A column of arrays, or of maps as arrays of entries.
 #[derive(Clone)]
-pub(super) struct Lists {
+pub(super) struct ListColumn {
     /// The elements of all rows, and no others.
     pub values: ArrayRef,
     offsets: OffsetBuffer<i32>,
@@ -28,9 +28,9 @@ pub(super) struct Lists {
 
 /// The elements of new lists, as positions in a pool of values.
 #[derive(Default)]
-pub(super) struct Picks(UInt32Builder);
+pub(super) struct PickedElements(UInt32Builder);
 
-impl Lists {
+impl ListColumn {
     pub(super) fn of(array: &ArrayRef) -> Result<Self> {
         let (offsets, values) = match array.data_type() {
             DataType::List(_) => (array.as_list::<i32>().offsets().clone(), array.as_list::<i32>().values().clone()),
@@ -53,7 +53,7 @@ impl Lists {
     }
 
     /// Reads an argument. A constant is not repeated for each row.
-    pub(super) fn argument(arguments: &Arguments<'_>, index: usize) -> Result<Self> {
+    pub(super) fn argument(arguments: &KernelArguments<'_>, index: usize) -> Result<Self> {
         match arguments.constant(index) {
             Some(constant) => Ok(Self { is_constant: true, ..Self::of(&constant.to_array()?)? }),
             None => Self::of(&arguments.array(index)?),
@@ -61,7 +61,7 @@ impl Lists {
     }
 
     /// Reads an argument, with elements of its own for each row.
-    pub(super) fn spread(arguments: &Arguments<'_>, index: usize) -> Result<Self> {
+    pub(super) fn spread(arguments: &KernelArguments<'_>, index: usize) -> Result<Self> {
         Self::of(&column(arguments, index)?)
     }
 
@@ -77,9 +77,9 @@ impl Lists {
     pub(super) fn build(
         rows: usize,
         pool: &ArrayRef,
-        mut fill: impl FnMut(usize, &mut Picks) -> Result<bool>,
+        mut fill: impl FnMut(usize, &mut PickedElements) -> Result<bool>,
     ) -> Result<Self> {
-        let (mut picks, mut lengths) = (Picks::default(), Vec::with_capacity(rows));
+        let (mut picks, mut lengths) = (PickedElements::default(), Vec::with_capacity(rows));
         for row in 0..rows {
             let before = picks.0.len();
             lengths.push(fill(row, &mut picks)?.then(|| picks.0.len() - before));
@@ -88,12 +88,12 @@ impl Lists {
         Self::from_lengths(take_within_limit(pool, &picks.0.finish())?, &lengths)
     }
 
-    /// Like [`Lists::build`], but with the range of each row. The NULLs of these lists stay.
+    /// Like [`ListColumn::build`], but with the range of each row. The NULLs of these lists stay.
     pub(super) fn pick(
         &self,
         rows: usize,
         pool: &ArrayRef,
-        mut fill: impl FnMut(usize, Range<usize>, &mut Picks) -> Result<bool>,
+        mut fill: impl FnMut(usize, Range<usize>, &mut PickedElements) -> Result<bool>,
     ) -> Result<Self> {
         Self::build(rows, pool, |row, picks| self.range(row).map_or(Ok(false), |range| fill(row, range, picks)))
     }
@@ -105,7 +105,7 @@ impl Lists {
         (!is_null).then(|| self.offsets[row] as usize..self.offsets[row + 1] as usize)
     }
 
-    /// Like [`Lists::range`], in a pool in which these values begin at `start`.
+    /// Like [`ListColumn::range`], in a pool in which these values begin at `start`.
     pub(super) fn range_from(&self, start: usize, row: usize) -> Option<Range<usize>> {
         self.range(row).map(|range| start + range.start..start + range.end)
     }
@@ -152,7 +152,7 @@ impl Lists {
     }
 }
 
-impl Picks {
+impl PickedElements {
     /// Adds a value of the pool, or a NULL.
     pub(super) fn push(&mut self, position: Option<usize>) {
         self.0.append_option(position.map(|position| position as u32));
@@ -173,7 +173,7 @@ impl Picks {
 }
 
 /// Returns an argument with one value for each row, unless a constant would grow too large by that.
-pub(super) fn column(arguments: &Arguments<'_>, index: usize) -> Result<ArrayRef> {
+pub(super) fn column(arguments: &KernelArguments<'_>, index: usize) -> Result<ArrayRef> {
     arguments.values.get(index).map_or_else(|| arguments.array(index), |value| spread(value, arguments.rows))
 }
 

@@ -13,28 +13,28 @@ use super::arrays::{CONCAT, make_array, pad};
 use super::extract::{FIELDS, map_and_key};
 use super::keys::keys;
 use super::layout::structs;
-use super::lists::{Lists, null_test};
+use super::lists::{ListColumn, null_test};
 use super::search::CONTAINS;
 use super::structs::pairs;
 use super::typing::{
-    Element, call_kernel, different_types, elements, entries, exprs, has_map, type_error, widen, widest,
+    ElementType, call_kernel, different_types, elements, entries, exprs, has_map, type_error, widen, widest,
 };
-use crate::function::Family;
-use crate::{Call, Function, Kernel, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["map", "create_map"], make),
-        Function::scalar(&["map_from_arrays"], from_arrays),
-        Function::scalar(&["map_from_entries"], from_entries),
-        Function::scalar(&["map_concat"], concat),
-        Function::scalar(&["map_keys"], |call| side(call, 0)),
-        Function::scalar(&["map_values"], |call| side(call, 1)),
-        Function::scalar(&["map_entries"], |call| {
+        SparkFunction::scalar(&["map", "create_map"], make),
+        SparkFunction::scalar(&["map_from_arrays"], from_arrays),
+        SparkFunction::scalar(&["map_from_entries"], from_entries),
+        SparkFunction::scalar(&["map_concat"], concat),
+        SparkFunction::scalar(&["map_keys"], |call| side(call, 0)),
+        SparkFunction::scalar(&["map_values"], |call| side(call, 1)),
+        SparkFunction::scalar(&["map_entries"], |call| {
             call.expect(1..=1)?;
             Ok(CONCAT.call_strict(exprs(call), &entry_array(entries(call, 0)?)))
         }),
-        Function::scalar(&["map_contains_key"], contains_key),
+        SparkFunction::scalar(&["map_contains_key"], contains_key),
     ],
     kernels: &[FROM_ARRAYS, FROM_ENTRIES],
 };
@@ -42,7 +42,7 @@ pub(super) const FAMILY: Family = Family {
 const FROM_ARRAYS: Kernel = Kernel {
     name: "spark_map_of_arrays",
     run: |arguments| {
-        let (keys, values) = (Lists::argument(arguments, 0)?, Lists::argument(arguments, 1)?);
+        let (keys, values) = (ListColumn::argument(arguments, 0)?, ListColumn::argument(arguments, 1)?);
         if (0..arguments.rows).filter_map(|row| keys.range(row).zip(values.range(row))).any(|(k, v)| k.len() != v.len())
         {
             return Err(error(
@@ -58,7 +58,7 @@ const FROM_ARRAYS: Kernel = Kernel {
 const FROM_ENTRIES: Kernel = Kernel {
     name: "spark_map_of_entries",
     run: |arguments| {
-        let lists = Lists::argument(arguments, 0)?;
+        let lists = ListColumn::argument(arguments, 0)?;
         let is_null = null_test(&lists.values);
         let whole = lists.pick(arguments.rows, &lists.values, |_, range, picks| {
             Ok(!range.clone().any(&is_null) && picks.all(range)?)
@@ -68,7 +68,7 @@ const FROM_ENTRIES: Kernel = Kernel {
 };
 
 /// Returns maps with one value for each key. Keys must be distinct, and not NULL.
-pub(super) fn make_maps(lists: &Lists, values: ArrayRef, returns: &DataType) -> Result<ArrayRef> {
+pub(super) fn make_maps(lists: &ListColumn, values: ArrayRef, returns: &DataType) -> Result<ArrayRef> {
     if lists.values.logical_null_count() > 0 {
         return Err(error("NULL_MAP_KEY", "Cannot use null as map key."));
     }
@@ -87,18 +87,18 @@ pub(super) fn make_maps(lists: &Lists, values: ArrayRef, returns: &DataType) -> 
 }
 
 /// Returns the type of maps, if their keys can be compared.
-pub(super) fn map_type(call: &Call<'_>, key: &SparkType, value: &Element) -> Result<SparkType> {
+pub(super) fn map_type(call: &FunctionCall<'_>, key: &SparkType, value: &ElementType) -> Result<SparkType> {
     if has_map(key) {
         return Err(type_error(call, "INVALID_MAP_KEY_TYPE", &format!("a key cannot be or contain \"{}\"", key.sql())));
     }
     Ok(value.map(key))
 }
 
-fn entry_array([key, value]: [Element; 2]) -> SparkType {
-    Element::new(SparkType::Struct(vec![key.field("key"), value.field("value")]), false).array()
+fn entry_array([key, value]: [ElementType; 2]) -> SparkType {
+    ElementType::new(SparkType::Struct(vec![key.field("key"), value.field("value")]), false).array()
 }
 
-fn make(call: &mut Call<'_>) -> Result<Expr> {
+fn make(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.name = "map";
     let (keys, values): (Vec<_>, Vec<_>) = pairs(call)?.iter().map(|[key, value]| (key, value)).unzip();
     let (keys, key) = make_array(call, &keys, "CREATE_MAP_KEY_DIFF_TYPES")?;
@@ -106,25 +106,25 @@ fn make(call: &mut Call<'_>) -> Result<Expr> {
     Ok(FROM_ARRAYS.call_not_null(vec![keys, values], &map_type(call, &key.data_type, &value)?))
 }
 
-fn from_arrays(call: &mut Call<'_>) -> Result<Expr> {
+fn from_arrays(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     Ok(FROM_ARRAYS.call_strict(exprs(call), &map_type(call, &elements(call, 0)?.data_type, &elements(call, 1)?)?))
 }
 
-fn from_entries(call: &mut Call<'_>) -> Result<Expr> {
+fn from_entries(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=1)?;
     let entry = elements(call, 0)?;
     let (SparkType::Struct(fields), array) = (&entry.data_type, &call.arguments[0]) else {
         return Err(call.mismatch(0, "\"ARRAY\" of pair \"STRUCT\""));
     };
     let [key, value] = &fields[..] else { return Err(call.mismatch(0, "\"ARRAY\" of pair \"STRUCT\"")) };
-    let returns = map_type(call, &key.data_type, &Element::new(value.data_type.clone(), value.is_nullable))?;
+    let returns = map_type(call, &key.data_type, &ElementType::new(value.data_type.clone(), value.is_nullable))?;
     Ok(call_kernel(&FROM_ENTRIES, exprs(call), &returns, entry.is_nullable || array.is_nullable))
 }
 
-fn concat(call: &mut Call<'_>) -> Result<Expr> {
+fn concat(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if call.arguments.is_empty() {
-        let returns = Element::new(SparkType::String, false).map(&SparkType::String);
+        let returns = ElementType::new(SparkType::String, false).map(&SparkType::String);
         let none = make_array(call, &[], "")?.0;
         return Ok(FROM_ARRAYS.call_not_null(vec![none.clone(), none], &returns));
     }
@@ -136,18 +136,19 @@ fn concat(call: &mut Call<'_>) -> Result<Expr> {
         return Err(different_types(call, "DATA_DIFF_TYPES"));
     };
     let maps = call.arguments.iter().map(|given| widen(given, returns, call.context)).collect::<Result<_>>()?;
-    let entries = entry_array([Element::new((**key).clone(), false), Element::new((**value).clone(), *contains_null)]);
+    let entries =
+        entry_array([ElementType::new((**key).clone(), false), ElementType::new((**value).clone(), *contains_null)]);
     Ok(FROM_ENTRIES.call_strict(vec![CONCAT.call_strict(maps, &entries)], returns))
 }
 
 /// Returns the keys or the values.
-fn side(call: &Call<'_>, index: usize) -> Result<Expr> {
+fn side(call: &FunctionCall<'_>, index: usize) -> Result<Expr> {
     call.expect(1..=1)?;
     let returns = entries(call, 0)?[index].or_null(true).array();
     Ok(FIELDS.call_strict(vec![call.arguments[0].expr.clone(), lit(index as i32)], &returns))
 }
 
-fn contains_key(call: &mut Call<'_>) -> Result<Expr> {
+fn contains_key(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     if call.arguments[1].data_type == SparkType::Null {
         return Err(type_error(call, "NULL_TYPE", "NULL without a type cannot be an argument"));

@@ -9,22 +9,27 @@ use shoal_spark_plan::{Literal, SparkType};
 
 use super::keys::{find, keys};
 use super::layout::pool;
-use super::lists::{Lists, column, null_test, select};
-use super::typing::{Element, array_as, call_kernel, check_ordered, compared_type, different_types, elements, exprs};
+use super::lists::{ListColumn, column, null_test, select};
+use super::typing::{
+    ElementType, array_as, call_kernel, check_ordered, compared_type, different_types, elements, exprs,
+};
 use super::typing::{type_error, widen};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["array_contains"], contains),
-        Function::scalar(&["array_position"], |call| Ok(POSITION.call_strict(searched(call)?.0, &SparkType::Long))),
-        Function::scalar(&["array_remove"], |call| {
+        SparkFunction::scalar(&["array_contains"], contains),
+        SparkFunction::scalar(
+            &["array_position"],
+            |call| Ok(POSITION.call_strict(searched(call)?.0, &SparkType::Long)),
+        ),
+        SparkFunction::scalar(&["array_remove"], |call| {
             searched(call).map(|(arguments, element)| REMOVE.call_strict(arguments, &element.array()))
         }),
-        Function::scalar(&["array_min"], |call| Ok(MIN.call(exprs(call), &ordered_elements(call)?.data_type))),
-        Function::scalar(&["array_max"], |call| Ok(MAX.call(exprs(call), &ordered_elements(call)?.data_type))),
-        Function::scalar(&["sort_array"], sort),
+        SparkFunction::scalar(&["array_min"], |call| Ok(MIN.call(exprs(call), &ordered_elements(call)?.data_type))),
+        SparkFunction::scalar(&["array_max"], |call| Ok(MAX.call(exprs(call), &ordered_elements(call)?.data_type))),
+        SparkFunction::scalar(&["sort_array"], sort),
     ],
     kernels: &[CONTAINS, POSITION, REMOVE, MIN, MAX, SORT],
 };
@@ -32,7 +37,7 @@ pub(super) const FAMILY: Family = Family {
 pub(super) const CONTAINS: Kernel = Kernel {
     name: "spark_contains_element",
     run: |arguments| {
-        let (lists, needles) = (Lists::argument(arguments, 0)?, column(arguments, 1)?);
+        let (lists, needles) = (ListColumn::argument(arguments, 0)?, column(arguments, 1)?);
         let (found, is_null, lacks_needle) =
             (find(&lists, &lists.values, &needles)?, null_test(&lists.values), null_test(&needles));
         let has_nulls = lists.values.logical_null_count() > 0;
@@ -47,7 +52,7 @@ pub(super) const CONTAINS: Kernel = Kernel {
 const POSITION: Kernel = Kernel {
     name: "spark_array_position",
     run: |arguments| {
-        let (lists, needles) = (Lists::argument(arguments, 0)?, column(arguments, 1)?);
+        let (lists, needles) = (ListColumn::argument(arguments, 0)?, column(arguments, 1)?);
         let (found, lacks_needle) = (find(&lists, &lists.values, &needles)?, null_test(&needles));
         let position = |row: usize| {
             let range = lists.range(row).filter(|_| !lacks_needle(row))?;
@@ -60,7 +65,7 @@ const POSITION: Kernel = Kernel {
 const REMOVE: Kernel = Kernel {
     name: "spark_array_remove",
     run: |arguments| {
-        let (lists, needles) = (Lists::argument(arguments, 0)?, column(arguments, 1)?);
+        let (lists, needles) = (ListColumn::argument(arguments, 0)?, column(arguments, 1)?);
         let (keys, lacks_needle) = (keys(&pool(&[&lists.values, &needles])?.0)?, null_test(&needles));
         let kept = lists.pick(arguments.rows, &lists.values, |row, range, picks| {
             let needle = keys.row(lists.values.len() + row);
@@ -77,23 +82,23 @@ const MAX: Kernel = Kernel { name: "spark_array_max", run: |arguments| extreme(a
 pub(super) const SORT: Kernel = Kernel { name: "spark_sort_array", run: sort_elements };
 
 /// Returns the first argument and the one at `index` as an array and an element of one type, and that type.
-pub(super) fn array_and_element(call: &Call<'_>, index: usize) -> Result<(Vec<Expr>, Element)> {
+pub(super) fn array_and_element(call: &FunctionCall<'_>, index: usize) -> Result<(Vec<Expr>, ElementType)> {
     let different = || different_types(call, "ARRAY_FUNCTION_DIFF_TYPES");
     let (element, value) = (elements(call, 0)?, &call.arguments[index]);
     let data_type = compared_type(&element.data_type, &value.data_type, call.context).ok_or_else(different)?;
     let arguments = vec![array_as(call, 0, &data_type)?, widen(value, &data_type, call.context)?];
-    Ok((arguments, Element { data_type, ..element }))
+    Ok((arguments, ElementType { data_type, ..element }))
 }
 
 /// Returns the elements' type of the only argument, if they can be compared.
-pub(super) fn ordered_elements(call: &Call<'_>) -> Result<Element> {
+pub(super) fn ordered_elements(call: &FunctionCall<'_>) -> Result<ElementType> {
     call.expect(1..=1)?;
     let element = elements(call, 0)?;
     check_ordered(call, &element.data_type)?;
     Ok(element)
 }
 
-fn searched(call: &Call<'_>) -> Result<(Vec<Expr>, Element)> {
+fn searched(call: &FunctionCall<'_>) -> Result<(Vec<Expr>, ElementType)> {
     call.expect(2..=2)?;
     if call.name != "array_remove" && call.arguments.iter().any(|given| given.data_type == SparkType::Null) {
         return Err(type_error(call, "NULL_TYPE", "NULL without a type cannot be an argument"));
@@ -103,14 +108,14 @@ fn searched(call: &Call<'_>) -> Result<(Vec<Expr>, Element)> {
     Ok((arguments, element))
 }
 
-fn contains(call: &mut Call<'_>) -> Result<Expr> {
+fn contains(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let (arguments, element) = searched(call)?;
     let is_nullable = element.is_nullable || call.arguments.iter().any(|given| given.is_nullable);
     Ok(call_kernel(&CONTAINS, arguments, &SparkType::Boolean, is_nullable))
 }
 
-fn extreme(arguments: &Arguments<'_>, is_max: bool) -> Result<ArrayRef> {
-    let lists = Lists::argument(arguments, 0)?;
+fn extreme(arguments: &KernelArguments<'_>, is_max: bool) -> Result<ArrayRef> {
+    let lists = ListColumn::argument(arguments, 0)?;
     let (keys, is_null) = (keys(&lists.values)?, null_test(&lists.values));
     let extreme = |row| {
         let present = lists.range(row)?.filter(|at| !is_null(*at));
@@ -120,7 +125,7 @@ fn extreme(arguments: &Arguments<'_>, is_max: bool) -> Result<ArrayRef> {
     select(&lists.values, (0..arguments.rows).map(extreme))
 }
 
-fn sort(call: &mut Call<'_>) -> Result<Expr> {
+fn sort(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.default(1, Literal::Boolean(true))?;
     call.expect(2..=2)?;
     let element = elements(call, 0)?;
@@ -131,8 +136,9 @@ fn sort(call: &mut Call<'_>) -> Result<Expr> {
     Ok(SORT.call_strict([exprs(call), vec![lit(false)]].concat(), &element.array()))
 }
 
-fn sort_elements(arguments: &Arguments<'_>) -> Result<ArrayRef> {
-    let (lists, ascending, nulls_last) = (Lists::argument(arguments, 0)?, arguments.array(1)?, arguments.array(2)?);
+fn sort_elements(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
+    let (lists, ascending, nulls_last) =
+        (ListColumn::argument(arguments, 0)?, arguments.array(1)?, arguments.array(2)?);
     let (keys, is_null) = (keys(&lists.values)?, null_test(&lists.values));
     let sorted = lists.pick(arguments.rows, &lists.values, |row, range, picks| {
         let (mut order, nulls_last) = (range.collect::<Vec<_>>(), nulls_last.as_boolean().value(row));

@@ -11,14 +11,14 @@ use shoal_spark_plan::SparkType;
 
 use super::layout::relayout;
 use super::limit::check_elements;
-use super::lists::Lists;
-use super::typing::{Element, different_types, widen, widest};
-use crate::datetime::{MICROS_PER_DAY, Step, Zone};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, Value, error};
+use super::lists::ListColumn;
+use super::typing::{ElementType, different_types, widen, widest};
+use crate::datetime::{IntervalStep, MICROS_PER_DAY, SparkTimeZone};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, TypedExpr, error};
 
-pub(super) const FAMILY: Family =
-    Family { functions: &[Function::scalar(&["sequence"], sequence)], kernels: &[NUMBERS, TIMES] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[SparkFunction::scalar(&["sequence"], sequence)], kernels: &[NUMBERS, TIMES] };
 
 /// Takes the start, the stop and perhaps the step.
 const NUMBERS: Kernel = Kernel { name: "spark_sequence", run: numbers };
@@ -29,29 +29,29 @@ const TIMES: Kernel = Kernel { name: "spark_time_sequence", run: times };
 /// For the direction of a step, Spark counts a month as this many days.
 const MONTH_DAYS: i128 = 28;
 
-fn sequence(call: &mut Call<'_>) -> Result<Expr> {
+fn sequence(call: &mut FunctionCall<'_>) -> Result<Expr> {
     use SparkType::{CalendarInterval, Date, DayTimeInterval, Timestamp, TimestampNtz, YearMonthInterval};
     call.expect(2..=3)?;
     let is_interval =
-        |given: &&Value| matches!(given.data_type, CalendarInterval | DayTimeInterval | YearMonthInterval);
+        |given: &&TypedExpr| matches!(given.data_type, CalendarInterval | DayTimeInterval | YearMonthInterval);
     let interval = call.arguments.get(2).filter(is_interval);
     let points = &call.arguments[..if interval.is_some() { 2 } else { call.arguments.len() }];
     let all_as = |to: &SparkType| points.iter().map(|point| widen(point, to, call.context)).collect::<Result<Vec<_>>>();
     match widest(call, points.iter().map(|point| &point.data_type)) {
         Some(number) if number.is_integral() && interval.is_none() => {
-            Ok(NUMBERS.call_strict(all_as(&SparkType::Long)?, &Element::new(number, false).array()))
+            Ok(NUMBERS.call_strict(all_as(&SparkType::Long)?, &ElementType::new(number, false).array()))
         }
         Some(time @ (Date | Timestamp | TimestampNtz)) if points.len() == 2 => {
             let mut arguments = all_as(&time)?;
             arguments.push(if time == Timestamp { call.time_zone() } else { lit("UTC") });
             arguments.extend(interval.map(|step| step.expr.clone()));
-            Ok(TIMES.call_strict(arguments, &Element::new(time, false).array()))
+            Ok(TIMES.call_strict(arguments, &ElementType::new(time, false).array()))
         }
         _ => Err(different_types(call, "SEQUENCE_WRONG_INPUT_TYPES")),
     }
 }
 
-fn numbers(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn numbers(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let steps = (arguments.values.len() > 2).then(|| arguments.primitive::<Int64Type>(2)).transpose()?;
     build(arguments, steps.as_ref().map(|steps| steps as _), |row, [start, stop], values| {
         let step = steps.as_ref().map_or(if start <= stop { 1 } else { -1 }, |steps| steps.value(row));
@@ -62,14 +62,14 @@ fn numbers(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn times(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn times(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let steps = (arguments.values.len() > 3).then(|| arguments.array(3)).transpose()?;
     let (zone, is_date) =
-        (Zone::named(arguments.constant_text(2)?)?, arguments.array(0)?.data_type() == &DataType::Date32);
+        (SparkTimeZone::named(arguments.constant_text(2)?)?, arguments.array(0)?.data_type() == &DataType::Date32);
     let unit = if is_date { MICROS_PER_DAY } else { 1 };
     build(arguments, steps.as_deref(), |row, [start, stop], values| {
-        let one_day = Step { days: if start <= stop { 1 } else { -1 }, ..Step::default() };
-        let Step { months, days, micros } = steps.as_ref().map_or(one_day, |steps| step_at(steps, row));
+        let one_day = IntervalStep { days: if start <= stop { 1 } else { -1 }, ..IntervalStep::default() };
+        let IntervalStep { months, days, micros } = steps.as_ref().map_or(one_day, |steps| step_at(steps, row));
         if is_date && months == 0 && days == 0 {
             return Err(error("_LEGACY_ERROR_TEMP_3242", "The step of a sequence of dates must be a day or more."));
         }
@@ -78,8 +78,11 @@ fn times(arguments: &Arguments<'_>) -> Result<ArrayRef> {
             (i128::from(months) * MONTH_DAYS + i128::from(days)) * i128::from(MICROS_PER_DAY) + i128::from(micros);
         check_elements(values.len().saturating_add(count(start.into(), stop.into(), estimate)?))?;
         let nth = |n: i64| {
-            let step =
-                Step { months: months.checked_mul(n)?, days: days.checked_mul(n)?, micros: micros.checked_mul(n)? };
+            let step = IntervalStep {
+                months: months.checked_mul(n)?,
+                days: days.checked_mul(n)?,
+                micros: micros.checked_mul(n)?,
+            };
             step.after(start, zone).filter(|time| if estimate < 0 { *time >= stop } else { *time <= stop })
         };
         for time in (0..).map_while(nth).take(if estimate == 0 { 1 } else { usize::MAX }) {
@@ -92,7 +95,7 @@ fn times(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 
 /// Builds the arrays. `fill` gets a row without NULLs, with its start and stop.
 fn build(
-    arguments: &Arguments<'_>,
+    arguments: &KernelArguments<'_>,
     steps: Option<&dyn Array>,
     fill: impl Fn(usize, [i64; 2], &mut Vec<i64>) -> Result<()>,
 ) -> Result<ArrayRef> {
@@ -106,7 +109,7 @@ fn build(
         let filled = bounds.map(|bounds| fill(row, bounds.into(), &mut values)).transpose()?;
         lengths.push(filled.map(|()| values.len() - before));
     }
-    Lists::from_lengths(Arc::new(Int64Array::from(values)), &lengths)?.finish(arguments.returns)
+    ListColumn::from_lengths(Arc::new(Int64Array::from(values)), &lengths)?.finish(arguments.returns)
 }
 
 fn count(start: i128, stop: i128, step: i128) -> Result<usize> {
@@ -117,16 +120,17 @@ fn count(start: i128, stop: i128, step: i128) -> Result<usize> {
     }
 }
 
-fn step_at(steps: &ArrayRef, row: usize) -> Step {
+fn step_at(steps: &ArrayRef, row: usize) -> IntervalStep {
     match steps.data_type() {
-        DataType::Interval(IntervalUnit::YearMonth) => {
-            Step { months: steps.as_primitive::<IntervalYearMonthType>().value(row).into(), ..Step::default() }
-        }
+        DataType::Interval(IntervalUnit::YearMonth) => IntervalStep {
+            months: steps.as_primitive::<IntervalYearMonthType>().value(row).into(),
+            ..IntervalStep::default()
+        },
         DataType::Interval(_) => {
             let step = steps.as_primitive::<IntervalMonthDayNanoType>().value(row);
-            Step { months: step.months.into(), days: step.days.into(), micros: step.nanoseconds / 1000 }
+            IntervalStep { months: step.months.into(), days: step.days.into(), micros: step.nanoseconds / 1000 }
         }
-        _ => Step::of_micros(steps.as_primitive::<DurationMicrosecondType>().value(row)),
+        _ => IntervalStep::of_micros(steps.as_primitive::<DurationMicrosecondType>().value(row)),
     }
 }
 

@@ -9,12 +9,12 @@ use shoal_spark_plan::{SparkType, StructField};
 use super::extract::find_field;
 use super::layout::{relayout, structs, structs_as};
 use super::lists::column;
-use super::typing::{Element, call_kernel, null, type_error};
-use crate::function::Family;
-use crate::{Arguments, Call, Context, Function, Kernel, Value, error, refusal};
+use super::typing::{ElementType, call_kernel, null, type_error};
+use crate::function::FunctionFamily;
+use crate::{ExprContext, FunctionCall, Kernel, KernelArguments, SparkFunction, TypedExpr, error, refusal};
 
-pub(super) const FAMILY: Family = Family {
-    functions: &[Function::scalar(&["struct"], unnamed), Function::scalar(&["named_struct"], named)],
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
+    functions: &[SparkFunction::scalar(&["struct"], unnamed), SparkFunction::scalar(&["named_struct"], named)],
     kernels: &[STRUCT, UPDATE],
 };
 
@@ -35,7 +35,12 @@ const NEW_VALUE: i32 = -1;
 const PATH_NAMES_MAX: usize = 100;
 
 /// `withField`, or `dropFields` if there is no value.
-pub fn update_field(child: Value, path: &[String], value: Option<Value>, context: Context<'_>) -> Result<Value> {
+pub fn update_field(
+    child: TypedExpr,
+    path: &[String],
+    value: Option<TypedExpr>,
+    context: ExprContext<'_>,
+) -> Result<TypedExpr> {
     let (last, parents) = path.split_last().ok_or_else(|| error("FIELD_NOT_FOUND", "The field has no name."))?;
     if path.len() > PATH_NAMES_MAX {
         return Err(refusal(format!("paths of more than {PATH_NAMES_MAX} fields"), ""));
@@ -51,7 +56,7 @@ pub fn update_field(child: Value, path: &[String], value: Option<Value>, context
         fields = fields_of(&mut fields[position].data_type, &name)?;
     }
 
-    let new = value.as_ref().map(|value| (NEW_VALUE, Element::of(value).field(last)));
+    let new = value.as_ref().map(|value| (NEW_VALUE, ElementType::of(value).field(last)));
     let is_named = |field: &StructField| context.settings.same_name(&field.name, last);
     let added = new.clone().filter(|_| !fields.iter().any(is_named));
     let old = (0..).zip(std::mem::take(fields));
@@ -69,7 +74,7 @@ pub fn update_field(child: Value, path: &[String], value: Option<Value>, context
 }
 
 /// Spark's name repeats the struct's for each parent. A long one is cut there, or a chain would double it each time.
-fn update_name(child: &str, parents: &[String], value: Option<&Value>) -> String {
+fn update_name(child: &str, parents: &[String], value: Option<&TypedExpr>) -> String {
     const REPEATED_BYTES_MAX: usize = 200;
     let repeated = if child.len() > REPEATED_BYTES_MAX { "..." } else { child };
     let mut change = value.map_or("dropfield()".into(), |value| format!("WithField({})", value.name));
@@ -92,7 +97,7 @@ fn fields_of<'a>(data_type: &'a mut SparkType, call: &str) -> Result<&'a mut Vec
     }
 }
 
-fn update(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn update(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let number = |index| Ok(arguments.primitive::<Int32Type>(index)?.values().first().copied().unwrap_or_default());
     if arguments.rows == 0 {
         return Ok(arrow::array::new_empty_array(arguments.returns));
@@ -121,12 +126,12 @@ fn no_such_field() -> DataFusionError {
     internal_datafusion_err!("a struct lacks the field to update")
 }
 
-fn unnamed(call: &mut Call<'_>) -> Result<Expr> {
+fn unnamed(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let name = |index: usize| call.field_names.get(index).cloned().flatten().unwrap_or(format!("col{}", index + 1));
     Ok(make(call.arguments.iter().enumerate().map(|(index, value)| (name(index), value))))
 }
 
-fn named(call: &mut Call<'_>) -> Result<Expr> {
+fn named(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let fields = pairs(call)?.iter().map(|[name, value]| match name.constant().and_then(|name| name.try_as_str()) {
         Some(Some(name)) => Ok((name.to_owned(), value)),
         Some(None) => Err(type_error(call, "UNEXPECTED_NULL", "the name of a field must not be NULL")),
@@ -135,14 +140,14 @@ fn named(call: &mut Call<'_>) -> Result<Expr> {
     Ok(make(fields.collect::<Result<Vec<_>>>()?))
 }
 
-fn make<'a>(fields: impl IntoIterator<Item = (String, &'a Value)>) -> Expr {
+fn make<'a>(fields: impl IntoIterator<Item = (String, &'a TypedExpr)>) -> Expr {
     let (fields, exprs) =
-        fields.into_iter().map(|(name, value)| (Element::of(value).field(name), value.expr.clone())).unzip();
+        fields.into_iter().map(|(name, value)| (ElementType::of(value).field(name), value.expr.clone())).unzip();
     STRUCT.call_not_null(exprs, &SparkType::Struct(fields))
 }
 
 /// Returns the arguments of a function that takes names or keys and values in turn.
-pub(super) fn pairs<'a>(call: &'a Call<'_>) -> Result<&'a [[Value; 2]]> {
+pub(super) fn pairs<'a>(call: &'a FunctionCall<'_>) -> Result<&'a [[TypedExpr; 2]]> {
     let (pairs, []) = call.arguments.as_chunks() else {
         let (name, given) = (call.name, call.arguments.len());
         let what = format!("The `{name}` requires 2n (n > 0) parameters but the actual number is {given}.");

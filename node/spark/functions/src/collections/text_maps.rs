@@ -7,36 +7,36 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::lists::Lists;
+use super::lists::ListColumn;
 use super::maps::make_maps;
-use crate::by_row::Compiled;
-use crate::function::Family;
-use crate::strings::{Matcher, split};
-use crate::{Arguments, Call, Function, Kernel};
+use crate::by_row::LastCompiled;
+use crate::function::FunctionFamily;
+use crate::strings::{RegexMatcher, split};
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction};
 
-pub(super) const FAMILY: Family =
-    Family { functions: &[Function::scalar(&["str_to_map"], str_to_map)], kernels: &[STR_TO_MAP] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[SparkFunction::scalar(&["str_to_map"], str_to_map)], kernels: &[STR_TO_MAP] };
 
 const STR_TO_MAP: Kernel = Kernel { name: "spark_text_to_map", run: split_texts };
 
-fn str_to_map(call: &mut Call<'_>) -> Result<Expr> {
+fn str_to_map(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.default(1, Literal::String(",".into()))?;
     call.default(2, Literal::String(":".into()))?;
     let arguments = call.arguments_as([SparkType::String, SparkType::String, SparkType::String])?;
     Ok(STR_TO_MAP.call_strict(arguments.into(), &SparkType::map(SparkType::String, SparkType::String)))
 }
 
-fn split_texts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn split_texts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, between, within) = (arguments.text(0)?, arguments.text(1)?, arguments.text(2)?);
     let (mut keys, mut values, mut lengths) = (StringViewBuilder::new(), StringViewBuilder::new(), Vec::new());
-    let (mut outer, mut inner) = (Compiled::new(), Compiled::new());
+    let (mut outer, mut inner) = (LastCompiled::new(), LastCompiled::new());
     for ((text, between), within) in texts.iter().zip(&between).zip(&within) {
         let (Some(text), Some(between), Some(within)) = (text, between, within) else {
             lengths.push(None);
             continue;
         };
-        let (within, mut length) = (inner.get(within, Matcher::new)?, 0);
-        split(outer.get(between, Matcher::new)?, text, -1, &mut |entry| {
+        let (within, mut length) = (inner.get(within, RegexMatcher::new)?, 0);
+        split(outer.get(between, RegexMatcher::new)?, text, -1, &mut |entry| {
             let mut parts = 0;
             split(within, entry, 2, &mut |part| {
                 if parts == 0 { &mut keys } else { &mut values }.append_value(part);
@@ -51,5 +51,9 @@ fn split_texts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
         })?;
         lengths.push(Some(length));
     }
-    make_maps(&Lists::from_lengths(Arc::new(keys.finish()), &lengths)?, Arc::new(values.finish()), arguments.returns)
+    make_maps(
+        &ListColumn::from_lengths(Arc::new(keys.finish()), &lengths)?,
+        Arc::new(values.finish()),
+        arguments.returns,
+    )
 }

@@ -4,21 +4,21 @@ use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{SparkType, StructField};
 
-use crate::{Call, CastMode, Context, Kernel, Value, cast, common_type, error};
+use crate::{CastMode, ExprContext, FunctionCall, Kernel, TypedExpr, cast, common_type, error};
 
 /// The type of the elements of an array, or of the keys or values of a map.
 #[derive(Clone)]
-pub(super) struct Element {
+pub(super) struct ElementType {
     pub data_type: SparkType,
     pub is_nullable: bool,
 }
 
-impl Element {
+impl ElementType {
     pub(super) fn new(data_type: SparkType, is_nullable: bool) -> Self {
         Self { is_nullable: is_nullable || data_type == SparkType::Null, data_type }
     }
 
-    pub(super) fn of(value: &Value) -> Self {
+    pub(super) fn of(value: &TypedExpr) -> Self {
         Self::new(value.data_type.clone(), value.is_nullable)
     }
 
@@ -46,34 +46,34 @@ impl Element {
 }
 
 /// Returns the elements' type of an argument that must be an array, or NULL.
-pub(super) fn elements(call: &Call<'_>, index: usize) -> Result<Element> {
+pub(super) fn elements(call: &FunctionCall<'_>, index: usize) -> Result<ElementType> {
     match call.arguments.get(index).map(|argument| &argument.data_type) {
         Some(SparkType::Array { element, contains_null }) => {
-            Ok(Element { data_type: (**element).clone(), is_nullable: *contains_null })
+            Ok(ElementType { data_type: (**element).clone(), is_nullable: *contains_null })
         }
-        Some(SparkType::Null) => Ok(Element::new(SparkType::Null, true)),
+        Some(SparkType::Null) => Ok(ElementType::new(SparkType::Null, true)),
         _ => Err(call.mismatch(index, "\"ARRAY\"")),
     }
 }
 
 /// Returns the types of the keys and the values of an argument that must be a map.
-pub(super) fn entries(call: &Call<'_>, index: usize) -> Result<[Element; 2]> {
+pub(super) fn entries(call: &FunctionCall<'_>, index: usize) -> Result<[ElementType; 2]> {
     match call.arguments.get(index).map(|argument| &argument.data_type) {
         Some(SparkType::Map { key, value, contains_null }) => Ok([
-            Element { data_type: (**key).clone(), is_nullable: false },
-            Element { data_type: (**value).clone(), is_nullable: *contains_null },
+            ElementType { data_type: (**key).clone(), is_nullable: false },
+            ElementType { data_type: (**value).clone(), is_nullable: *contains_null },
         ]),
         _ => Err(call.mismatch(index, "\"MAP\"")),
     }
 }
 
 /// Returns all arguments as they are.
-pub(super) fn exprs(call: &Call<'_>) -> Vec<Expr> {
+pub(super) fn exprs(call: &FunctionCall<'_>) -> Vec<Expr> {
     call.arguments.iter().map(|argument| argument.expr.clone()).collect()
 }
 
 /// Casts a value, unless the types differ only in where NULL is allowed: kernels take that as it comes.
-pub(super) fn widen(value: &Value, to: &SparkType, context: Context<'_>) -> Result<Expr> {
+pub(super) fn widen(value: &TypedExpr, to: &SparkType, context: ExprContext<'_>) -> Result<Expr> {
     if super::layout::nullable(&value.data_type) == super::layout::nullable(to) {
         return Ok(value.expr.clone());
     }
@@ -81,12 +81,12 @@ pub(super) fn widen(value: &Value, to: &SparkType, context: Context<'_>) -> Resu
 }
 
 /// Returns an argument as an array of this type.
-pub(super) fn array_as(call: &Call<'_>, index: usize, element: &SparkType) -> Result<Expr> {
+pub(super) fn array_as(call: &FunctionCall<'_>, index: usize, element: &SparkType) -> Result<Expr> {
     widen(&call.arguments[index], &SparkType::array(element.clone()), call.context)
 }
 
 /// Returns the type in which two values are compared. Text is not turned into anything else for that.
-pub(super) fn compared_type(one: &SparkType, other: &SparkType, context: Context<'_>) -> Option<SparkType> {
+pub(super) fn compared_type(one: &SparkType, other: &SparkType, context: ExprContext<'_>) -> Option<SparkType> {
     match (one, other) {
         (SparkType::String, SparkType::String | SparkType::Null) | (SparkType::Null, SparkType::String) => {
             Some(SparkType::String)
@@ -97,7 +97,7 @@ pub(super) fn compared_type(one: &SparkType, other: &SparkType, context: Context
 }
 
 /// Returns the type to which all are widened.
-pub(super) fn widest<'a>(call: &Call<'_>, types: impl IntoIterator<Item = &'a SparkType>) -> Option<SparkType> {
+pub(super) fn widest<'a>(call: &FunctionCall<'_>, types: impl IntoIterator<Item = &'a SparkType>) -> Option<SparkType> {
     types.into_iter().try_fold(SparkType::Null, |widest, next| common_type(&widest, next, call.context))
 }
 
@@ -110,7 +110,7 @@ pub(super) fn has_map(data_type: &SparkType) -> bool {
     }
 }
 
-pub(super) fn check_ordered(call: &Call<'_>, data_type: &SparkType) -> Result<()> {
+pub(super) fn check_ordered(call: &FunctionCall<'_>, data_type: &SparkType) -> Result<()> {
     if has_map(data_type) {
         let why = format!("it does not support ordering on type \"{}\"", data_type.sql());
         return Err(type_error(call, "INVALID_ORDERING_TYPE", &why));
@@ -119,12 +119,12 @@ pub(super) fn check_ordered(call: &Call<'_>, data_type: &SparkType) -> Result<()
 }
 
 /// Returns the error for arguments whose types do not go together.
-pub(super) fn different_types(call: &Call<'_>, subclass: &str) -> DataFusionError {
+pub(super) fn different_types(call: &FunctionCall<'_>, subclass: &str) -> DataFusionError {
     let types: Vec<_> = call.arguments.iter().map(|argument| format!("\"{}\"", argument.data_type.sql())).collect();
     type_error(call, subclass, &format!("the types {} do not go together", types.join(", ")))
 }
 
-pub(super) fn type_error(call: &Call<'_>, subclass: &str, why: &str) -> DataFusionError {
+pub(super) fn type_error(call: &FunctionCall<'_>, subclass: &str, why: &str) -> DataFusionError {
     error(&format!("DATATYPE_MISMATCH.{subclass}"), format!("Cannot resolve \"{}\": {why}.", call.column_name()))
 }
 

@@ -5,12 +5,13 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{DRAWS, PINNED_CALL};
 
-use crate::Call;
-use crate::function::{Family, Function};
+use crate::FunctionCall;
+use crate::function::{FunctionFamily, SparkFunction};
 
-pub(super) const FAMILY: Family = Family { functions: &[Function::scalar(&[PINNED_CALL], pinned)], kernels: &[] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[SparkFunction::scalar(&[PINNED_CALL], pinned)], kernels: &[] };
 
-fn pinned(call: &mut Call<'_>) -> Result<Expr> {
+fn pinned(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(3..=usize::MAX)?;
     let (name, mut arguments) = (call.constant_text(0)?.to_owned(), call.arguments[3..].to_vec());
     let Some(&ScalarValue::Int64(Some(time))) = call.arguments[1].constant() else { return Err(call.not_constant(1)) };

@@ -10,17 +10,17 @@ use shoal_spark_plan::{Literal, SparkType};
 
 use super::write::write_records;
 use super::{CsvOptions, check_type, infer, read_records};
-use crate::collections::json::Mode;
+use crate::collections::json::ParseMode;
 use crate::collections::nullable;
-use crate::function::Family;
+use crate::function::FunctionFamily;
 use crate::records::{decode_options, encode_options, fields_of, options_at};
-use crate::{Arguments, Call, Function, Kernel, error, literal};
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, literal};
 
-pub(crate) const FAMILY: Family = Family {
+pub(crate) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["from_csv"], from_csv),
-        Function::scalar(&["to_csv"], to_csv),
-        Function::scalar(&["schema_of_csv"], schema_of_csv),
+        SparkFunction::scalar(&["from_csv"], from_csv),
+        SparkFunction::scalar(&["to_csv"], to_csv),
+        SparkFunction::scalar(&["schema_of_csv"], schema_of_csv),
     ],
     kernels: &[FROM, TO],
 };
@@ -40,17 +40,17 @@ pub(crate) const TO: Kernel = Kernel {
     },
 };
 
-fn options_of(arguments: &Arguments<'_>) -> Result<CsvOptions> {
+fn options_of(arguments: &KernelArguments<'_>) -> Result<CsvOptions> {
     CsvOptions::new(&decode_options(arguments.constant_text(1)?)?, arguments.constant_text(2)?)
 }
 
 /// Reads the options in an argument, if it is there. Also returns the literal that brings them to a kernel.
-fn options(call: &Call<'_>, index: usize) -> Result<(CsvOptions, Expr)> {
+fn options(call: &FunctionCall<'_>, index: usize) -> Result<(CsvOptions, Expr)> {
     let options = options_at(call, index)?;
     Ok((CsvOptions::new(&options, &call.context.settings.time_zone)?, encode_options(&options)))
 }
 
-fn from_csv(call: &mut Call<'_>) -> Result<Expr> {
+fn from_csv(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=3)?;
     call.shown = Some(format!("from_csv({})", call.arguments[0].name));
     let (schema, shown) = (call.arguments[1].evaluate(), &call.arguments[1].name);
@@ -63,14 +63,14 @@ fn from_csv(call: &mut Call<'_>) -> Result<Expr> {
     };
     fields.iter().try_for_each(check_type)?;
     let (options, encoded) = options(call, 2)?;
-    if options.mode == Mode::DropMalformed {
+    if options.mode == ParseMode::DropMalformed {
         return Err(error("PARSE_MODE_UNSUPPORTED", "The modes of `from_csv` are PERMISSIVE and FAILFAST."));
     }
     read_records(&StringViewArray::new_null(0), fields, &options)?;
     Ok(FROM.call(vec![call.argument(0, &SparkType::String)?, encoded, call.time_zone()], &returns))
 }
 
-fn to_csv(call: &mut Call<'_>) -> Result<Expr> {
+fn to_csv(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     call.shown = Some(format!("to_csv({})", call.arguments[0].name));
     if !matches!(call.arguments[0].data_type, SparkType::Struct(_)) {
@@ -79,7 +79,7 @@ fn to_csv(call: &mut Call<'_>) -> Result<Expr> {
     Ok(TO.call(vec![call.arguments[0].expr.clone(), options(call, 1)?.1, call.time_zone()], &SparkType::String))
 }
 
-fn schema_of_csv(call: &mut Call<'_>) -> Result<Expr> {
+fn schema_of_csv(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     call.shown = Some(format!("schema_of_csv({})", call.arguments[0].name));
     let record = call.arguments[0].evaluate().ok_or_else(|| call.not_constant(0))?;

@@ -8,7 +8,7 @@ use shoal_spark_plan::{Settings, SparkType};
 use super::CsvOptions;
 use super::read::{boolean, double};
 use super::split::split;
-use crate::datetime::{Pattern, parse_date, parse_timestamp};
+use crate::datetime::{DatetimePattern, parse_date, parse_timestamp};
 
 /// Returns the names of the columns, by the first record. A name that is there twice gets its position.
 pub(crate) fn column_names(first: &str, options: &CsvOptions, settings: &Settings) -> Vec<String> {
@@ -31,7 +31,7 @@ pub(crate) fn infer<'a>(
     records: impl Iterator<Item = &'a str>,
     options: &CsvOptions,
 ) -> Result<()> {
-    let pattern = |format: &Option<String>| format.as_deref().map(Pattern::for_parsing).transpose();
+    let pattern = |format: &Option<String>| format.as_deref().map(DatetimePattern::for_parsing).transpose();
     let (date, timestamp) = (pattern(&options.date_format)?, pattern(&options.timestamp_format)?);
     let is_date = |text: &str| match &date {
         Some(pattern) => pattern.parse_local(text).is_some(),

@@ -1,10 +1,10 @@
 //! The options of Spark's CSV.
 
 use datafusion::common::{DataFusionError, Result};
-use shoal_spark_plan::Options;
+use shoal_spark_plan::FormatOptions;
 
-use crate::collections::json::Mode;
-use crate::datetime::Zone;
+use crate::collections::json::ParseMode;
+use crate::datetime::SparkTimeZone;
 use crate::{error, refusal};
 
 #[derive(Debug, Clone)]
@@ -28,10 +28,10 @@ pub(crate) struct CsvOptions {
     pub nan_value: String,
     pub positive_infinity: String,
     pub negative_infinity: String,
-    pub mode: Mode,
+    pub mode: ParseMode,
     /// The field that gets the text of a malformed record.
     pub corrupt_record: String,
-    pub zone: Zone,
+    pub zone: SparkTimeZone,
     pub date_format: Option<String>,
     pub timestamp_format: Option<String>,
     pub timestamp_ntz_format: Option<String>,
@@ -39,7 +39,7 @@ pub(crate) struct CsvOptions {
 
 impl CsvOptions {
     /// Reads options, and refuses unknown ones. `time_zone` is the session's.
-    pub(crate) fn new(options: &Options, time_zone: &str) -> Result<Self> {
+    pub(crate) fn new(options: &FormatOptions, time_zone: &str) -> Result<Self> {
         let mut this = Self {
             delimiter: ",".into(),
             quote: b'"',
@@ -58,9 +58,9 @@ impl CsvOptions {
             nan_value: "NaN".into(),
             positive_infinity: "Inf".into(),
             negative_infinity: "-Inf".into(),
-            mode: Mode::Permissive,
+            mode: ParseMode::Permissive,
             corrupt_record: "_corrupt_record".into(),
-            zone: Zone::named(time_zone)?,
+            zone: SparkTimeZone::named(time_zone)?,
             date_format: None,
             timestamp_format: None,
             timestamp_ntz_format: None,
@@ -98,12 +98,12 @@ impl CsvOptions {
             ("nanvalue", _) => self.nan_value = value.into(),
             ("positiveinf", _) => self.positive_infinity = value.into(),
             ("negativeinf", _) => self.negative_infinity = value.into(),
-            ("mode", "permissive") => self.mode = Mode::Permissive,
-            ("mode", "dropmalformed") => self.mode = Mode::DropMalformed,
-            ("mode", "failfast") => self.mode = Mode::FailFast,
+            ("mode", "permissive") => self.mode = ParseMode::Permissive,
+            ("mode", "dropmalformed") => self.mode = ParseMode::DropMalformed,
+            ("mode", "failfast") => self.mode = ParseMode::FailFast,
             ("mode", _) => return Err(invalid(name, value, "PERMISSIVE, DROPMALFORMED or FAILFAST")),
             ("columnnameofcorruptrecord", _) => self.corrupt_record = value.into(),
-            ("timezone", _) => self.zone = Zone::named(value)?,
+            ("timezone", _) => self.zone = SparkTimeZone::named(value)?,
             ("dateformat", _) => self.date_format = Some(value.into()),
             ("timestampformat", _) => self.timestamp_format = Some(value.into()),
             ("timestampntzformat", _) => self.timestamp_ntz_format = Some(value.into()),

@@ -11,8 +11,8 @@ use shoal_spark_plan::{SparkType, StructField};
 use super::CsvOptions;
 use super::split::split;
 use crate::cast::{parse_decimal, parse_double};
-use crate::collections::json::Mode;
-use crate::datetime::{MICROS_PER_DAY, Pattern, has_zone, parse_date, parse_day_time, parse_timestamp};
+use crate::collections::json::ParseMode;
+use crate::datetime::{DatetimePattern, MICROS_PER_DAY, has_zone, parse_date, parse_day_time, parse_timestamp};
 use crate::datetime::{parse_timestamp_ntz, parse_year_month};
 use crate::error;
 
@@ -59,7 +59,7 @@ pub(crate) fn read_records(
         arrays.push(values);
     }
     let corrupt = records.iter().zip(&malformed).map(|(record, is_malformed)| record.filter(|_| *is_malformed));
-    if let Some(record) = corrupt.clone().flatten().next().filter(|_| options.mode == Mode::FailFast) {
+    if let Some(record) = corrupt.clone().flatten().next().filter(|_| options.mode == ParseMode::FailFast) {
         let start: String = record.chars().take(200).collect();
         let what = format!("A record of CSV is malformed: {start}. The mode PERMISSIVE gives NULL for such records.");
         return Err(error("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", what));
@@ -86,7 +86,7 @@ fn texts_at(fields: &ListArray, at: usize) -> impl Iterator<Item = Option<&str>>
 /// Returns one field of each record, from what [`split_all`] gives.
 pub(crate) fn read_column(fields: &ListArray, at: usize, to: &SparkType, options: &CsvOptions) -> Result<ArrayRef> {
     let (texts, zone) = (texts_at(fields, at), options.zone);
-    let pattern = |format: &Option<String>| format.as_deref().map(Pattern::for_parsing).transpose();
+    let pattern = |format: &Option<String>| format.as_deref().map(DatetimePattern::for_parsing).transpose();
     Ok(match to {
         SparkType::Boolean => Arc::new(texts.map(|text| boolean(text?)).collect::<BooleanArray>()),
         SparkType::Byte => primitives::<Int8Type>(texts, to, |text| text.parse().ok()),

@@ -80,7 +80,7 @@ fn closes(text: &str, options: &CsvOptions) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use shoal_spark_plan::Options;
+    use shoal_spark_plan::FormatOptions;
 
     use super::*;
     use crate::csv::join;
@@ -93,7 +93,7 @@ mod tests {
             let given =
                 [("escape", escape), ("ignoreleadingwhitespace", "false"), ("ignoretrailingwhitespace", "false")];
             let options =
-                CsvOptions::new(&Options::from(given.map(|(name, it)| (name.into(), it.into()))), "UTC").unwrap();
+                CsvOptions::new(&FormatOptions::from(given.map(|(name, it)| (name.into(), it.into()))), "UTC").unwrap();
             for field in (0..6_usize.pow(5)).map(text) {
                 assert!(split(&field, &options).count() > 0);
                 let record = join([Some(field.as_str()), None, Some("")], &options);

@@ -9,7 +9,7 @@ use shoal_spark_plan::SparkType;
 use super::CsvOptions;
 use crate::CastMode;
 use crate::cast::{cast_array, hex_text};
-use crate::datetime::{MICROS_PER_DAY, Pattern, Zone};
+use crate::datetime::{DatetimePattern, MICROS_PER_DAY, SparkTimeZone};
 
 /// Returns a record for each struct that is not NULL. `time_zone` is the session's.
 pub(super) fn write_records(rows: &StructArray, options: &CsvOptions, time_zone: &str) -> Result<StringViewArray> {
@@ -19,8 +19,8 @@ pub(super) fn write_records(rows: &StructArray, options: &CsvOptions, time_zone:
 }
 
 fn texts(column: &ArrayRef, options: &CsvOptions, time_zone: &str) -> Result<StringViewArray> {
-    let times = |micros: Vec<Option<i64>>, format: &Option<String>, default: &str, zone: Zone| {
-        let pattern = Pattern::for_printing(format.as_deref().unwrap_or(default))?;
+    let times = |micros: Vec<Option<i64>>, format: &Option<String>, default: &str, zone: SparkTimeZone| {
+        let pattern = DatetimePattern::for_printing(format.as_deref().unwrap_or(default))?;
         let text = |time| {
             let mut text = String::new();
             pattern.write(&mut text, time, zone);
@@ -33,13 +33,13 @@ fn texts(column: &ArrayRef, options: &CsvOptions, time_zone: &str) -> Result<Str
         SparkType::Date => {
             let midnight = |day: Option<i32>| Some(i64::from(day?).saturating_mul(MICROS_PER_DAY));
             let midnights = column.as_primitive::<Date32Type>().iter().map(midnight).collect();
-            times(midnights, &options.date_format, "yyyy-MM-dd", Zone::UTC)
+            times(midnights, &options.date_format, "yyyy-MM-dd", SparkTimeZone::UTC)
         }
         SparkType::Timestamp => {
             times(micros(), &options.timestamp_format, "yyyy-MM-dd'T'HH:mm:ss.SSSXXX", options.zone)
         }
         SparkType::TimestampNtz => {
-            times(micros(), &options.timestamp_ntz_format, "yyyy-MM-dd'T'HH:mm:ss.SSS", Zone::UTC)
+            times(micros(), &options.timestamp_ntz_format, "yyyy-MM-dd'T'HH:mm:ss.SSS", SparkTimeZone::UTC)
         }
         SparkType::Binary => {
             let bytes = arrow::compute::cast(column, &DataType::BinaryView)?;

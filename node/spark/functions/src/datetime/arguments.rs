@@ -6,19 +6,19 @@ use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::Zone;
-use crate::{Arguments, Call, error};
+use super::SparkTimeZone;
+use crate::{FunctionCall, KernelArguments, error};
 
 /// An argument as a timestamp, with the zone whose clocks show it.
-pub(super) struct Moment {
+pub(super) struct ZonedArgument {
     pub expr: Expr,
     pub zone: Expr,
     pub data_type: SparkType,
 }
 
-impl Moment {
+impl ZonedArgument {
     /// A timestamp without zone stays one, and is shown in UTC. Anything else is cast to a timestamp.
-    pub(super) fn of(call: &Call<'_>, index: usize) -> Result<Self> {
+    pub(super) fn of(call: &FunctionCall<'_>, index: usize) -> Result<Self> {
         let data_type = match call.arguments.get(index).map(|given| &given.data_type) {
             Some(SparkType::TimestampNtz) => SparkType::TimestampNtz,
             _ => SparkType::Timestamp,
@@ -28,17 +28,17 @@ impl Moment {
 }
 
 /// Returns the zone in which a kernel reads values of a type.
-pub(super) fn zone_of(call: &Call<'_>, data_type: &SparkType) -> Expr {
+pub(super) fn zone_of(call: &FunctionCall<'_>, data_type: &SparkType) -> Expr {
     if *data_type == SparkType::TimestampNtz { lit("UTC") } else { call.time_zone() }
 }
 
 /// Returns whether the function is one that gives NULL where its namesake fails, for a kernel.
-pub(super) fn is_try(call: &Call<'_>) -> Expr {
+pub(super) fn is_try(call: &FunctionCall<'_>) -> Expr {
     lit(call.name.starts_with("try_"))
 }
 
 /// Returns an argument that must have one of some types already, or be NULL.
-pub(super) fn exactly(call: &Call<'_>, index: usize, allowed: &[SparkType], to: &SparkType) -> Result<Expr> {
+pub(super) fn exactly(call: &FunctionCall<'_>, index: usize, allowed: &[SparkType], to: &SparkType) -> Result<Expr> {
     match call.arguments.get(index).map(|given| &given.data_type) {
         Some(given) if *given != SparkType::Null && !allowed.contains(given) => {
             Err(call.mismatch(index, &format!("\"{}\"", to.sql())))
@@ -47,17 +47,17 @@ pub(super) fn exactly(call: &Call<'_>, index: usize, allowed: &[SparkType], to: 
     }
 }
 
-pub(super) fn zone_at(arguments: &Arguments<'_>, index: usize) -> Result<Zone> {
-    Zone::named(arguments.constant_text(index)?)
+pub(super) fn zone_at(arguments: &KernelArguments<'_>, index: usize) -> Result<SparkTimeZone> {
+    SparkTimeZone::named(arguments.constant_text(index)?)
 }
 
-pub(super) fn flag_at(arguments: &Arguments<'_>, index: usize) -> bool {
+pub(super) fn flag_at(arguments: &KernelArguments<'_>, index: usize) -> bool {
     arguments.constant(index) == Some(&true.into())
 }
 
 /// Computes dates, timestamps or intervals from what they store.
 pub(super) fn temporal_by_row(
-    arguments: &Arguments<'_>,
+    arguments: &KernelArguments<'_>,
     is_try: bool,
     mut compute: impl FnMut(usize) -> Result<Option<i64>>,
 ) -> Result<ArrayRef> {

@@ -9,12 +9,14 @@ use shoal_spark_plan::SparkType;
 use super::arguments::{flag_at, in_range, temporal_by_row, zone_at, zone_of};
 use super::calendar::{Date, MICROS_PER_DAY, MICROS_PER_SECOND, join, split};
 use super::epoch::to_count;
-use super::{Zone, intervals};
-use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Context, Function, Kernel, Value, cast, error, refusal};
+use super::{SparkTimeZone, intervals};
+use crate::function::FunctionFamily;
+use crate::{
+    CastMode, ExprContext, FunctionCall, Kernel, KernelArguments, SparkFunction, TypedExpr, cast, error, refusal,
+};
 
-pub(super) const FAMILY: Family = Family {
-    functions: &[Function::scalar(&["interval literal"], name_literal)],
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
+    functions: &[SparkFunction::scalar(&["interval literal"], name_literal)],
     kernels: &[SHIFT_DATE, SHIFT_TIMESTAMP, SUBTRACT],
 };
 
@@ -38,18 +40,18 @@ pub(super) fn is_interval(data_type: &SparkType) -> bool {
 }
 
 /// Builds `+`, `-`, `*`, `/`, `negative` or `abs`.
-pub(crate) fn arithmetic(call: &mut Call<'_>, operator: &str, mode: CastMode) -> Result<Expr> {
+pub(crate) fn arithmetic(call: &mut FunctionCall<'_>, operator: &str, mode: CastMode) -> Result<Expr> {
     use SparkType::{Byte, CalendarInterval, Date, DayTimeInterval, Integer, Null, Short, String, Time};
     let is_try = lit(mode == CastMode::Try);
     if call.arguments.iter().any(|operand| operand.data_type == Time) {
         return Err(refusal("arithmetic with the type TIME", "use timestamps"));
     }
     let [left, right] = &call.arguments[..] else { return intervals::change_sign(call, operator) };
-    let is_shifted = |point: &Value, step: &Value| match (&point.data_type, &step.data_type) {
+    let is_shifted = |point: &TypedExpr, step: &TypedExpr| match (&point.data_type, &step.data_type) {
         (Date, Byte | Short | Integer) | (String, DayTimeInterval | CalendarInterval) => true,
         (point, step) => is_point(point) && (is_interval(step) || (*step == Null && operator == "+")),
     };
-    let is_time = |operand: &Value| is_point(&operand.data_type) || matches!(operand.data_type, String | Null);
+    let is_time = |operand: &TypedExpr| is_point(&operand.data_type) || matches!(operand.data_type, String | Null);
     match operator {
         "*" | "/" => intervals::scale(call, operator == "/", is_try),
         _ if is_shifted(left, right) => shift(call, 0, operator == "-", mode),
@@ -57,7 +59,8 @@ pub(crate) fn arithmetic(call: &mut Call<'_>, operator: &str, mode: CastMode) ->
         "-" if is_time(left) && is_time(right) => {
             let has = |wanted: &SparkType| left.data_type == *wanted || right.data_type == *wanted;
             let common = [SparkType::Timestamp, SparkType::TimestampNtz].into_iter().find(has).unwrap_or(Date);
-            let as_common = |value: &Value| cast(value.clone(), &common, mode, call.context).map(|value| value.expr);
+            let as_common =
+                |value: &TypedExpr| cast(value.clone(), &common, mode, call.context).map(|value| value.expr);
             let arguments = vec![as_common(left)?, as_common(right)?, is_try, zone_of(call, &common)];
             Ok(call_in_mode(&SUBTRACT, arguments, &DayTimeInterval, mode))
         }
@@ -69,7 +72,11 @@ pub(crate) fn arithmetic(call: &mut Call<'_>, operator: &str, mode: CastMode) ->
 /// Counts the seconds in a difference of timestamps, or the days in one of dates, for a cast to a number.
 ///
 /// Returns `None` for other values: the unit is an interval's last field, which our types do not keep.
-pub(crate) fn count_difference(value: &Value, keeps_fraction: bool, context: Context<'_>) -> Result<Option<Value>> {
+pub(crate) fn count_difference(
+    value: &TypedExpr,
+    keeps_fraction: bool,
+    context: ExprContext<'_>,
+) -> Result<Option<TypedExpr>> {
     let Some(end) = end_of_difference(value) else { return Ok(None) };
     let count = |unit| context.value(to_count(value.expr.clone(), unit, false), "");
     let count = match context.value(end.clone(), "")?.data_type {
@@ -80,11 +87,11 @@ pub(crate) fn count_difference(value: &Value, keeps_fraction: bool, context: Con
         }
         _ => count(MICROS_PER_SECOND)?,
     };
-    Ok(Some(Value { name: value.name.clone(), ..count }))
+    Ok(Some(TypedExpr { name: value.name.clone(), ..count }))
 }
 
 /// Returns the `end` of a value that is `end - start`.
-pub(crate) fn end_of_difference(value: &Value) -> Option<&Expr> {
+pub(crate) fn end_of_difference(value: &TypedExpr) -> Option<&Expr> {
     match &value.expr {
         Expr::ScalarFunction(made) if made.name() == SUBTRACT.name => made.args.first(),
         _ => None,
@@ -92,7 +99,7 @@ pub(crate) fn end_of_difference(value: &Value) -> Option<&Expr> {
 }
 
 /// Moves the operand at `index` by the other one.
-fn shift(call: &mut Call<'_>, index: usize, subtracts: bool, mode: CastMode) -> Result<Expr> {
+fn shift(call: &mut FunctionCall<'_>, index: usize, subtracts: bool, mode: CastMode) -> Result<Expr> {
     use SparkType::{Date, DayTimeInterval, Null, String, Timestamp};
     let (point, step) = (&call.arguments[index], &call.arguments[1 - index]);
     let is_days = point.data_type == Date && step.data_type == DayTimeInterval && is_interval_day(step, call)?;
@@ -126,7 +133,7 @@ fn shift(call: &mut Call<'_>, index: usize, subtracts: bool, mode: CastMode) -> 
 /// Whether Spark's type of an interval is INTERVAL DAY, with which a date stays a date.
 ///
 /// Types of intervals have no fields here, so only the way in which it was made tells that.
-fn is_interval_day(step: &Value, call: &Call<'_>) -> Result<bool> {
+fn is_interval_day(step: &TypedExpr, call: &FunctionCall<'_>) -> Result<bool> {
     let name = step.name.trim_start_matches("(- ");
     let literal = name.trim_end_matches(')').strip_prefix("INTERVAL '").and_then(|rest| rest.split_once("' "));
     Ok(match &step.expr {
@@ -155,7 +162,7 @@ fn call_in_mode(kernel: &Kernel, arguments: Vec<Expr>, returns: &SparkType, mode
 }
 
 /// Gives an interval the name under which it stood in SQL.
-fn name_literal(call: &mut Call<'_>) -> Result<Expr> {
+fn name_literal(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     call.shown = Some(call.constant_text(1)?.to_owned());
     Ok(call.arguments[0].expr.clone())
@@ -163,15 +170,15 @@ fn name_literal(call: &mut Call<'_>) -> Result<Expr> {
 
 /// An interval, in the parts that are added one after the other.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Step {
+pub(crate) struct IntervalStep {
     pub months: i64,
     pub days: i64,
     pub micros: i64,
 }
 
-impl Step {
+impl IntervalStep {
     /// Months and days move the clocks of the zone, and microseconds move the instant.
-    pub(crate) fn after(self, mut instant: i64, zone: Zone) -> Option<i64> {
+    pub(crate) fn after(self, mut instant: i64, zone: SparkTimeZone) -> Option<i64> {
         for (months, days) in [(self.months, 0), (0, self.days)].into_iter().filter(|part| *part != (0, 0)) {
             instant = zone.adjust(instant, |local| {
                 let (day, time) = split(local);
@@ -192,7 +199,7 @@ impl Step {
 }
 
 /// Returns the step of each row, from the second and third argument.
-fn steps(arguments: &Arguments<'_>) -> Result<impl Fn(usize) -> Step> {
+fn steps(arguments: &KernelArguments<'_>) -> Result<impl Fn(usize) -> IntervalStep> {
     let data_type = arguments.values.get(1).map_or(DataType::Null, |value| value.data_type());
     let sign = if flag_at(arguments, 2) { -1 } else { 1 };
     let (counts, intervals) = match data_type {
@@ -204,17 +211,17 @@ fn steps(arguments: &Arguments<'_>) -> Result<impl Fn(usize) -> Step> {
     Ok(move |row| {
         let step = match (intervals.as_ref().map(|intervals| intervals.value(row)), &data_type) {
             (Some(IntervalMonthDayNano { months, days, nanoseconds }), _) => {
-                Step { months: months.into(), days: days.into(), micros: nanoseconds / 1000 }
+                IntervalStep { months: months.into(), days: days.into(), micros: nanoseconds / 1000 }
             }
-            (_, DataType::Interval(_)) => Step { months: counts.value(row), ..Step::default() },
-            (_, DataType::Duration(_)) => Step::of_micros(counts.value(row)),
-            _ => Step { days: counts.value(row), ..Step::default() },
+            (_, DataType::Interval(_)) => IntervalStep { months: counts.value(row), ..IntervalStep::default() },
+            (_, DataType::Duration(_)) => IntervalStep::of_micros(counts.value(row)),
+            _ => IntervalStep { days: counts.value(row), ..IntervalStep::default() },
         };
-        Step { months: sign * step.months, days: sign * step.days, micros: sign * step.micros }
+        IntervalStep { months: sign * step.months, days: sign * step.days, micros: sign * step.micros }
     })
 }
 
-fn shift_date(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn shift_date(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (days, steps) = (arguments.counts(0)?, steps(arguments)?);
     temporal_by_row(arguments, flag_at(arguments, 3), |row| match steps(row) {
         step if step.micros == 0 => in_range(step.after_day(days.value(row))),
@@ -225,13 +232,13 @@ fn shift_date(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn shift_timestamp(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn shift_timestamp(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (instants, steps, zone) = (arguments.counts(0)?, steps(arguments)?, zone_at(arguments, 4)?);
     temporal_by_row(arguments, flag_at(arguments, 3), |row| in_range(steps(row).after(instants.value(row), zone)))
 }
 
 /// The difference of two timestamps is that of what the clocks show.
-fn subtract(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn subtract(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (ends, starts, zone) = (arguments.counts(0)?, arguments.counts(1)?, zone_at(arguments, 3)?);
     let is_date = arguments.array(0)?.data_type() == &DataType::Date32;
     let local = |count| if is_date { join(count, 0) } else { zone.to_local(count) };

@@ -9,34 +9,34 @@ use shoal_spark_plan::SparkType;
 
 use super::MICROS_PER_SECOND;
 use super::arguments::{exactly, flag_at, in_range, temporal_by_row};
-use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Function, Kernel, cast, error};
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, SparkFunction, cast, error};
 
 use SparkType::{Byte, Date, Double, Integer, Long, Short, Timestamp};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["current_timestamp", "now"], |call| current(call, &Timestamp)),
-        Function::scalar(&["localtimestamp"], |call| current(call, &SparkType::TimestampNtz)),
-        Function::scalar(&["current_date", "curdate"], |call| {
+        SparkFunction::scalar(&["current_timestamp", "now"], |call| current(call, &Timestamp)),
+        SparkFunction::scalar(&["localtimestamp"], |call| current(call, &SparkType::TimestampNtz)),
+        SparkFunction::scalar(&["current_date", "curdate"], |call| {
             call.name = "current_date";
             current(call, &Date)
         }),
-        Function::scalar(&["current_timezone"], |call| call.expect(0..=0).map(|()| call.time_zone())),
-        Function::scalar(&["unix_date"], |call| {
+        SparkFunction::scalar(&["current_timezone"], |call| call.expect(0..=0).map(|()| call.time_zone())),
+        SparkFunction::scalar(&["unix_date"], |call| {
             call.expect(1..=1)?;
             Ok(TO_COUNT.call_strict(vec![exactly(call, 0, &[Date], &Date)?, lit(1_i64), lit(true)], &Integer))
         }),
-        Function::scalar(&["date_from_unix_date"], |call| {
+        SparkFunction::scalar(&["date_from_unix_date"], |call| {
             let [days] = call.arguments_as([Integer])?;
             Ok(FROM_COUNT.call_strict(vec![days, lit(1_i64)], &Date))
         }),
-        Function::scalar(&["unix_seconds"], |call| count(call, MICROS_PER_SECOND)),
-        Function::scalar(&["unix_millis"], |call| count(call, 1000)),
-        Function::scalar(&["unix_micros"], |call| count(call, 1)),
-        Function::scalar(&["timestamp_seconds"], |call| timestamp(call, MICROS_PER_SECOND)),
-        Function::scalar(&["timestamp_millis"], |call| timestamp(call, 1000)),
-        Function::scalar(&["timestamp_micros"], |call| timestamp(call, 1)),
+        SparkFunction::scalar(&["unix_seconds"], |call| count(call, MICROS_PER_SECOND)),
+        SparkFunction::scalar(&["unix_millis"], |call| count(call, 1000)),
+        SparkFunction::scalar(&["unix_micros"], |call| count(call, 1)),
+        SparkFunction::scalar(&["timestamp_seconds"], |call| timestamp(call, MICROS_PER_SECOND)),
+        SparkFunction::scalar(&["timestamp_millis"], |call| timestamp(call, 1000)),
+        SparkFunction::scalar(&["timestamp_micros"], |call| timestamp(call, 1)),
     ],
     kernels: &[TO_COUNT, FROM_COUNT],
 };
@@ -61,19 +61,19 @@ pub(super) fn from_count(count: Expr, unit: i64) -> Expr {
 }
 
 /// DataFusion's `now()` is the start of the job, in nanoseconds.
-fn current(call: &Call<'_>, returns: &SparkType) -> Result<Expr> {
+fn current(call: &FunctionCall<'_>, returns: &SparkType) -> Result<Expr> {
     call.expect(0..=0)?;
     let instant = TO_COUNT.call_not_null(vec![now(), lit(1000_i64), lit(true)], &Timestamp);
     Ok(cast(call.context.value(instant, "")?, returns, CastMode::Ansi, call.context)?.expr)
 }
 
-fn count(call: &Call<'_>, unit: i64) -> Result<Expr> {
+fn count(call: &FunctionCall<'_>, unit: i64) -> Result<Expr> {
     call.expect(1..=1)?;
     let kind = if call.arguments[0].data_type == SparkType::TimestampNtz { SparkType::TimestampNtz } else { Timestamp };
     Ok(to_count(exactly(call, 0, std::slice::from_ref(&kind), &kind)?, unit, true))
 }
 
-fn timestamp(call: &Call<'_>, unit: i64) -> Result<Expr> {
+fn timestamp(call: &FunctionCall<'_>, unit: i64) -> Result<Expr> {
     call.expect(1..=1)?;
     Ok(match (&call.arguments[0].data_type, unit) {
         (SparkType::Decimal { .. }, MICROS_PER_SECOND) => {
@@ -86,7 +86,7 @@ fn timestamp(call: &Call<'_>, unit: i64) -> Result<Expr> {
     })
 }
 
-fn from_counts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn from_counts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (numbers, units) = (arguments.array(0)?, arguments.counts(1)?);
     match numbers.data_type() {
         DataType::Float64 => temporal_by_row(arguments, false, |row| {

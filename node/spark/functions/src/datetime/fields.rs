@@ -9,32 +9,32 @@ use datafusion::functions::datetime::expr_fn::date_part;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::arguments::{Moment, zone_at};
+use super::arguments::{ZonedArgument, zone_at};
 use super::calendar::{Date, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, weekday};
 use super::epoch::to_count;
 use super::pattern::{DAYS, MONTHS};
 use super::text::split_local;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["year"], |call| of_only_argument(call, "year")),
-        Function::scalar(&["quarter"], |call| of_only_argument(call, "quarter")),
-        Function::scalar(&["month"], |call| of_only_argument(call, "month")),
-        Function::scalar(&["weekofyear"], |call| of_only_argument(call, "week")),
-        Function::scalar(&["day", "dayofmonth"], |call| of_only_argument(call, "day")),
-        Function::scalar(&["dayofyear"], |call| of_only_argument(call, "doy")),
-        Function::scalar(&["dayofweek"], |call| of_only_argument(call, "dow")),
-        Function::scalar(&["weekday"], |call| of_only_argument(call, "weekday")),
-        Function::scalar(&["hour"], |call| of_only_argument(call, "hour")),
-        Function::scalar(&["minute"], |call| of_only_argument(call, "minute")),
-        Function::scalar(&["second"], |call| of_only_argument(call, "whole second")),
-        Function::scalar(&["dayname", "monthname"], |call| {
+        SparkFunction::scalar(&["year"], |call| of_only_argument(call, "year")),
+        SparkFunction::scalar(&["quarter"], |call| of_only_argument(call, "quarter")),
+        SparkFunction::scalar(&["month"], |call| of_only_argument(call, "month")),
+        SparkFunction::scalar(&["weekofyear"], |call| of_only_argument(call, "week")),
+        SparkFunction::scalar(&["day", "dayofmonth"], |call| of_only_argument(call, "day")),
+        SparkFunction::scalar(&["dayofyear"], |call| of_only_argument(call, "doy")),
+        SparkFunction::scalar(&["dayofweek"], |call| of_only_argument(call, "dow")),
+        SparkFunction::scalar(&["weekday"], |call| of_only_argument(call, "weekday")),
+        SparkFunction::scalar(&["hour"], |call| of_only_argument(call, "hour")),
+        SparkFunction::scalar(&["minute"], |call| of_only_argument(call, "minute")),
+        SparkFunction::scalar(&["second"], |call| of_only_argument(call, "whole second")),
+        SparkFunction::scalar(&["dayname", "monthname"], |call| {
             let [date] = call.arguments_as([SparkType::Date])?;
             Ok(NAME.call_strict(vec![date, lit(call.name)], &SparkType::String))
         }),
-        Function::scalar(&["extract", "date_part", "datepart"], extract),
+        SparkFunction::scalar(&["extract", "date_part", "datepart"], extract),
     ],
     kernels: &[DATE_FIELD, TIME_FIELD, INTERVAL_FIELD, NAME],
 };
@@ -62,12 +62,12 @@ const FIELDS: [&[&str]; 12] = [
     &["second", "s", "sec", "seconds", "secs"],
 ];
 
-fn of_only_argument(call: &Call<'_>, field: &str) -> Result<Expr> {
+fn of_only_argument(call: &FunctionCall<'_>, field: &str) -> Result<Expr> {
     call.expect(1..=1)?;
     of_argument(call, 0, field)
 }
 
-fn of_argument(call: &Call<'_>, index: usize, field: &str) -> Result<Expr> {
+fn of_argument(call: &FunctionCall<'_>, index: usize, field: &str) -> Result<Expr> {
     let returns = if field == "second" { SECONDS } else { SparkType::Integer };
     if field == "year" {
         // The optimizer turns a comparison of its result into a range of dates, by which scans skip data.
@@ -79,11 +79,11 @@ fn of_argument(call: &Call<'_>, index: usize, field: &str) -> Result<Expr> {
         let micros = to_count(call.arguments[index].expr.clone(), 1000, true);
         return Ok(TIME_FIELD.call_strict(vec![micros, lit(field), lit("UTC")], &returns));
     }
-    let moment = Moment::of(call, index)?;
+    let moment = ZonedArgument::of(call, index)?;
     Ok(TIME_FIELD.call_strict(vec![moment.expr, lit(field), moment.zone], &returns))
 }
 
-fn extract(call: &mut Call<'_>) -> Result<Expr> {
+fn extract(call: &mut FunctionCall<'_>) -> Result<Expr> {
     use SparkType::{Byte, CalendarInterval, DayTimeInterval, Integer, YearMonthInterval};
     call.expect(2..=2)?;
     let (name, source) = (&call.arguments[0].name, &call.arguments[1]);
@@ -108,7 +108,7 @@ fn extract(call: &mut Call<'_>) -> Result<Expr> {
     Ok(INTERVAL_FIELD.call_strict(vec![source.expr.clone(), lit(field)], &returns))
 }
 
-fn date_field(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn date_field(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let dates = arguments.primitive::<Date32Type>(0)?;
     // The week belongs to the year of its Thursday.
     let thursday = |day| Date::of(day - weekday(day) + 3);
@@ -127,12 +127,12 @@ fn date_field(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(fields))
 }
 
-fn time_field(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn time_field(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let zone = zone_at(arguments, 2)?;
     field_of_micros(&arguments.counts(0)?.unary(|instant| split_local(instant, zone).1), arguments)
 }
 
-fn interval_field(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn interval_field(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let field = arguments.constant_text(1)?;
     let counts = match arguments.array(0)?.data_type() {
         DataType::Interval(IntervalUnit::MonthDayNano) => {
@@ -154,7 +154,7 @@ fn interval_field(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn field_of_micros(micros: &Int64Array, arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn field_of_micros(micros: &Int64Array, arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let fields: Int32Array = match arguments.constant_text(1)? {
         "hour" => micros.unary(|micros| (micros / MICROS_PER_HOUR % 24) as i32),
         "minute" => micros.unary(|micros| (micros / MICROS_PER_MINUTE % 60) as i32),
@@ -167,7 +167,7 @@ fn field_of_micros(micros: &Int64Array, arguments: &Arguments<'_>) -> Result<Arr
     Ok(Arc::new(fields))
 }
 
-fn name(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn name(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (days, is_of_day) = (arguments.counts(0)?, arguments.constant_text(1)? == "dayname");
     arguments.text_by_row(|row, out| {
         let day = days.value(row);

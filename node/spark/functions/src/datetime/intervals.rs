@@ -12,14 +12,16 @@ use shoal_spark_plan::{Literal, SparkType};
 use super::arguments::{flag_at, interval_overflow, is_try, temporal_by_row};
 use super::arithmetic::is_interval;
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["make_interval", "try_make_interval"], |call| make(call, 7, SparkType::CalendarInterval)),
-        Function::scalar(&["make_dt_interval"], |call| make(call, 4, SparkType::DayTimeInterval)),
-        Function::scalar(&["make_ym_interval"], |call| make(call, 2, SparkType::YearMonthInterval)),
+        SparkFunction::scalar(&["make_interval", "try_make_interval"], |call| {
+            make(call, 7, SparkType::CalendarInterval)
+        }),
+        SparkFunction::scalar(&["make_dt_interval"], |call| make(call, 4, SparkType::DayTimeInterval)),
+        SparkFunction::scalar(&["make_ym_interval"], |call| make(call, 2, SparkType::YearMonthInterval)),
     ],
     kernels: &[ADD, SCALE, ABSOLUTE, MAKE],
 };
@@ -38,7 +40,7 @@ const MAKE: Kernel = Kernel { name: "spark_make_interval", run: make_intervals }
 const CALENDAR: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
 /// Builds `negative` or `abs`.
-pub(super) fn change_sign(call: &Call<'_>, operator: &str) -> Result<Expr> {
+pub(super) fn change_sign(call: &FunctionCall<'_>, operator: &str) -> Result<Expr> {
     call.expect(1..=1)?;
     let (expr, data_type) = (call.arguments[0].expr.clone(), &call.arguments[0].data_type);
     match operator {
@@ -52,7 +54,7 @@ pub(super) fn change_sign(call: &Call<'_>, operator: &str) -> Result<Expr> {
     }
 }
 
-pub(super) fn add(call: &Call<'_>, subtracts: bool, is_try: Expr) -> Result<Expr> {
+pub(super) fn add(call: &FunctionCall<'_>, subtracts: bool, is_try: Expr) -> Result<Expr> {
     let types = [0, 1].map(|index| &call.arguments[index].data_type);
     let is_common = |common: &SparkType| types.iter().all(|other| *other == common || **other == SparkType::Null);
     let Some(common) = types.into_iter().find(|common| is_interval(common) && is_common(common)) else {
@@ -63,7 +65,7 @@ pub(super) fn add(call: &Call<'_>, subtracts: bool, is_try: Expr) -> Result<Expr
     Ok(ADD.call(vec![call.argument(0, common)?, call.argument(1, common)?, lit(subtracts), is_try], common))
 }
 
-pub(super) fn scale(call: &Call<'_>, divides: bool, is_try: Expr) -> Result<Expr> {
+pub(super) fn scale(call: &FunctionCall<'_>, divides: bool, is_try: Expr) -> Result<Expr> {
     let at = usize::from(!divides && !is_interval(&call.arguments[0].data_type));
     let (interval, factor) = (&call.arguments[at], &call.arguments[1 - at]);
     if !is_interval(&interval.data_type) {
@@ -75,7 +77,7 @@ pub(super) fn scale(call: &Call<'_>, divides: bool, is_try: Expr) -> Result<Expr
 }
 
 /// Takes up to `count` numbers. The last of an interval with a time are the seconds.
-fn make(call: &mut Call<'_>, count: usize, returns: SparkType) -> Result<Expr> {
+fn make(call: &mut FunctionCall<'_>, count: usize, returns: SparkType) -> Result<Expr> {
     call.expect(0..=count)?;
     let mut arguments = Vec::new();
     for index in 0..count {
@@ -98,7 +100,7 @@ fn fits<T>(result: Option<T>) -> Result<Option<T>> {
 }
 
 fn calendar_by_row(
-    arguments: &Arguments<'_>,
+    arguments: &KernelArguments<'_>,
     is_try: bool,
     compute: impl Fn(usize) -> Result<Option<IntervalMonthDayNano>>,
 ) -> Result<ArrayRef> {
@@ -106,7 +108,7 @@ fn calendar_by_row(
         .number_by_row::<IntervalMonthDayNanoType>(|row| if is_try { compute(row).or(Ok(None)) } else { compute(row) })
 }
 
-fn add_intervals(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn add_intervals(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (subtracts, is_try) = (flag_at(arguments, 2), flag_at(arguments, 3));
     if *arguments.returns == CALENDAR {
         let [left, right] = [0, 1].map(|index| arguments.primitive::<IntervalMonthDayNanoType>(index));
@@ -120,7 +122,7 @@ fn add_intervals(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// Integers and decimals scale exactly. Halves are rounded away from zero.
-fn scale_intervals(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn scale_intervals(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (factors, divides, is_try) = (arguments.array(1)?, flag_at(arguments, 2), flag_at(arguments, 3));
     let doubles = cast(&factors, &DataType::Float64)?.as_primitive::<Float64Type>().clone();
     let check = |row| match divides && doubles.value(row) == 0.0 {
@@ -155,7 +157,7 @@ fn scale_intervals(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     temporal_by_row(arguments, is_try, |row| check(row).and_then(|()| fits(scaled(row))))
 }
 
-fn make_intervals(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn make_intervals(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let count = arguments.values.len().saturating_sub(1);
     let part = |index| match arguments.array(index)?.as_primitive_opt::<Decimal128Type>() {
         Some(seconds) => Ok(seconds.unary(|micros| micros as i64)),

@@ -5,7 +5,7 @@ mod print;
 
 use datafusion::common::{DataFusionError, Result};
 
-use super::Zone;
+use super::SparkTimeZone;
 use crate::{error, refusal};
 
 pub(super) const MONTHS: [&str; 12] = [
@@ -29,7 +29,7 @@ const DEPTH_MAX: usize = 32;
 
 /// A compiled pattern. Names are English, and parsing is strict.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pattern {
+pub struct DatetimePattern {
     items: Vec<Item>,
     /// With `G`, years count backwards before Christ.
     has_era: bool,
@@ -45,7 +45,7 @@ enum Item {
     Close,
 }
 
-impl Pattern {
+impl DatetimePattern {
     pub fn for_printing(pattern: &str) -> Result<Self> {
         Self::compile(pattern, false)
     }
@@ -55,9 +55,9 @@ impl Pattern {
     }
 
     /// Refuses `z` for a region whose abbreviation only Java knows.
-    pub(super) fn check_zone(&self, zone: Zone) -> Result<()> {
+    pub(super) fn check_zone(&self, zone: SparkTimeZone) -> Result<()> {
         match zone {
-            Zone::Region(region)
+            SparkTimeZone::Region(region)
                 if self.items.iter().any(|item| matches!(item, Item::Field('z', _)))
                     && zone.abbreviation_at(i64::MAX).is_none() =>
             {
@@ -175,12 +175,16 @@ mod tests {
         let zones = ["UTC", "Europe/Berlin", "America/St_Johns", "Australia/Lord_Howe", "-11:30"];
         let mut draw = numbers(1);
         for _ in 0..5_000 {
-            let (pattern, zone) = (patterns[draw(4) as usize], Zone::named(zones[draw(5) as usize]).unwrap());
+            let (pattern, zone) = (patterns[draw(4) as usize], SparkTimeZone::named(zones[draw(5) as usize]).unwrap());
             let span = [1 << 52, 1 << 59][draw(2) as usize];
             let instant = draw(span) as i64 - (span / 2) as i64;
             let mut text = String::new();
-            Pattern::for_printing(pattern).unwrap().write(&mut text, instant, zone);
-            assert_eq!(Pattern::for_parsing(pattern).unwrap().parse(&text, Zone::UTC), Some(instant), "{text}");
+            DatetimePattern::for_printing(pattern).unwrap().write(&mut text, instant, zone);
+            assert_eq!(
+                DatetimePattern::for_parsing(pattern).unwrap().parse(&text, SparkTimeZone::UTC),
+                Some(instant),
+                "{text}"
+            );
 
             text.clear();
             write_timestamp(&mut text, instant, zone);
@@ -199,11 +203,11 @@ mod tests {
         };
         for round in 0..20_000 {
             let (pattern, text) = (words("yMdDHhmsSaGXxZOVz[]'-é", 1 + round % 4), words("0199+-:. TZé", round % 12));
-            if let Ok(pattern) = Pattern::for_parsing(&pattern) {
-                pattern.parse(&text, Zone::UTC);
-                pattern.write(&mut String::new(), [i64::MIN, i64::MAX][round % 2], Zone::Fixed(3600));
+            if let Ok(pattern) = DatetimePattern::for_parsing(&pattern) {
+                pattern.parse(&text, SparkTimeZone::UTC);
+                pattern.write(&mut String::new(), [i64::MIN, i64::MAX][round % 2], SparkTimeZone::Fixed(3600));
             }
-            parse_timestamp(&text, Zone::UTC);
+            parse_timestamp(&text, SparkTimeZone::UTC);
         }
     }
 }

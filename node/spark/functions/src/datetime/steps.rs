@@ -6,42 +6,42 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::Zone;
-use super::arguments::{Moment, exactly, in_range, temporal_by_row, zone_at};
-use super::arithmetic::{SHIFT_DATE, Step};
+use super::SparkTimeZone;
+use super::arguments::{ZonedArgument, exactly, in_range, temporal_by_row, zone_at};
+use super::arithmetic::{IntervalStep, SHIFT_DATE};
 use super::calendar::{Date, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, join, weekday};
 use super::pattern::DAYS;
 use super::text::split_local;
-use crate::by_row::Compiled;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
+use crate::by_row::LastCompiled;
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
 use SparkType::{Date as DATE, Integer, Long, String as TEXT, Timestamp};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["date_add", "dateadd", "date_sub"], add_days),
-        Function::scalar(&["datediff", "date_diff"], |call| match call.arguments.len() {
+        SparkFunction::scalar(&["date_add", "dateadd", "date_sub"], add_days),
+        SparkFunction::scalar(&["datediff", "date_diff"], |call| match call.arguments.len() {
             3 => count_units(call),
             _ => Ok(DAYS_BETWEEN.call_strict(call.arguments_as([DATE, DATE])?.into(), &Integer)),
         }),
-        Function::scalar(&["add_months"], |call| {
+        SparkFunction::scalar(&["add_months"], |call| {
             Ok(ADD_MONTHS.call_strict(call.arguments_as([DATE, Integer])?.into(), &DATE))
         }),
-        Function::scalar(&["months_between"], |call| {
+        SparkFunction::scalar(&["months_between"], |call| {
             call.default(2, Literal::Boolean(true))?;
             let [end, start, rounds] = call.arguments_as([Timestamp, Timestamp, SparkType::Boolean])?;
             Ok(MONTHS_BETWEEN.call_strict(vec![end, start, rounds, call.time_zone()], &SparkType::Double))
         }),
-        Function::scalar(&["last_day"], |call| Ok(LAST_DAY.call_strict(call.arguments_as([DATE])?.into(), &DATE))),
-        Function::scalar(&["next_day"], |call| Ok(NEXT_DAY.call(call.arguments_as([DATE, TEXT])?.into(), &DATE))),
-        Function::scalar(&["trunc"], |call| Ok(TRUNC.call(call.arguments_as([DATE, TEXT])?.into(), &DATE))),
-        Function::scalar(&["date_trunc"], |call| {
+        SparkFunction::scalar(&["last_day"], |call| Ok(LAST_DAY.call_strict(call.arguments_as([DATE])?.into(), &DATE))),
+        SparkFunction::scalar(&["next_day"], |call| Ok(NEXT_DAY.call(call.arguments_as([DATE, TEXT])?.into(), &DATE))),
+        SparkFunction::scalar(&["trunc"], |call| Ok(TRUNC.call(call.arguments_as([DATE, TEXT])?.into(), &DATE))),
+        SparkFunction::scalar(&["date_trunc"], |call| {
             let [unit, instant] = call.arguments_as([TEXT, Timestamp])?;
             Ok(DATE_TRUNC.call(vec![unit, instant, call.time_zone()], &Timestamp))
         }),
-        Function::scalar(&["timestampadd"], add_units),
-        Function::scalar(&["timestampdiff", "timediff"], count_units),
+        SparkFunction::scalar(&["timestampadd"], add_units),
+        SparkFunction::scalar(&["timestampdiff", "timediff"], count_units),
     ],
     kernels: &[DAYS_BETWEEN, ADD_MONTHS, MONTHS_BETWEEN, LAST_DAY, NEXT_DAY, TRUNC, DATE_TRUNC, ADD_UNITS, COUNT_UNITS],
 };
@@ -76,13 +76,13 @@ const ADD_UNITS: Kernel = Kernel { name: "spark_timestampadd", run: timestamp_ad
 const COUNT_UNITS: Kernel = Kernel { name: "spark_timestampdiff", run: timestamp_diff };
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Unit {
+pub(super) enum DatetimeUnit {
     Months(i64),
     Days(i64),
     Micros(i64),
 }
 
-impl Unit {
+impl DatetimeUnit {
     pub(super) fn parse(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
             "year" => Self::Months(12),
@@ -124,7 +124,7 @@ impl Unit {
         }
     }
 
-    fn truncate(self, instant: i64, zone: Zone) -> Option<i64> {
+    fn truncate(self, instant: i64, zone: SparkTimeZone) -> Option<i64> {
         let floor = |local: i64, size| local.checked_sub(local.rem_euclid(size));
         match self {
             Self::Micros(size) => zone.adjust(instant, |local| floor(local, size)),
@@ -134,7 +134,7 @@ impl Unit {
     }
 }
 
-fn add_days(call: &mut Call<'_>) -> Result<Expr> {
+fn add_days(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if call.arguments.len() == 3 && call.name != "date_sub" {
         return add_units(call);
     }
@@ -146,21 +146,21 @@ fn add_days(call: &mut Call<'_>) -> Result<Expr> {
     Ok(SHIFT_DATE.call_strict(vec![call.argument(0, &DATE)?, days, lit(call.name == "date_sub"), lit(false)], &DATE))
 }
 
-fn add_units(call: &mut Call<'_>) -> Result<Expr> {
+fn add_units(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(3..=3)?;
     call.name = "timestampadd";
-    let (unit, start) = (lit(call.constant_text(0)?), Moment::of(call, 2)?);
+    let (unit, start) = (lit(call.constant_text(0)?), ZonedArgument::of(call, 2)?);
     Ok(ADD_UNITS.call_strict(vec![unit, call.argument(1, &Long)?, start.expr, start.zone], &start.data_type))
 }
 
-fn count_units(call: &mut Call<'_>) -> Result<Expr> {
+fn count_units(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.name = "timestampdiff";
     let [_, start, end] = call.arguments_as([TEXT, Timestamp, Timestamp])?;
     Ok(COUNT_UNITS.call_strict(vec![lit(call.constant_text(0)?), start, end, call.time_zone()], &Long))
 }
 
 /// Months are whole between the same days of two months, or their last days. Otherwise they have 31 days.
-fn months_between(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn months_between(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (ends, starts, zone) = (arguments.counts(0)?, arguments.counts(1)?, zone_at(arguments, 3)?);
     let rounds = arguments.array(2)?;
     let place = |instant: i64| {
@@ -179,7 +179,7 @@ fn months_between(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn next_day(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn next_day(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (days, names) = (arguments.counts(0)?, arguments.text(1)?);
     temporal_by_row(arguments, false, |row| {
         let (day, name) = (days.value(row), names.value(row));
@@ -190,40 +190,44 @@ fn next_day(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn truncate_dates(arguments: &Arguments<'_>) -> Result<ArrayRef> {
-    let (days, names, mut units) = (arguments.counts(0)?, arguments.text(1)?, Compiled::new());
+fn truncate_dates(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
+    let (days, names, mut units) = (arguments.counts(0)?, arguments.text(1)?, LastCompiled::new());
     temporal_by_row(arguments, false, |row| {
-        let unit = units.get(names.value(row), Unit::to_truncate)?;
+        let unit = units.get(names.value(row), DatetimeUnit::to_truncate)?;
         Ok(unit
-            .filter(|unit| matches!(unit, Unit::Months(_) | Unit::Days(7)))
+            .filter(|unit| matches!(unit, DatetimeUnit::Months(_) | DatetimeUnit::Days(7)))
             .map(|unit| unit.first_day(days.value(row))))
     })
 }
 
-fn truncate_timestamps(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn truncate_timestamps(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (names, instants, zone) = (arguments.text(0)?, arguments.counts(1)?, zone_at(arguments, 2)?);
-    let mut units = Compiled::new();
-    temporal_by_row(arguments, false, |row| match units.get(names.value(row), Unit::to_truncate)? {
+    let mut units = LastCompiled::new();
+    temporal_by_row(arguments, false, |row| match units.get(names.value(row), DatetimeUnit::to_truncate)? {
         Some(unit) => in_range(unit.truncate(instants.value(row), zone)),
         None => Ok(None),
     })
 }
 
-fn timestamp_add(arguments: &Arguments<'_>) -> Result<ArrayRef> {
-    let (unit, zone) = (Unit::to_count(arguments.constant_text(0)?)?, zone_at(arguments, 3)?);
+fn timestamp_add(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
+    let (unit, zone) = (DatetimeUnit::to_count(arguments.constant_text(0)?)?, zone_at(arguments, 3)?);
     let (counts, instants) = (arguments.counts(1)?, arguments.counts(2)?);
     let step = |count: i64| match unit {
-        Unit::Months(size) => Some(Step { months: count.checked_mul(size)?, ..Step::default() }),
-        Unit::Days(size) => Some(Step { days: count.checked_mul(size)?, ..Step::default() }),
-        Unit::Micros(size) => Some(Step { micros: count.checked_mul(size)?, ..Step::default() }),
+        DatetimeUnit::Months(size) => {
+            Some(IntervalStep { months: count.checked_mul(size)?, ..IntervalStep::default() })
+        }
+        DatetimeUnit::Days(size) => Some(IntervalStep { days: count.checked_mul(size)?, ..IntervalStep::default() }),
+        DatetimeUnit::Micros(size) => {
+            Some(IntervalStep { micros: count.checked_mul(size)?, ..IntervalStep::default() })
+        }
     };
     let later = |row| step(counts.value(row))?.after(instants.value(row), zone);
     temporal_by_row(arguments, false, |row| in_range(later(row)))
 }
 
 /// Counts the whole units between what the clocks show.
-fn timestamp_diff(arguments: &Arguments<'_>) -> Result<ArrayRef> {
-    let (unit, zone) = (Unit::to_count(arguments.constant_text(0)?)?, zone_at(arguments, 3)?);
+fn timestamp_diff(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
+    let (unit, zone) = (DatetimeUnit::to_count(arguments.constant_text(0)?)?, zone_at(arguments, 3)?);
     let (starts, ends) = (arguments.counts(1)?, arguments.counts(2)?);
     temporal_by_row(arguments, false, |row| {
         let [(start, start_time), (end, end_time)] = [&starts, &ends].map(|of| split_local(of.value(row), zone));
@@ -232,9 +236,9 @@ fn timestamp_diff(arguments: &Arguments<'_>) -> Result<ArrayRef> {
         // With 32 places for the days of each month, a division counts whole months.
         let place = |date: Date| (date.year * 12 + date.month) * 32 + date.day;
         in_range(match unit {
-            Unit::Months(size) => Some((place(Date::of(whole_end)) - place(Date::of(start))) / 32 / size),
-            Unit::Days(size) => Some((whole_end - start) / size),
-            Unit::Micros(size) => join(end - start, end_time - start_time).map(|micros| micros / size),
+            DatetimeUnit::Months(size) => Some((place(Date::of(whole_end)) - place(Date::of(start))) / 32 / size),
+            DatetimeUnit::Days(size) => Some((whole_end - start) / size),
+            DatetimeUnit::Micros(size) => join(end - start, end_time - start_time).map(|micros| micros / size),
         })
     })
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::Zone;
+use super::SparkTimeZone;
 use super::calendar::{Date, MICROS_PER_SECOND, clock, join, split, time_of};
 use super::scanner::Scanner;
 
@@ -14,7 +14,7 @@ pub(crate) fn parse_date(text: &str) -> Option<i32> {
 }
 
 /// Parses a date, perhaps with a time and a zone, which overrides `zone`. A time alone is one of today.
-pub(crate) fn parse_timestamp(text: &str, zone: Zone) -> Option<i64> {
+pub(crate) fn parse_timestamp(text: &str, zone: SparkTimeZone) -> Option<i64> {
     let (date, time, named) = scan_timestamp(text)?;
     let zone = named.unwrap_or(zone);
     let today = || Some(split(zone.to_local(chrono::Utc::now().timestamp_micros())?).0);
@@ -45,7 +45,7 @@ pub(crate) fn has_zone(text: &str) -> bool {
     scan_timestamp(text).is_some_and(|(_, _, zone)| zone.is_some())
 }
 
-fn scan_timestamp(text: &str) -> Option<(Option<Date>, i64, Option<Zone>)> {
+fn scan_timestamp(text: &str) -> Option<(Option<Date>, i64, Option<SparkTimeZone>)> {
     let mut scanner = Scanner::trimmed(text);
     let is_time =
         (text.starts_with('T') && scanner.take('T')) || scanner.rest[scanner.digits_ahead()..].starts_with(':');
@@ -63,7 +63,7 @@ fn scan_timestamp(text: &str) -> Option<(Option<Date>, i64, Option<Zone>)> {
         }
     }
     let micros = if scanner.take('.') { scanner.fraction(usize::MAX) } else { 0 };
-    let zone = if scanner.is_done() { None } else { Some(Zone::parse(scanner.rest.trim_start())?) };
+    let zone = if scanner.is_done() { None } else { Some(SparkTimeZone::parse(scanner.rest.trim_start())?) };
     Some((date, time_of(parts[0], parts[1], parts[2])? + micros, zone))
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn write_date(out: &mut String, days: i32) {
 }
 
 /// Writes `2026-01-31 12:00:00.25`.
-pub(crate) fn write_timestamp(out: &mut String, instant: i64, zone: Zone) {
+pub(crate) fn write_timestamp(out: &mut String, instant: i64, zone: SparkTimeZone) {
     let (days, time) = split_local(instant, zone);
     write_date(out, days as i32);
     out.push(' ');
@@ -97,7 +97,7 @@ pub(crate) fn write_timestamp(out: &mut String, instant: i64, zone: Zone) {
 }
 
 /// Returns the day and the time of day in a zone. Unlike their sum, they cannot overflow.
-pub(super) fn split_local(instant: i64, zone: Zone) -> (i64, i64) {
+pub(super) fn split_local(instant: i64, zone: SparkTimeZone) -> (i64, i64) {
     let (days, time) = split(instant);
     let (carry, time) = split(time + i64::from(zone.offset_at(instant)) * MICROS_PER_SECOND);
     (days + carry, time)

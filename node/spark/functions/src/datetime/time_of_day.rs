@@ -9,16 +9,16 @@ use shoal_spark_plan::SparkType::{self, Integer, Long, String as TEXT, Time};
 use super::arguments::{exactly, flag_at, is_try, temporal_by_row};
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_MINUTE, MICROS_PER_SECOND, split, time_of};
 use super::epoch::to_count;
-use super::steps::Unit;
+use super::steps::DatetimeUnit;
 use super::wall_clock::invalid;
-use super::{Pattern, parse_time};
-use crate::by_row::Compiled;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error, refusal};
+use super::{DatetimePattern, parse_time};
+use crate::by_row::LastCompiled;
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, refusal};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["to_time", "try_to_time"], |call| {
+        SparkFunction::scalar(&["to_time", "try_to_time"], |call| {
             call.expect(1..=2)?;
             if call.name == "try_to_time" {
                 call.shown = Some(format!("try_to_time({})", call.column_name().trim_start_matches("try_")));
@@ -26,25 +26,25 @@ pub(super) const FAMILY: Family = Family {
             let texts = (0..call.arguments.len()).map(|index| call.argument(index, &TEXT));
             Ok(PARSE.call([Ok(is_try(call))].into_iter().chain(texts).collect::<Result<_>>()?, &Time))
         }),
-        Function::scalar(&["make_time"], |call| {
+        SparkFunction::scalar(&["make_time"], |call| {
             Ok(MAKE.call(call.arguments_as([Integer, Integer, SECONDS])?.into(), &Time))
         }),
-        Function::scalar(&["current_time"], current),
-        Function::scalar(&["time_diff"], |call| {
+        SparkFunction::scalar(&["current_time"], current),
+        SparkFunction::scalar(&["time_diff"], |call| {
             Ok(DIFFERENCE.call_strict(call.arguments_as([TEXT, Time, Time])?.into(), &Long))
         }),
-        Function::scalar(&["time_trunc"], |call| {
+        SparkFunction::scalar(&["time_trunc"], |call| {
             Ok(TRUNCATE.call_strict(call.arguments_as([TEXT, Time])?.into(), &Time))
         }),
-        Function::scalar(&["time_from_seconds"], |call| from_timestamp(call, "timestamp_seconds")),
-        Function::scalar(&["time_from_millis"], |call| from_timestamp(call, "timestamp_millis")),
-        Function::scalar(&["time_from_micros"], |call| from_timestamp(call, "timestamp_micros")),
-        Function::scalar(&["time_to_seconds"], |call| {
+        SparkFunction::scalar(&["time_from_seconds"], |call| from_timestamp(call, "timestamp_seconds")),
+        SparkFunction::scalar(&["time_from_millis"], |call| from_timestamp(call, "timestamp_millis")),
+        SparkFunction::scalar(&["time_from_micros"], |call| from_timestamp(call, "timestamp_micros")),
+        SparkFunction::scalar(&["time_to_seconds"], |call| {
             let returns = SparkType::Decimal { precision: 14, scale: 6 };
             Ok(TO_SECONDS.call_strict(vec![count(call, 1000)?], &returns))
         }),
-        Function::scalar(&["time_to_millis"], |call| count(call, 1_000_000)),
-        Function::scalar(&["time_to_micros"], |call| count(call, 1000)),
+        SparkFunction::scalar(&["time_to_millis"], |call| count(call, 1_000_000)),
+        SparkFunction::scalar(&["time_to_micros"], |call| count(call, 1000)),
     ],
     kernels: &[PARSE, MAKE, DIFFERENCE, TRUNCATE, FROM_MICROS, TO_SECONDS],
 };
@@ -98,7 +98,7 @@ const TO_SECONDS: Kernel = Kernel {
     },
 };
 
-fn current(call: &mut Call<'_>) -> Result<Expr> {
+fn current(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.default(0, shoal_spark_plan::Literal::Integer(6))?;
     let [precision] = call.arguments_as([Integer])?;
     if precision.as_literal() != Some(&ScalarValue::Int32(Some(6))) {
@@ -108,21 +108,21 @@ fn current(call: &mut Call<'_>) -> Result<Expr> {
     Ok(FROM_MICROS.call_strict(vec![now.expr, lit(true)], &Time))
 }
 
-fn from_timestamp(call: &Call<'_>, function: &str) -> Result<Expr> {
+fn from_timestamp(call: &FunctionCall<'_>, function: &str) -> Result<Expr> {
     call.expect(1..=1)?;
     Ok(FROM_MICROS.call(vec![call.context.call(function, call.arguments.clone())?.expr, lit(false)], &Time))
 }
 
-fn count(call: &Call<'_>, unit_ns: i64) -> Result<Expr> {
+fn count(call: &FunctionCall<'_>, unit_ns: i64) -> Result<Expr> {
     call.expect(1..=1)?;
     Ok(to_count(exactly(call, 0, &[Time, TEXT], &Time)?, unit_ns, true))
 }
 
 /// `compute` gets the nanoseconds of the unit that the first argument names.
-fn by_unit(arguments: &Arguments<'_>, compute: impl Fn(usize, i64) -> i64) -> Result<ArrayRef> {
-    let (names, mut units) = (arguments.text(0)?, Compiled::new());
-    let nanos = |name: &str| match Unit::parse(name) {
-        Some(Unit::Micros(size)) => Ok(size * 1000),
+fn by_unit(arguments: &KernelArguments<'_>, compute: impl Fn(usize, i64) -> i64) -> Result<ArrayRef> {
+    let (names, mut units) = (arguments.text(0)?, LastCompiled::new());
+    let nanos = |name: &str| match DatetimeUnit::parse(name) {
+        Some(DatetimeUnit::Micros(size)) => Ok(size * 1000),
         _ => {
             let message = format!("The unit '{name}' is none of HOUR, MINUTE, SECOND, MILLISECOND and MICROSECOND.");
             Err(error("INVALID_PARAMETER_VALUE.TIME_UNIT", message))
@@ -131,14 +131,14 @@ fn by_unit(arguments: &Arguments<'_>, compute: impl Fn(usize, i64) -> i64) -> Re
     arguments.number_by_row::<Int64Type>(|row| Ok(Some(compute(row, *units.get(names.value(row), nanos)?))))
 }
 
-fn parse(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn parse(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, formats) = (arguments.text(1)?, (arguments.values.len() > 2).then(|| arguments.text(2)).transpose()?);
-    let (is_try, mut patterns) = (flag_at(arguments, 0), Compiled::new());
+    let (is_try, mut patterns) = (flag_at(arguments, 0), LastCompiled::new());
     temporal_by_row(arguments, false, |row| {
         let text = texts.value(row);
         let time = match &formats {
             Some(formats) => {
-                let pattern = patterns.get(formats.value(row), Pattern::for_parsing)?;
+                let pattern = patterns.get(formats.value(row), DatetimePattern::for_parsing)?;
                 pattern.parse_local(text).map(|local| split(local).1 * 1000)
             }
             None => parse_time(text),

@@ -6,34 +6,36 @@ use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::Zone;
+use super::SparkTimeZone;
 use super::arguments::{flag_at, in_range, is_try, temporal_by_row, zone_of};
 use super::calendar::{Date, MICROS_PER_MINUTE, join, time_of};
-use crate::by_row::Compiled;
-use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Function, Kernel, cast, error};
+use crate::by_row::LastCompiled;
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, SparkFunction, cast, error};
 
 use SparkType::{Integer, String as TEXT, Timestamp, TimestampNtz};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["make_date"], |call| {
+        SparkFunction::scalar(&["make_date"], |call| {
             Ok(MAKE_DATE.call_strict(call.arguments_as([Integer, Integer, Integer])?.into(), &SparkType::Date))
         }),
-        Function::scalar(
+        SparkFunction::scalar(
             &["make_timestamp", "make_timestamp_ltz", "try_make_timestamp", "try_make_timestamp_ltz"],
             |call| make_timestamp(call, &Timestamp),
         ),
-        Function::scalar(&["make_timestamp_ntz", "try_make_timestamp_ntz"], |call| make_timestamp(call, &TimestampNtz)),
-        Function::scalar(&["from_utc_timestamp"], |call| {
+        SparkFunction::scalar(&["make_timestamp_ntz", "try_make_timestamp_ntz"], |call| {
+            make_timestamp(call, &TimestampNtz)
+        }),
+        SparkFunction::scalar(&["from_utc_timestamp"], |call| {
             let [instant, zone] = call.arguments_as([Timestamp, TEXT])?;
             Ok(CONVERT.call_strict(vec![lit("UTC"), zone, instant], &Timestamp))
         }),
-        Function::scalar(&["to_utc_timestamp"], |call| {
+        SparkFunction::scalar(&["to_utc_timestamp"], |call| {
             let [instant, zone] = call.arguments_as([Timestamp, TEXT])?;
             Ok(CONVERT.call_strict(vec![zone, lit("UTC"), instant], &Timestamp))
         }),
-        Function::scalar(&["convert_timezone"], |call| {
+        SparkFunction::scalar(&["convert_timezone"], |call| {
             if call.arguments.len() == 2 {
                 call.arguments.insert(0, call.context.call("current_timezone", Vec::new())?);
             }
@@ -55,16 +57,16 @@ const JOIN: Kernel = Kernel {
     name: "spark_join_date_and_time",
     run: |arguments| {
         let (days, times, names) = (arguments.counts(0)?, arguments.counts(1)?, arguments.text(2)?);
-        let mut zones = Compiled::new();
+        let mut zones = LastCompiled::new();
         temporal_by_row(arguments, flag_at(arguments, 3), |row| {
-            let zone = zones.get(names.value(row), Zone::named)?;
+            let zone = zones.get(names.value(row), SparkTimeZone::named)?;
             in_range(join(days.value(row), times.value(row) / 1000).and_then(|local| zone.to_instant(local)))
         })
     },
 };
 const CONVERT: Kernel = Kernel { name: "spark_convert_timezone", run: convert };
 
-fn make_timestamp(call: &mut Call<'_>, returns: &SparkType) -> Result<Expr> {
+fn make_timestamp(call: &mut FunctionCall<'_>, returns: &SparkType) -> Result<Expr> {
     match call.arguments.len() {
         1 => {
             let date = call.context.value(call.argument(0, &SparkType::Date)?, "")?;
@@ -90,7 +92,7 @@ fn make_timestamp(call: &mut Call<'_>, returns: &SparkType) -> Result<Expr> {
 }
 
 /// Returns the date of each row, from the first three arguments.
-fn days(arguments: &Arguments<'_>) -> Result<impl Fn(usize) -> Result<i64>> {
+fn days(arguments: &KernelArguments<'_>) -> Result<impl Fn(usize) -> Result<i64>> {
     let parts = [arguments.counts(0)?, arguments.counts(1)?, arguments.counts(2)?];
     Ok(move |row| {
         let [year, month, day] = parts.each_ref().map(|part| part.value(row));
@@ -102,9 +104,10 @@ pub(super) fn invalid(what: &str) -> DataFusionError {
     error("DATETIME_FIELD_OUT_OF_BOUNDS.WITHOUT_SUGGESTION", format!("There is no {what}."))
 }
 
-fn make_timestamps(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn make_timestamps(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (days, hours, minutes) = (days(arguments)?, arguments.counts(3)?, arguments.counts(4)?);
-    let (seconds, names, mut zones) = (arguments.primitive::<Decimal128Type>(5)?, arguments.text(6)?, Compiled::new());
+    let (seconds, names, mut zones) =
+        (arguments.primitive::<Decimal128Type>(5)?, arguments.text(6)?, LastCompiled::new());
     temporal_by_row(arguments, flag_at(arguments, 7), |row| {
         let (hour, minute, micros) = (hours.value(row), minutes.value(row), seconds.value(row) as i64);
         let time = time_of(hour, minute, 0).ok_or_else(|| invalid(&format!("time {hour}:{minute}")))?;
@@ -113,17 +116,17 @@ fn make_timestamps(arguments: &Arguments<'_>) -> Result<ArrayRef> {
             ..0 | 61_000_000.. => return Err(invalid(&format!("second {}", micros as f64 / 1e6))),
             _ => return Err(error("INVALID_FRACTION_OF_SECOND", "The second 60 cannot have a fraction.")),
         }
-        let zone = zones.get(names.value(row), Zone::named)?;
+        let zone = zones.get(names.value(row), SparkTimeZone::named)?;
         in_range(join(days(row)?, time + micros).and_then(|local| zone.to_instant(local)))
     })
 }
 
-fn convert(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn convert(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (sources, targets, times) = (arguments.text(0)?, arguments.text(1)?, arguments.counts(2)?);
-    let (mut source, mut target) = (Compiled::new(), Compiled::new());
+    let (mut source, mut target) = (LastCompiled::new(), LastCompiled::new());
     temporal_by_row(arguments, false, |row| {
-        let instant = source.get(sources.value(row), Zone::named)?.to_instant(times.value(row));
-        let target = target.get(targets.value(row), Zone::named)?;
+        let instant = source.get(sources.value(row), SparkTimeZone::named)?.to_instant(times.value(row));
+        let target = target.get(targets.value(row), SparkTimeZone::named)?;
         in_range(instant.and_then(|instant| target.to_local(instant)))
     })
 }

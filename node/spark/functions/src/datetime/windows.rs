@@ -10,22 +10,22 @@ use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Literal, SparkType, StructField};
 
-use super::arguments::{Moment, exactly, in_range, overflow, temporal_by_row, zone_at};
-use super::arithmetic::Step;
+use super::arguments::{ZonedArgument, exactly, in_range, overflow, temporal_by_row, zone_at};
+use super::arithmetic::IntervalStep;
 use super::calendar::{Date, join};
 use super::text::split_local;
-use super::{Zone, parse_calendar_interval};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error, refusal};
+use super::{SparkTimeZone, parse_calendar_interval};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, refusal};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["window"], window),
-        Function::scalar(&["window_time"], |call| {
+        SparkFunction::scalar(&["window"], window),
+        SparkFunction::scalar(&["window_time"], |call| {
             call.expect(1..=1)?;
             last_moment(call)?.ok_or_else(|| call.mismatch(0, "\"STRUCT<start: TIMESTAMP, end: TIMESTAMP>\""))
         }),
-        Function::scalar(&["time_bucket"], time_bucket),
+        SparkFunction::scalar(&["time_bucket"], time_bucket),
     ],
     kernels: &[WINDOWS, LAST_MOMENT, BUCKET],
 };
@@ -45,7 +45,7 @@ const BUCKET: Kernel = Kernel { name: "spark_time_bucket", run: buckets };
 const OVERLAP_MAX: i64 = 2_000;
 
 /// Builds the window of each row. For sliding windows it builds an array of them, which the resolver unnests.
-fn window(call: &mut Call<'_>) -> Result<Expr> {
+fn window(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=4)?;
     call.shown = Some("window".into());
     let given = |index, default| if index < call.arguments.len() { duration(call, index) } else { Ok(default) };
@@ -60,14 +60,14 @@ fn window(call: &mut Call<'_>) -> Result<Expr> {
     }
     let time = match last_moment(call)? {
         Some(time) => call.context.value(time, "").map(|time| (time.expr, time.data_type))?,
-        None => Moment::of(call, 0).map(|time| (time.expr, time.data_type))?,
+        None => ZonedArgument::of(call, 0).map(|time| (time.expr, time.data_type))?,
     };
     let window = SparkType::Struct(["start", "end"].map(|name| StructField::new(name, time.1.clone())).into());
     let returns = if slide == size { window } else { SparkType::array(window) };
     Ok(WINDOWS.call_strict(vec![time.0, lit(size), lit(slide), lit(offset)], &returns))
 }
 
-fn duration(call: &Call<'_>, index: usize) -> Result<i64> {
+fn duration(call: &FunctionCall<'_>, index: usize) -> Result<i64> {
     let text = match call.arguments[index].constant() {
         Some(ScalarValue::Int32(Some(micros))) => return Ok((*micros).into()),
         Some(ScalarValue::Int64(Some(micros)) | ScalarValue::DurationMicrosecond(Some(micros))) => return Ok(*micros),
@@ -81,14 +81,14 @@ fn duration(call: &Call<'_>, index: usize) -> Result<i64> {
 }
 
 /// Returns the last moment of the first argument, if that is a window.
-fn last_moment(call: &Call<'_>) -> Result<Option<Expr>> {
+fn last_moment(call: &FunctionCall<'_>) -> Result<Option<Expr>> {
     let SparkType::Struct(fields) = &call.arguments[0].data_type else { return Ok(None) };
     let [_, end] = &fields[..] else { return Ok(None) };
     let is_window = end.name == "end" && matches!(end.data_type, SparkType::Timestamp | SparkType::TimestampNtz);
     Ok(is_window.then(|| LAST_MOMENT.call(vec![call.arguments[0].expr.clone()], &end.data_type)))
 }
 
-fn windows(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn windows(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let times = arguments.counts(0)?;
     let [Some(size), Some(slide), Some(offset)] = [1, 2, 3].map(|index| match arguments.constant(index) {
         Some(ScalarValue::Int64(micros)) => micros.map(i128::from),
@@ -117,12 +117,12 @@ fn windows(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(ListArray::try_new(item.clone(), OffsetBuffer::from_lengths(counts), windows, nulls)?))
 }
 
-fn time_bucket(call: &mut Call<'_>) -> Result<Expr> {
+fn time_bucket(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=3)?;
-    let time = Moment::of(call, 1)?;
+    let time = ZonedArgument::of(call, 1)?;
     let origin = match time.data_type {
         SparkType::TimestampNtz => Literal::TimestampNtz(0),
-        _ => Literal::Timestamp(Zone::named(&call.context.settings.time_zone)?.to_instant(0).unwrap_or(0)),
+        _ => Literal::Timestamp(SparkTimeZone::named(&call.context.settings.time_zone)?.to_instant(0).unwrap_or(0)),
     };
     call.default(2, origin)?;
     let size = match call.arguments[0].constant() {
@@ -134,20 +134,24 @@ fn time_bucket(call: &mut Call<'_>) -> Result<Expr> {
 }
 
 /// Buckets begin at the origin plus multiples of the size, where months and days move the clocks of the zone.
-fn buckets(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn buckets(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (sizes, times, origins) = (arguments.counts(0)?, arguments.counts(1)?, arguments.counts(2)?);
     let (is_months, zone) =
         (matches!(arguments.constant(0), Some(ScalarValue::IntervalYearMonth(_))), zone_at(arguments, 3)?);
     let month = |instant| Some(Date::of(split_local(instant, zone).0)).map(|date| date.year * 12 + date.month);
     let bucket = |size: i64, time: i64, origin: i64| {
-        if !is_months && Step::of_micros(size).days == 0 {
+        if !is_months && IntervalStep::of_micros(size).days == 0 {
             return time.checked_sub(time.checked_sub(origin)?.rem_euclid(size));
         }
         let distance = if is_months { month(time)? - month(origin)? } else { time.checked_sub(origin)? };
         let start = |index: i64| {
             let count = index.checked_mul(size)?;
-            if is_months { Step { months: count, ..Step::default() } } else { Step::of_micros(count) }
-                .after(origin, zone)
+            if is_months {
+                IntervalStep { months: count, ..IntervalStep::default() }
+            } else {
+                IntervalStep::of_micros(count)
+            }
+            .after(origin, zone)
         };
         let guess = distance.div_euclid(size);
         [guess + 1, guess, guess - 1].into_iter().filter_map(start).find(|&start| start <= time)

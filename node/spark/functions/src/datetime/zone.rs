@@ -26,13 +26,13 @@ const SHORT_IDS: &str = "ACT=Australia/Darwin AET=Australia/Sydney AGT=America/A
 
 /// A time zone. It converts between instants and the times on its clocks, both in microseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Zone {
+pub enum SparkTimeZone {
     /// Seconds east of Greenwich.
     Fixed(i32),
     Region(Tz),
 }
 
-impl Zone {
+impl SparkTimeZone {
     pub const UTC: Self = Self::Fixed(0);
 
     /// Finds a zone by a name such as `Europe/Paris`, `+01:00`, `GMT+1` or `PST`.
@@ -51,7 +51,7 @@ impl Zone {
         }
     }
 
-    /// Like [`Zone::parse`], with Spark's error.
+    /// Like [`SparkTimeZone::parse`], with Spark's error.
     pub fn named(name: &str) -> Result<Self> {
         Self::parse(name).ok_or_else(|| {
             let remedy = "Use a region such as America/Los_Angeles, or an offset from -18:00 to +18:00.";

@@ -9,19 +9,19 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
 use crate::cast::hex_text;
-use crate::function::{Family, Function};
-use crate::{Arguments, Call, Kernel, error};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{FunctionCall, Kernel, KernelArguments, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["bin"], |call| {
+        SparkFunction::scalar(&["bin"], |call| {
             Ok(BIN.call_strict(call.arguments_as([SparkType::Long])?.into(), &SparkType::String))
         }),
-        Function::scalar(&["hex"], hex),
-        Function::scalar(&["unhex"], |call| {
+        SparkFunction::scalar(&["hex"], hex),
+        SparkFunction::scalar(&["unhex"], |call| {
             Ok(UNHEX.call(call.arguments_as([SparkType::String])?.into(), &SparkType::Binary))
         }),
-        Function::scalar(&["conv"], |call| {
+        SparkFunction::scalar(&["conv"], |call| {
             let arguments = call.arguments_as([SparkType::String, SparkType::Integer, SparkType::Integer])?;
             Ok(CONVERT.call(arguments.into(), &SparkType::String))
         }),
@@ -47,7 +47,7 @@ const UNHEX: Kernel = Kernel {
 };
 const CONVERT: Kernel = Kernel { name: "spark_convert_base", run: run_convert };
 
-fn hex(call: &mut Call<'_>) -> Result<Expr> {
+fn hex(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=1)?;
     let (kernel, expr) = match call.arguments[0].data_type {
         SparkType::String | SparkType::Binary => (HEX_OF_BYTES, call.argument(0, &SparkType::Binary)?),
@@ -60,7 +60,7 @@ fn hex(call: &mut Call<'_>) -> Result<Expr> {
     Ok(kernel.call_strict(vec![expr], &SparkType::String))
 }
 
-fn print_longs(arguments: &Arguments<'_>, print: fn(i64) -> String) -> Result<ArrayRef> {
+fn print_longs(arguments: &KernelArguments<'_>, print: fn(i64) -> String) -> Result<ArrayRef> {
     Ok(Arc::new(arguments.primitive::<Int64Type>(0)?.iter().map(|value| value.map(print)).collect::<StringViewArray>()))
 }
 
@@ -71,7 +71,7 @@ fn unhex(text: &str) -> Option<Vec<u8>> {
     text.as_bytes().rchunks(2).rev().map(byte).collect()
 }
 
-fn run_convert(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_convert(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, froms, tos) =
         (arguments.text(0)?, arguments.primitive::<Int32Type>(1)?, arguments.primitive::<Int32Type>(2)?);
     let converted = texts.iter().zip(&froms).zip(&tos).map(|row| match row {

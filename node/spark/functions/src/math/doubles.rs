@@ -10,21 +10,21 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType::{Double, Integer, Long};
 
 use super::names::name_in_capitals;
-use crate::function::{Family, Function};
-use crate::{Arguments, Call, Kernel};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{FunctionCall, Kernel, KernelArguments};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["sin", "cos", "tan", "cot", "sec", "csc", "asin", "acos", "atan"], unary),
-        Function::scalar(&["sinh", "cosh", "tanh", "asinh", "acosh", "atanh", "degrees", "radians"], unary),
-        Function::scalar(&["exp", "expm1", "ln", "log2", "log10", "log1p", "sqrt", "cbrt"], unary),
-        Function::scalar(&["rint", "signum", "sign"], unary),
-        Function::scalar(&["power", "pow", "atan2", "hypot"], binary),
-        Function::scalar(&["log"], logarithm),
-        Function::scalar(&["e"], |call| constant(call, E)),
-        Function::scalar(&["pi"], |call| constant(call, PI)),
-        Function::scalar(&["factorial"], |call| Ok(FACTORIAL.call(call.arguments_as([Integer])?.into(), &Long))),
-        Function::scalar(&["width_bucket"], |call| {
+        SparkFunction::scalar(&["sin", "cos", "tan", "cot", "sec", "csc", "asin", "acos", "atan"], unary),
+        SparkFunction::scalar(&["sinh", "cosh", "tanh", "asinh", "acosh", "atanh", "degrees", "radians"], unary),
+        SparkFunction::scalar(&["exp", "expm1", "ln", "log2", "log10", "log1p", "sqrt", "cbrt"], unary),
+        SparkFunction::scalar(&["rint", "signum", "sign"], unary),
+        SparkFunction::scalar(&["power", "pow", "atan2", "hypot"], binary),
+        SparkFunction::scalar(&["log"], logarithm),
+        SparkFunction::scalar(&["e"], |call| constant(call, E)),
+        SparkFunction::scalar(&["pi"], |call| constant(call, PI)),
+        SparkFunction::scalar(&["factorial"], |call| Ok(FACTORIAL.call(call.arguments_as([Integer])?.into(), &Long))),
+        SparkFunction::scalar(&["width_bucket"], |call| {
             Ok(WIDTH_BUCKET.call(call.arguments_as([Double, Double, Double, Long])?.into(), &Long))
         }),
     ],
@@ -43,7 +43,7 @@ const FACTORIAL: Kernel = Kernel {
     },
 };
 
-fn unary(call: &mut Call<'_>) -> Result<Expr> {
+fn unary(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if !matches!(call.name, "ln" | "rint" | "sign") {
         name_in_capitals(call);
     }
@@ -51,7 +51,7 @@ fn unary(call: &mut Call<'_>) -> Result<Expr> {
     Ok(UNARY.call(vec![lit(call.name), value], &Double))
 }
 
-fn binary(call: &mut Call<'_>) -> Result<Expr> {
+fn binary(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if call.name != "pow" {
         name_in_capitals(call);
     }
@@ -60,7 +60,7 @@ fn binary(call: &mut Call<'_>) -> Result<Expr> {
     Ok(if call.name == "log" { BINARY.call(arguments, &Double) } else { BINARY.call_strict(arguments, &Double) })
 }
 
-fn logarithm(call: &mut Call<'_>) -> Result<Expr> {
+fn logarithm(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     if call.arguments.len() == 1 {
         call.arguments.insert(0, call.context.call("e", Vec::new())?);
@@ -68,13 +68,13 @@ fn logarithm(call: &mut Call<'_>) -> Result<Expr> {
     binary(call)
 }
 
-fn constant(call: &mut Call<'_>, value: f64) -> Result<Expr> {
+fn constant(call: &mut FunctionCall<'_>, value: f64) -> Result<Expr> {
     call.expect(0..=0)?;
     name_in_capitals(call);
     Ok(lit(value))
 }
 
-fn run_unary(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_unary(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (name, values) = (arguments.constant_text(0)?, arguments.primitive::<Float64Type>(1)?);
     let function: fn(f64) -> f64 = match name {
         "sin" => f64::sin,
@@ -115,7 +115,7 @@ fn run_unary(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(values.unary_opt::<_, Float64Type>(|x| if x <= pole { None } else { Some(function(x)) })))
 }
 
-fn run_binary(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_binary(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let function: fn(f64, f64) -> Option<f64> = match arguments.constant_text(0)? {
         "power" | "pow" => |x, y| Some(if x.abs() == 1.0 && !y.is_finite() { f64::NAN } else { x.powf(y) }),
         // Adding zero drops the sign of -0.0.
@@ -128,7 +128,7 @@ fn run_binary(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(left.iter().zip(&right).map(|(left, right)| function(left?, right?)).collect::<Float64Array>()))
 }
 
-fn run_width_bucket(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_width_bucket(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let doubles = |index| arguments.primitive::<Float64Type>(index);
     let (values, starts, ends, counts) = (doubles(0)?, doubles(1)?, doubles(2)?, arguments.primitive::<Int64Type>(3)?);
     let rows = values.iter().zip(&starts).zip(&ends).zip(&counts);

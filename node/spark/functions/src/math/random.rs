@@ -14,27 +14,27 @@ use shoal_spark_plan::SparkType;
 
 use super::names::name_in_capitals;
 use super::xorshift::XorShift;
-use crate::function::{Family, Function};
-use crate::{Arguments, Call, CastMode, Kernel, Value, cast, common_type, error, refusal};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, TypedExpr, cast, common_type, error, refusal};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["rand", "random"], |call| {
+        SparkFunction::scalar(&["rand", "random"], |call| {
             call.shown = Some(call.column_name().replacen(call.name, "rand", 1));
             Ok(UNIFORM.call_not_null(source(call, 0)?, &SparkType::Double))
         }),
-        Function::scalar(&["randn"], |call| Ok(GAUSSIAN.call_not_null(source(call, 0)?, &SparkType::Double))),
-        Function::scalar(&["uniform"], uniform),
-        Function::scalar(&["randstr"], random_text),
-        Function::scalar(&["uuid"], |call| {
+        SparkFunction::scalar(&["randn"], |call| Ok(GAUSSIAN.call_not_null(source(call, 0)?, &SparkType::Double))),
+        SparkFunction::scalar(&["uniform"], uniform),
+        SparkFunction::scalar(&["randstr"], random_text),
+        SparkFunction::scalar(&["uuid"], |call| {
             call.shown = Some("uuid()".into());
             Ok(UUID.call_not_null(source(call, 0)?, &SparkType::String))
         }),
-        Function::scalar(&["monotonically_increasing_id"], |call| {
+        SparkFunction::scalar(&["monotonically_increasing_id"], |call| {
             call.expect(0..=0)?;
             Ok(ROW_ID.call_not_null(vec![row_position()], &SparkType::Long))
         }),
-        Function::scalar(&["spark_partition_id"], |call| {
+        SparkFunction::scalar(&["spark_partition_id"], |call| {
             call.expect(0..=0)?;
             name_in_capitals(call);
             Ok(PARTITION.call_not_null(vec![row_position()], &SparkType::Integer))
@@ -69,7 +69,7 @@ const PARTITION: Kernel = Kernel {
 };
 
 /// Returns the first two arguments of a kernel that draws. The seed is the call's last argument, if it is given.
-fn source(call: &Call<'_>, index: usize) -> Result<Vec<Expr>> {
+fn source(call: &FunctionCall<'_>, index: usize) -> Result<Vec<Expr>> {
     call.expect(index..=index + 1)?;
     let Some(seed) = call.arguments.get(index) else { return Ok(vec![random(), random()]) };
     if !seed.data_type.is_integral() && seed.data_type != SparkType::Null {
@@ -81,7 +81,7 @@ fn source(call: &Call<'_>, index: usize) -> Result<Vec<Expr>> {
     }
 }
 
-fn draw<T>(arguments: &Arguments<'_>, next: impl Fn(&mut XorShift) -> T) -> Result<Vec<T>> {
+fn draw<T>(arguments: &KernelArguments<'_>, next: impl Fn(&mut XorShift) -> T) -> Result<Vec<T>> {
     let Some(&ScalarValue::Int64(Some(seed))) = arguments.constant(0) else {
         let (high, low) = (arguments.primitive::<Float64Type>(0)?, arguments.primitive::<Float64Type>(1)?);
         let seeds = high.values().iter().zip(low.values()).map(|(high, low)| high.to_bits() << 32 ^ low.to_bits());
@@ -100,9 +100,9 @@ fn draw<T>(arguments: &Arguments<'_>, next: impl Fn(&mut XorShift) -> T) -> Resu
     Ok(arguments.primitive::<Int64Type>(1)?.values().iter().map(one).collect())
 }
 
-fn uniform(call: &mut Call<'_>) -> Result<Expr> {
+fn uniform(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let unit = call.context.value(UNIFORM.call_not_null(source(call, 2)?, &SparkType::Double), "")?;
-    let end = |index| -> Result<Value> {
+    let end = |index| -> Result<TypedExpr> {
         let end = call.context.value(call.argument(index, &SparkType::Double)?, "")?;
         call.context.value(lit(end.evaluate().ok_or_else(|| call.not_constant(index))?), "")
     };
@@ -117,7 +117,7 @@ fn uniform(call: &mut Call<'_>) -> Result<Expr> {
     Ok(cast(value, &of, CastMode::Ansi, call.context)?.expr)
 }
 
-fn random_text(call: &mut Call<'_>) -> Result<Expr> {
+fn random_text(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let mut arguments = source(call, 1)?;
     match call.context.value(call.argument(0, &SparkType::Integer)?, "")?.evaluate() {
         Some(ScalarValue::Int32(Some(length @ 0..=TEXT_LENGTH_MAX))) => arguments.push(lit(length)),
@@ -132,7 +132,7 @@ fn random_text(call: &mut Call<'_>) -> Result<Expr> {
     Ok(TEXT.call_not_null(arguments, &SparkType::String))
 }
 
-fn draw_texts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn draw_texts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     const LETTERS: &[u8; 62] = b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     let Some(&ScalarValue::Int32(Some(length))) = arguments.constant(2) else {
         return internal_err!("a length varies");
@@ -143,7 +143,7 @@ fn draw_texts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(StringViewArray::from_iter_values(texts)))
 }
 
-fn draw_uuids(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn draw_uuids(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let uuid = |generator: &mut XorShift| {
         let [a, b, c, d, e] = [32, 16, 12, 14, 48].map(|count| generator.bits(count));
         format!("{a:08x}-{b:04x}-4{c:03x}-{:04x}-{e:012x}", d | 0x8000)

@@ -11,11 +11,14 @@ use shoal_spark_plan::{Literal, SparkType};
 
 use super::names::name_in_capitals;
 use crate::cast::{decimal_shape, decimal_text, double_text, out_of_range, power_of_ten};
-use crate::function::{Family, Function};
-use crate::{Arguments, Call, CastMode, Kernel, Value, cast, error};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, TypedExpr, cast, error};
 
-pub(super) const FAMILY: Family = Family {
-    functions: &[Function::scalar(&["round", "bround"], round), Function::scalar(&["ceil", "ceiling", "floor"], bound)],
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
+    functions: &[
+        SparkFunction::scalar(&["round", "bround"], round),
+        SparkFunction::scalar(&["ceil", "ceiling", "floor"], bound),
+    ],
     kernels: &[ROUND],
 };
 
@@ -25,13 +28,13 @@ const ROUND: Kernel = Kernel { name: "spark_round_to_scale", run };
 /// Any scale beyond this has the same effect on every number.
 const SCALE_MAX: i32 = 400;
 
-fn round(call: &mut Call<'_>) -> Result<Expr> {
+fn round(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     call.default(1, Literal::Integer(0))?;
     to_scale(call, call.number(0)?)
 }
 
-fn bound(call: &mut Call<'_>) -> Result<Expr> {
+fn bound(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     let number = call.number(0)?;
     if call.arguments.len() == 2 {
@@ -55,7 +58,7 @@ fn bound(call: &mut Call<'_>) -> Result<Expr> {
     Ok(ROUND.call(vec![number.expr, lit(0), lit(call.name)], &returns))
 }
 
-fn to_scale(call: &Call<'_>, number: Value) -> Result<Expr> {
+fn to_scale(call: &FunctionCall<'_>, number: TypedExpr) -> Result<Expr> {
     let scale = call.context.value(call.argument(1, &SparkType::Integer)?, "")?;
     let Some(ScalarValue::Int32(scale)) = scale.evaluate() else { return Err(call.not_constant(1)) };
     let Some(scale) = scale.map(|scale| scale.clamp(-SCALE_MAX, SCALE_MAX)) else {
@@ -124,7 +127,7 @@ impl Direction {
     }
 }
 
-fn run(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let Some(&ScalarValue::Int32(Some(to))) = arguments.constant(1) else { return internal_err!("a scale varies") };
     let direction = match arguments.constant_text(2)? {
         "round" => Direction::HalfUp,

@@ -10,20 +10,20 @@ use datafusion::logical_expr::{Expr, Operator, binary_expr, lit};
 use shoal_spark_plan::SparkType;
 
 use super::operands::{different_operands, name_infix, wrong_operands};
-use crate::function::{Family, Function};
-use crate::{Arguments, Call, Kernel, common_type, error};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{FunctionCall, Kernel, KernelArguments, common_type, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["&"], |call| combine(call, Operator::BitwiseAnd)),
-        Function::scalar(&["|"], |call| combine(call, Operator::BitwiseOr)),
-        Function::scalar(&["^"], |call| combine(call, Operator::BitwiseXor)),
-        Function::scalar(&["~"], invert),
-        Function::scalar(&["shiftleft", "<<"], |call| shift(call, "<<")),
-        Function::scalar(&["shiftright", ">>"], |call| shift(call, ">>")),
-        Function::scalar(&["shiftrightunsigned", ">>>"], |call| shift(call, ">>>")),
-        Function::scalar(&["bit_count"], count_bits),
-        Function::scalar(&["bit_get", "getbit"], get_bit),
+        SparkFunction::scalar(&["&"], |call| combine(call, Operator::BitwiseAnd)),
+        SparkFunction::scalar(&["|"], |call| combine(call, Operator::BitwiseOr)),
+        SparkFunction::scalar(&["^"], |call| combine(call, Operator::BitwiseXor)),
+        SparkFunction::scalar(&["~"], invert),
+        SparkFunction::scalar(&["shiftleft", "<<"], |call| shift(call, "<<")),
+        SparkFunction::scalar(&["shiftright", ">>"], |call| shift(call, ">>")),
+        SparkFunction::scalar(&["shiftrightunsigned", ">>>"], |call| shift(call, ">>>")),
+        SparkFunction::scalar(&["bit_count"], count_bits),
+        SparkFunction::scalar(&["bit_get", "getbit"], get_bit),
     ],
     kernels: &[INVERT, SHIFT, COUNT_BITS, GET_BIT],
 };
@@ -39,7 +39,7 @@ const COUNT_BITS: Kernel = Kernel {
 const SHIFT: Kernel = Kernel { name: "spark_shift_bits", run: run_shift };
 const GET_BIT: Kernel = Kernel { name: "spark_get_bit", run: run_get_bit };
 
-fn combine(call: &mut Call<'_>, operator: Operator) -> Result<Expr> {
+fn combine(call: &mut FunctionCall<'_>, operator: Operator) -> Result<Expr> {
     name_infix(call, call.name)?;
     let common = match common_type(&call.arguments[0].data_type, &call.arguments[1].data_type, call.context) {
         Some(SparkType::Null) => SparkType::Integer,
@@ -51,14 +51,14 @@ fn combine(call: &mut Call<'_>, operator: Operator) -> Result<Expr> {
     Ok(binary_expr(left, operator, right))
 }
 
-fn invert(call: &mut Call<'_>) -> Result<Expr> {
+fn invert(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=1)?;
     call.shown = Some(format!("~{}", call.arguments[0].name));
     let of = integral_type(call)?;
     Ok(INVERT.call_strict(vec![call.argument(0, &of)?], &of))
 }
 
-fn shift(call: &mut Call<'_>, symbol: &str) -> Result<Expr> {
+fn shift(call: &mut FunctionCall<'_>, symbol: &str) -> Result<Expr> {
     call.expect(2..=2)?;
     if call.name == symbol {
         name_infix(call, symbol)?;
@@ -68,18 +68,18 @@ fn shift(call: &mut Call<'_>, symbol: &str) -> Result<Expr> {
     Ok(SHIFT.call_strict(vec![value, count, lit(symbol)], &of))
 }
 
-fn count_bits(call: &mut Call<'_>) -> Result<Expr> {
+fn count_bits(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=1)?;
     let of = if call.arguments[0].data_type == SparkType::Boolean { SparkType::Boolean } else { integral_type(call)? };
     Ok(COUNT_BITS.call_strict(vec![call.argument(0, &of)?], &SparkType::Integer))
 }
 
-fn get_bit(call: &mut Call<'_>) -> Result<Expr> {
+fn get_bit(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     Ok(GET_BIT.call_strict(call.arguments_as([integral_type(call)?, SparkType::Integer])?.into(), &SparkType::Byte))
 }
 
-fn integral_type(call: &Call<'_>) -> Result<SparkType> {
+fn integral_type(call: &FunctionCall<'_>) -> Result<SparkType> {
     match &call.arguments[0].data_type {
         SparkType::Null => Ok(SparkType::Integer),
         of if of.is_integral() => Ok(of.clone()),
@@ -88,14 +88,14 @@ fn integral_type(call: &Call<'_>) -> Result<SparkType> {
 }
 
 /// Returns the first argument as longs, and the number of bits that it had.
-fn longs(arguments: &Arguments<'_>) -> Result<(Int64Array, i32)> {
+fn longs(arguments: &KernelArguments<'_>) -> Result<(Int64Array, i32)> {
     let values = arguments.array(0)?;
     let bits = values.data_type().primitive_width().unwrap_or(1) as i32 * 8;
     Ok((cast(&values, &DataType::Int64)?.as_primitive().clone(), bits))
 }
 
 /// As in Java, a count is taken modulo the number of bits.
-fn run_shift(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_shift(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let ((values, bits), counts) = (longs(arguments)?, arguments.primitive::<Int32Type>(1)?);
     let symbol = arguments.constant_text(2)?;
     // An int is shifted in the upper half of a long, where it overflows alike.
@@ -108,7 +108,7 @@ fn run_shift(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(Arc::new(binary::<_, _, _, Int64Type>(&values, &counts, shift)?))
 }
 
-fn run_get_bit(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn run_get_bit(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let ((values, bits), positions): (_, Int32Array) = (longs(arguments)?, arguments.primitive(1)?);
     let bit = |(value, position): (i64, i32)| match (0..bits).contains(&position) {
         true => Ok(((value >> position) & 1) as i8),

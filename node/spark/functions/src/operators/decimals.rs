@@ -4,9 +4,9 @@ use arrow::datatypes::i256;
 use datafusion::common::{Result, ScalarValue, internal_err};
 use shoal_spark_plan::SparkType;
 
-use super::kernels::Operation;
+use super::kernels::ArithmeticOperation;
 use crate::cast::{decimal_shape, power_of_ten, rescale};
-use crate::{CastMode, Context, Value, cast};
+use crate::{CastMode, ExprContext, TypedExpr, cast};
 
 const PRECISION_MAX: i32 = SparkType::PRECISION_MAX as i32;
 
@@ -14,7 +14,7 @@ const PRECISION_MAX: i32 = SparkType::PRECISION_MAX as i32;
 const SCALE_KEPT: i32 = 6;
 
 /// Casts an operand to a decimal. An integer literal becomes the narrowest that holds it.
-pub(super) fn operand(value: Value, common: &SparkType, context: Context<'_>) -> Result<Value> {
+pub(super) fn operand(value: TypedExpr, common: &SparkType, context: ExprContext<'_>) -> Result<TypedExpr> {
     let digits = |integer: i64| (integer.unsigned_abs().checked_ilog10().unwrap_or(0) as i32 + 1, 0);
     let shape = match value.constant() {
         Some(ScalarValue::Int16(Some(integer))) => Some(digits((*integer).into())),
@@ -30,16 +30,20 @@ fn decimal((precision, scale): (i32, i32)) -> SparkType {
 }
 
 /// Returns the type of a result, and whether it has all the digits that the result can need.
-pub(super) fn result_type(operation: Operation, left: &SparkType, right: &SparkType) -> Result<(SparkType, bool)> {
+pub(super) fn result_type(
+    operation: ArithmeticOperation,
+    left: &SparkType,
+    right: &SparkType,
+) -> Result<(SparkType, bool)> {
     let Some(((p1, s1), (p2, s2))) = decimal_shape(left).zip(decimal_shape(right)) else {
         return internal_err!("{left} or {right} is no decimal");
     };
     let (whole, scale) = match operation {
-        Operation::Add | Operation::Subtract => ((p1 - s1).max(p2 - s2) + 1, s1.max(s2)),
-        Operation::Multiply => (p1 - s1 + p2 - s2 + 1, s1 + s2),
-        Operation::Divide => (p1 - s1 + s2, SCALE_KEPT.max(s1 + p2 + 1)),
-        Operation::Remainder | Operation::Modulus => ((p1 - s1).min(p2 - s2), s1.max(s2)),
-        Operation::Quotient => return Ok((SparkType::Long, true)),
+        ArithmeticOperation::Add | ArithmeticOperation::Subtract => ((p1 - s1).max(p2 - s2) + 1, s1.max(s2)),
+        ArithmeticOperation::Multiply => (p1 - s1 + p2 - s2 + 1, s1 + s2),
+        ArithmeticOperation::Divide => (p1 - s1 + s2, SCALE_KEPT.max(s1 + p2 + 1)),
+        ArithmeticOperation::Remainder | ArithmeticOperation::Modulus => ((p1 - s1).min(p2 - s2), s1.max(s2)),
+        ArithmeticOperation::Quotient => return Ok((SparkType::Long, true)),
     };
     Ok(match whole + scale <= PRECISION_MAX {
         true => (decimal((whole + scale, scale)), true),
@@ -49,26 +53,26 @@ pub(super) fn result_type(operation: Operation, left: &SparkType, right: &SparkT
 
 /// The scales of two operands and of their result.
 #[derive(Clone, Copy)]
-pub(super) struct Scales {
+pub(super) struct DecimalScales {
     pub left: i8,
     pub right: i8,
     pub result: i8,
 }
 
-impl Scales {
+impl DecimalScales {
     /// Computes an unscaled result, with a half rounded away from zero. It is `None` on overflow or for a zero divisor.
-    pub(super) fn compute(self, operation: Operation, left: i128, right: i128) -> Option<i128> {
+    pub(super) fn compute(self, operation: ArithmeticOperation, left: i128, right: i128) -> Option<i128> {
         self.in_128_bits(operation, left, right).or_else(|| self.in_256_bits(operation, left, right))
     }
 
     /// The short way for most sums and products.
-    fn in_128_bits(self, operation: Operation, left: i128, right: i128) -> Option<i128> {
+    fn in_128_bits(self, operation: ArithmeticOperation, left: i128, right: i128) -> Option<i128> {
         let common = self.left.max(self.right);
         let aligned = || rescale(left, self.left, common).zip(rescale(right, self.right, common));
         let (exact, scale) = match operation {
-            Operation::Add => (aligned().and_then(|(left, right)| left.checked_add(right))?, common),
-            Operation::Subtract => (aligned().and_then(|(left, right)| left.checked_sub(right))?, common),
-            Operation::Multiply => {
+            ArithmeticOperation::Add => (aligned().and_then(|(left, right)| left.checked_add(right))?, common),
+            ArithmeticOperation::Subtract => (aligned().and_then(|(left, right)| left.checked_sub(right))?, common),
+            ArithmeticOperation::Multiply => {
                 let [left, right] = [left, right].map(|factor| i64::try_from(factor).ok().map(i128::from));
                 (left? * right?, self.left + self.right)
             }
@@ -77,23 +81,23 @@ impl Scales {
         if scale == self.result { Some(exact) } else { rescale(exact, scale, self.result) }
     }
 
-    fn in_256_bits(self, operation: Operation, left: i128, right: i128) -> Option<i128> {
+    fn in_256_bits(self, operation: ArithmeticOperation, left: i128, right: i128) -> Option<i128> {
         let (left, right) = (i256::from_i128(left), i256::from_i128(right));
-        if operation == Operation::Divide {
+        if operation == ArithmeticOperation::Divide {
             return rounded_quotient(left.checked_mul(wide_power(self.result - self.left + self.right)?)?, right);
         }
-        if operation == Operation::Multiply {
+        if operation == ArithmeticOperation::Multiply {
             return rounded_quotient(left.checked_mul(right)?, wide_power(self.left + self.right - self.result)?);
         }
         let common = self.left.max(self.right);
         let left = left.checked_mul(wide_power(common - self.left)?)?;
         let right = right.checked_mul(wide_power(common - self.right)?)?;
         let exact = match operation {
-            Operation::Add => left.checked_add(right)?,
-            Operation::Subtract => left.checked_sub(right)?,
-            Operation::Quotient => return left.checked_div(right)?.to_i128(),
+            ArithmeticOperation::Add => left.checked_add(right)?,
+            ArithmeticOperation::Subtract => left.checked_sub(right)?,
+            ArithmeticOperation::Quotient => return left.checked_div(right)?.to_i128(),
             _ => match left.checked_rem(right)? {
-                rest if rest.is_negative() && operation == Operation::Modulus => {
+                rest if rest.is_negative() && operation == ArithmeticOperation::Modulus => {
                     rest.checked_add(right)?.checked_rem(right)?
                 }
                 rest => rest,

@@ -8,11 +8,11 @@ use arrow::compute::cast;
 use arrow::datatypes::*;
 use datafusion::common::{DataFusionError, Result, internal_datafusion_err, internal_err};
 
-use super::decimals::Scales;
+use super::decimals::DecimalScales;
 use crate::cast::{decimal_text, out_of_range, power_of_ten};
-use crate::{Arguments, CastMode, Kernel, error};
+use crate::{CastMode, Kernel, KernelArguments, error};
 
-/// Takes two operands and the symbol of an [`Operation`].
+/// Takes two operands and the symbol of an [`ArithmeticOperation`].
 pub(super) const ARITHMETIC: Kernel =
     Kernel { name: "spark_arithmetic", run: |arguments| run(arguments, CastMode::Ansi) };
 /// The same, where the divisor may be zero.
@@ -23,7 +23,7 @@ pub(super) const NEGATIVE: Kernel = Kernel { name: "spark_negate", run: |argumen
 pub(super) const ABSOLUTE: Kernel = Kernel { name: "spark_absolute", run: |arguments| change_signs(arguments, true) };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(super) enum ArithmeticOperation {
     Add,
     Subtract,
     Multiply,
@@ -36,7 +36,7 @@ pub(super) enum Operation {
     Quotient,
 }
 
-impl Operation {
+impl ArithmeticOperation {
     const ALL: [Self; 7] =
         [Self::Add, Self::Subtract, Self::Multiply, Self::Divide, Self::Remainder, Self::Modulus, Self::Quotient];
 
@@ -79,9 +79,9 @@ impl Operation {
     }
 }
 
-fn run(arguments: &Arguments<'_>, mode: CastMode) -> Result<ArrayRef> {
+fn run(arguments: &KernelArguments<'_>, mode: CastMode) -> Result<ArrayRef> {
     let symbol = arguments.constant_text(2)?;
-    let operation = Operation::ALL.into_iter().find(|operation| operation.symbol() == symbol);
+    let operation = ArithmeticOperation::ALL.into_iter().find(|operation| operation.symbol() == symbol);
     let operation = operation.ok_or_else(|| internal_datafusion_err!("there is no operator {symbol}"))?;
     let operands = Operands { left: arguments.array(0)?, right: arguments.array(1)?, operation, mode };
     match (operands.left.data_type(), operands.right.data_type()) {
@@ -112,7 +112,7 @@ fn ticks(intervals: &ArrayRef) -> Result<ArrayRef> {
 struct Operands {
     left: ArrayRef,
     right: ArrayRef,
-    operation: Operation,
+    operation: ArithmeticOperation,
     mode: CastMode,
 }
 
@@ -125,18 +125,20 @@ impl Operands {
     fn decimal(&self, left: i8, right: i8, returns: &DataType) -> Result<ArrayRef> {
         let text = |a, b| format!("{} {} {}", decimal_text(a, left), self.operation.symbol(), decimal_text(b, right));
         let DataType::Decimal128(precision, result) = *returns else {
-            let compute = |a, b| Scales { left, right, result: 0 }.compute(self.operation, a, b)?.try_into().ok();
+            let compute =
+                |a, b| DecimalScales { left, right, result: 0 }.compute(self.operation, a, b)?.try_into().ok();
             let failure = |a, b| overflow::<Int64Type>(text(a, b));
             return Ok(Arc::new(self.each::<Decimal128Type, Int64Type>(compute, failure)?));
         };
-        let is_whole_product = self.operation == Operation::Multiply && result == left + right;
+        let is_whole_product = self.operation == ArithmeticOperation::Multiply && result == left + right;
         if is_whole_product
             && precision == DECIMAL128_MAX_PRECISION
             && let Some(products) = short_products(self.left.as_primitive(), self.right.as_primitive())
         {
             return Ok(Arc::new(products.with_data_type(returns.clone())));
         }
-        let (scales, bound) = (Scales { left, right, result }, power_of_ten(precision.into()).unwrap_or(i128::MAX));
+        let (scales, bound) =
+            (DecimalScales { left, right, result }, power_of_ten(precision.into()).unwrap_or(i128::MAX));
         let compute = |a, b| scales.compute(self.operation, a, b).filter(|value| -bound < *value && *value < bound);
         let values =
             self.each::<Decimal128Type, Decimal128Type>(compute, |a, b| out_of_range(&text(a, b), precision, result))?;
@@ -189,7 +191,7 @@ fn overflow<T: ArrowPrimitiveType>(what: String) -> DataFusionError {
     error(class, format!("{what} causes an overflow. Cast to a wider type first."))
 }
 
-fn change_signs(arguments: &Arguments<'_>, keeps_positive: bool) -> Result<ArrayRef> {
+fn change_signs(arguments: &KernelArguments<'_>, keeps_positive: bool) -> Result<ArrayRef> {
     fn change<T: ArrowPrimitiveType>(array: &ArrayRef, keeps_positive: bool) -> Result<ArrayRef> {
         // In this order -0.0 is below zero.
         let one = |value: T::Native| match keeps_positive && value.is_ge(T::Native::ZERO) {
@@ -228,7 +230,11 @@ mod tests {
         for (start, rows) in [(0, left.len()), (7, 100), (3, 0)] {
             let (left, right) = (left.slice(start, rows), right.slice(start, rows));
             let long_way = |(left, right): (Option<i128>, Option<i128>)| {
-                let product = Scales { left: 2, right: 2, result: 4 }.compute(Operation::Multiply, left?, right?);
+                let product = DecimalScales { left: 2, right: 2, result: 4 }.compute(
+                    ArithmeticOperation::Multiply,
+                    left?,
+                    right?,
+                );
                 product.filter(|product| Decimal128Type::is_valid_decimal_precision(*product, 38))
             };
             assert!(short_products(&left, &right).unwrap().iter().eq(left.iter().zip(&right).map(long_way)));

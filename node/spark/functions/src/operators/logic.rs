@@ -5,19 +5,19 @@ use datafusion::logical_expr::{Expr, Operator, binary_expr};
 use shoal_spark_plan::SparkType;
 
 use super::operands::{different_operands, name_infix, wrong_operands};
-use crate::function::{Family, Function};
-use crate::{Call, common_type};
+use crate::function::{FunctionFamily, SparkFunction};
+use crate::{FunctionCall, common_type};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["and"], |call| connect(call, "AND", Operator::And)),
-        Function::scalar(&["or"], |call| connect(call, "OR", Operator::Or)),
-        Function::scalar(&["not", "!"], not),
+        SparkFunction::scalar(&["and"], |call| connect(call, "AND", Operator::And)),
+        SparkFunction::scalar(&["or"], |call| connect(call, "OR", Operator::Or)),
+        SparkFunction::scalar(&["not", "!"], not),
     ],
     kernels: &[],
 };
 
-fn connect(call: &mut Call<'_>, symbol: &str, operator: Operator) -> Result<Expr> {
+fn connect(call: &mut FunctionCall<'_>, symbol: &str, operator: Operator) -> Result<Expr> {
     name_infix(call, symbol)?;
     match common_type(&call.arguments[0].data_type, &call.arguments[1].data_type, call.context) {
         Some(SparkType::Boolean | SparkType::Null) => {}
@@ -28,7 +28,7 @@ fn connect(call: &mut Call<'_>, symbol: &str, operator: Operator) -> Result<Expr
     Ok(binary_expr(left, operator, right))
 }
 
-fn not(call: &mut Call<'_>) -> Result<Expr> {
+fn not(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=1)?;
     call.shown = Some(format!("(NOT {})", call.arguments[0].name));
     Ok(Expr::Not(Box::new(call.argument(0, &SparkType::Boolean)?)))

@@ -13,8 +13,8 @@ use shoal_spark_plan::{SparkType, StructField};
 use shoal_types::wire;
 
 use super::kernels::json_objects;
-use super::{Parser, decode_options};
-use crate::collections::json::{self, JsonOptions, Mode};
+use super::{RecordParser, decode_options};
+use crate::collections::json::{self, JsonOptions, ParseMode};
 use crate::{csv, refusal};
 
 /// An inferred schema has at most this many fields, at all depths.
@@ -77,9 +77,9 @@ impl Types {
             let corrupt = || SparkType::Struct(vec![StructField::new(&options.corrupt_record, SparkType::String)]);
             match (object, options.mode) {
                 (Some(object), _) => self.merge(vec![json::infer(&object, options)?])?,
-                (None, Mode::Permissive) => self.merge(vec![corrupt()])?,
-                (None, Mode::DropMalformed) => {}
-                (None, Mode::FailFast) => return Err(json::malformed_record(text)),
+                (None, ParseMode::Permissive) => self.merge(vec![corrupt()])?,
+                (None, ParseMode::DropMalformed) => {}
+                (None, ParseMode::FailFast) => return Err(json::malformed_record(text)),
             }
         }
         Ok(())
@@ -103,9 +103,11 @@ impl Accumulator for Types {
         let first = |texts: &ArrayRef| ScalarValue::try_from_array(texts, 0).map(|text| text.to_string());
         let records = cast(records, &DataType::Utf8View)?;
         let mut records = records.as_string_view().iter().flatten();
-        match Parser::new(is_csv.as_boolean().value(0), &decode_options(&first(options)?)?, &first(zone)?)? {
-            Parser::Json(options) => records.try_for_each(|text| self.add_json(text, &options)),
-            Parser::Csv(options) => csv::infer(&mut self.0, records, &options).and_then(|()| self.merge(Vec::new())),
+        match RecordParser::new(is_csv.as_boolean().value(0), &decode_options(&first(options)?)?, &first(zone)?)? {
+            RecordParser::Json(options) => records.try_for_each(|text| self.add_json(text, &options)),
+            RecordParser::Csv(options) => {
+                csv::infer(&mut self.0, records, &options).and_then(|()| self.merge(Vec::new()))
+            }
         }
     }
 

@@ -11,13 +11,13 @@ use shoal_arrow::error::external;
 use shoal_spark_plan::{SparkType, StructField};
 
 use super::decode_options;
-use crate::collections::json::{self, Json, JsonOptions, Mode};
+use crate::collections::json::{self, Json, JsonOptions, ParseMode};
 use crate::csv::{self, CsvOptions};
-use crate::function::Family;
-use crate::{Arguments, Kernel};
+use crate::function::FunctionFamily;
+use crate::{Kernel, KernelArguments};
 
-pub(super) const FAMILY: Family =
-    Family { functions: &[], kernels: &[CSV_ROWS, JSON_ROWS, CSV_FIELDS, CSV_COLUMN, DISCARD] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[], kernels: &[CSV_ROWS, JSON_ROWS, CSV_FIELDS, CSV_COLUMN, DISCARD] };
 
 pub(super) const CSV_ROWS: Kernel = Kernel {
     name: "spark_csv_rows",
@@ -65,7 +65,7 @@ pub(super) const CSV_COLUMN: Kernel = Kernel {
 pub(super) const DISCARD: Kernel =
     Kernel { name: "spark_discard", run: |arguments| Ok(Arc::new(BooleanArray::from(vec![false; arguments.rows]))) };
 
-fn csv_options(arguments: &Arguments<'_>) -> Result<CsvOptions> {
+fn csv_options(arguments: &KernelArguments<'_>) -> Result<CsvOptions> {
     CsvOptions::new(&decode_options(arguments.constant_text(1)?)?, arguments.constant_text(2)?)
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn fields_of(data_type: &DataType) -> Result<Vec<StructField>> {
 
 /// Returns the object of a record, or those of its array. If it has anything else, it is one `None`.
 pub(super) fn json_objects<'a>(text: &'a str, options: &JsonOptions) -> Vec<Option<Json<'a>>> {
-    match json::Parser::new(text, options.syntax).next() {
+    match json::JsonParser::new(text, options.syntax).next() {
         None => Vec::new(),
         Some(Ok(object @ Json::Object(_))) => vec![Some(object)],
         Some(Ok(Json::Array(items))) if items.iter().all(|item| matches!(item, Json::Object(_))) => {
@@ -91,9 +91,10 @@ pub(super) fn json_objects<'a>(text: &'a str, options: &JsonOptions) -> Vec<Opti
 }
 
 /// Groups rows by their records, which have `counts` of them.
-fn kept_rows((rows, malformed): (ArrayRef, Vec<bool>), counts: &[usize], mode: Mode) -> Result<ArrayRef> {
-    let is_kept =
-        |(row, is_malformed): (usize, &bool)| rows.is_valid(row) && !(*is_malformed && mode == Mode::DropMalformed);
+fn kept_rows((rows, malformed): (ArrayRef, Vec<bool>), counts: &[usize], mode: ParseMode) -> Result<ArrayRef> {
+    let is_kept = |(row, is_malformed): (usize, &bool)| {
+        rows.is_valid(row) && !(*is_malformed && mode == ParseMode::DropMalformed)
+    };
     let kept: Vec<bool> = malformed.iter().enumerate().map(is_kept).collect();
     let mut flags = kept.iter();
     let lengths = counts.iter().map(|count| flags.by_ref().take(*count).filter(|is_kept| **is_kept).count());

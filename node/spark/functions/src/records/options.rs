@@ -5,14 +5,14 @@ use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_datafusion_err};
 use datafusion::logical_expr::{Expr, lit};
-use shoal_spark_plan::{Options, SparkType};
+use shoal_spark_plan::{FormatOptions, SparkType};
 
 use crate::collections::nullable;
-use crate::{Call, error};
+use crate::{FunctionCall, error};
 
 /// Reads the options in an argument, if it is there.
-pub(crate) fn options_at(call: &Call<'_>, index: usize) -> Result<Options> {
-    let Some(given) = call.arguments.get(index) else { return Ok(Options::new()) };
+pub(crate) fn options_at(call: &FunctionCall<'_>, index: usize) -> Result<FormatOptions> {
+    let Some(given) = call.arguments.get(index) else { return Ok(FormatOptions::new()) };
     let map = given.evaluate().filter(|_| matches!(given.data_type, SparkType::Map { .. }));
     let map =
         map.ok_or_else(|| error("INVALID_OPTIONS.NON_MAP_FUNCTION", "The options must be a constant `map()`."))?;
@@ -26,10 +26,10 @@ pub(crate) fn options_at(call: &Call<'_>, index: usize) -> Result<Options> {
     Ok(entries.filter_map(|(name, value)| Some((name?.to_lowercase(), value?.to_owned()))).collect())
 }
 
-pub(crate) fn encode_options(options: &Options) -> Expr {
+pub(crate) fn encode_options(options: &FormatOptions) -> Expr {
     lit(serde_json::Value::from_iter(options.clone()).to_string())
 }
 
-pub(crate) fn decode_options(encoded: &str) -> Result<Options> {
+pub(crate) fn decode_options(encoded: &str) -> Result<FormatOptions> {
     serde_json::from_str(encoded).map_err(|error| internal_datafusion_err!("the options of a kernel: {error}"))
 }

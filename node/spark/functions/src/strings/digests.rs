@@ -8,15 +8,15 @@ use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use shoal_spark_plan::SparkType::{Binary, Integer, Long};
 
 use super::calls::{TEXT, apply};
-use crate::function::Family;
-use crate::{Function, Kernel};
+use crate::function::FunctionFamily;
+use crate::{Kernel, SparkFunction};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["md5"], |call| Ok(crypto::md5().call(call.arguments_as([Binary])?.into()))),
-        Function::scalar(&["sha1", "sha"], |call| apply(call, &SHA1, [Binary], TEXT)),
-        Function::scalar(&["sha2"], |call| Ok(SHA2.call(call.arguments_as([Binary, Integer])?.into(), &TEXT))),
-        Function::scalar(&["crc32"], |call| apply(call, &CRC32, [Binary], Long)),
+        SparkFunction::scalar(&["md5"], |call| Ok(crypto::md5().call(call.arguments_as([Binary])?.into()))),
+        SparkFunction::scalar(&["sha1", "sha"], |call| apply(call, &SHA1, [Binary], TEXT)),
+        SparkFunction::scalar(&["sha2"], |call| Ok(SHA2.call(call.arguments_as([Binary, Integer])?.into(), &TEXT))),
+        SparkFunction::scalar(&["crc32"], |call| apply(call, &CRC32, [Binary], Long)),
     ],
     kernels: &[SHA1, SHA2, CRC32],
 };
@@ -68,11 +68,11 @@ mod tests {
     use datafusion::common::{DFSchema, ScalarValue};
     use shoal_spark_plan::{Literal, Settings};
 
-    use crate::{Context, literal};
+    use crate::{ExprContext, literal};
 
     /// Returns the digest of `abc` as text, and whether its column may be NULL.
     fn digest(function: &str, bits: Option<i32>) -> (String, bool) {
-        let context = Context { schema: &DFSchema::empty(), settings: &Settings::default() };
+        let context = ExprContext { schema: &DFSchema::empty(), settings: &Settings::default() };
         let arguments = [Literal::String("abc".into())].into_iter().chain(bits.map(Literal::Integer));
         let value = context.call(function, arguments.map(|given| literal(&given, context).unwrap()).collect()).unwrap();
         (value.evaluate().as_ref().map(ScalarValue::to_string).unwrap(), value.is_nullable)

@@ -13,7 +13,7 @@ pub(super) struct Digits {
 
 /// Where a half goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Half {
+pub(super) enum HalfRounding {
     Up,
     Even,
 }
@@ -36,11 +36,11 @@ impl Digits {
     }
 
     /// Leaves at most `places` digits after the point.
-    pub(super) fn round(self, places: usize, half: Half) -> Self {
+    pub(super) fn round(self, places: usize, half: HalfRounding) -> Self {
         let Some((kept, dropped)) = self.fraction.split_at_checked(places) else { return self };
         let mut digits = format!("0{}{kept}", self.whole).into_bytes();
         let is_odd = digits.last().is_some_and(|digit| digit % 2 == 1);
-        if dropped > "5" || (dropped == "5" && (half == Half::Up || is_odd)) {
+        if dropped > "5" || (dropped == "5" && (half == HalfRounding::Up || is_odd)) {
             for digit in digits.iter_mut().rev() {
                 *digit = if *digit == b'9' { b'0' } else { *digit + 1 };
                 if *digit != b'0' {

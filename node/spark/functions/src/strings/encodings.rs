@@ -7,25 +7,25 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType::{Binary, Boolean};
 
 use super::calls::{TEXT, apply, text_or_binary};
-use crate::by_row::Compiled;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error, refusal};
+use crate::by_row::LastCompiled;
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, refusal};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["encode"], |call| apply(call, &ENCODE, [TEXT; 2], Binary)),
-        Function::scalar(&["decode"], |call| match call.arguments.len() {
+        SparkFunction::scalar(&["encode"], |call| apply(call, &ENCODE, [TEXT; 2], Binary)),
+        SparkFunction::scalar(&["decode"], |call| match call.arguments.len() {
             3.. => Err(refusal("decode with values to search for", "use CASE")),
             _ => apply(call, &DECODE, [Binary, TEXT], TEXT),
         }),
-        Function::scalar(&["base64"], |call| apply(call, &TO_BASE64, [Binary], TEXT)),
-        Function::scalar(&["unbase64"], |call| {
+        SparkFunction::scalar(&["base64"], |call| apply(call, &TO_BASE64, [Binary], TEXT)),
+        SparkFunction::scalar(&["unbase64"], |call| {
             let [text] = call.arguments_as([TEXT])?;
             Ok(TO_BINARY.call_strict(vec![text, lit("mime"), lit(false)], &Binary))
         }),
-        Function::scalar(&["to_binary", "try_to_binary"], to_binary),
-        Function::scalar(&["is_valid_utf8"], |call| apply(call, &IS_UTF8, [text_or_binary(call, [0])], Boolean)),
-        Function::scalar(&["make_valid_utf8", "validate_utf8", "try_validate_utf8"], |call| {
+        SparkFunction::scalar(&["to_binary", "try_to_binary"], to_binary),
+        SparkFunction::scalar(&["is_valid_utf8"], |call| apply(call, &IS_UTF8, [text_or_binary(call, [0])], Boolean)),
+        SparkFunction::scalar(&["make_valid_utf8", "validate_utf8", "try_validate_utf8"], |call| {
             let [value] = call.arguments_as([text_or_binary(call, [0])])?;
             Ok(TO_UTF8.call(vec![value, lit(call.name)], &TEXT))
         }),
@@ -36,7 +36,7 @@ pub(super) const FAMILY: Family = Family {
 const ENCODE: Kernel = Kernel {
     name: "spark_encode",
     run: |arguments| {
-        let (texts, names, mut charsets) = (arguments.text(0)?, arguments.text(1)?, Compiled::new());
+        let (texts, names, mut charsets) = (arguments.text(0)?, arguments.text(1)?, LastCompiled::new());
         arguments.bytes_by_row(|row, out| {
             let charset = charsets.get(names.value(row), Charset::named)?;
             check_coding(charset.encode(texts.value(row), out), "encode", names.value(row))
@@ -46,7 +46,7 @@ const ENCODE: Kernel = Kernel {
 const DECODE: Kernel = Kernel {
     name: "spark_decode",
     run: |arguments| {
-        let (values, names, mut charsets) = (arguments.byte_views(0)?, arguments.text(1)?, Compiled::new());
+        let (values, names, mut charsets) = (arguments.byte_views(0)?, arguments.text(1)?, LastCompiled::new());
         arguments.text_by_row(|row, out| {
             let text = charsets.get(names.value(row), Charset::named)?.decode(values.value(row));
             check_coding(text.map(|text| *out = text), "decode", names.value(row))
@@ -156,7 +156,7 @@ fn check_coding(result: Option<()>, function: &str, charset: &str) -> Result<boo
     result.map(|()| true).ok_or_else(|| error("MALFORMED_CHARACTER_CODING", message()))
 }
 
-fn to_binary(call: &mut Call<'_>) -> Result<Expr> {
+fn to_binary(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     let is_try = call.name.starts_with("try_");
     let format = match call.arguments.get(1) {
@@ -176,7 +176,7 @@ fn to_binary(call: &mut Call<'_>) -> Result<Expr> {
     }
 }
 
-fn parse_bytes(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn parse_bytes(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, format) = (arguments.text(0)?, arguments.constant_text(1)?);
     let is_try = arguments.constant(2) == Some(&true.into());
     arguments.bytes_by_row(|row, out| {
@@ -210,7 +210,7 @@ fn from_base64(text: &str, is_skipped: fn(u8) -> bool) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-fn validate(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn validate(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (values, function) = (arguments.byte_views(0)?, arguments.constant_text(1)?);
     arguments.text_by_row(|row, out| {
         match (str::from_utf8(values.value(row)), function) {

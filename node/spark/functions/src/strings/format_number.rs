@@ -7,20 +7,20 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
 use super::calls::TEXT;
-use super::digits::{Digits, Half};
-use crate::by_row::Compiled;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, refusal};
+use super::digits::{Digits, HalfRounding};
+use crate::by_row::LastCompiled;
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, refusal};
 
-pub(super) const FAMILY: Family =
-    Family { functions: &[Function::scalar(&["format_number"], build)], kernels: &[FORMAT] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[SparkFunction::scalar(&["format_number"], build)], kernels: &[FORMAT] };
 
 const FORMAT: Kernel = Kernel { name: "spark_format_number", run: format };
 
 /// Java prints no more places of a double.
 const PLACES_MAX: i64 = 340;
 
-fn build(call: &mut Call<'_>) -> Result<Expr> {
+fn build(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     let number = match &call.arguments[0].data_type {
         decimal @ SparkType::Decimal { .. } => decimal.clone(),
@@ -31,10 +31,10 @@ fn build(call: &mut Call<'_>) -> Result<Expr> {
     Ok(FORMAT.call(call.arguments_as([number, format])?.into(), &TEXT))
 }
 
-fn format(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn format(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let numbers = arguments.array(0)?;
     if arguments.array(1)?.data_type().is_string() {
-        let (patterns, mut formats) = (arguments.text(1)?, Compiled::new());
+        let (patterns, mut formats) = (arguments.text(1)?, LastCompiled::new());
         return arguments.text_by_row(|row, out| {
             formats.get(patterns.value(row), Format::parse)?.write(&numbers, row, out);
             Ok(true)
@@ -113,7 +113,7 @@ impl Format {
             }
             None => Digits::at(numbers, row),
         };
-        let digits = digits.round(self.places_most, Half::Even);
+        let digits = digits.round(self.places_most, HalfRounding::Even);
         let has_no_places = digits.fraction.is_empty() && self.places_least == 0;
         out.extend([if digits.is_negative { "-" } else { "" }, &self.prefix]);
         digits.write(out, self.whole_least.max(usize::from(has_no_places)), self.group, self.places_least);

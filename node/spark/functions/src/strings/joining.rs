@@ -9,34 +9,34 @@ use shoal_spark_plan::SparkType::{Binary, Integer};
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::calls::{TEXT, apply, text_or_binary};
-use super::positions::Unit;
+use super::positions::PositionUnit;
 use crate::by_row::{add_to_batch, check_value_size, text_of_rows};
-use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Function, Kernel, collections, error};
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, SparkFunction, collections, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["concat"], concat),
-        Function::scalar(&["concat_ws"], concat_ws),
-        Function::scalar(&["elt"], |call| {
+        SparkFunction::scalar(&["concat"], concat),
+        SparkFunction::scalar(&["concat_ws"], concat_ws),
+        SparkFunction::scalar(&["elt"], |call| {
             call.expect(2..=usize::MAX)?;
             let kind = text_or_binary(call, 1..call.arguments.len());
             let arguments =
                 (0..call.arguments.len()).map(|at| call.argument(at, if at == 0 { &Integer } else { &kind }));
             Ok(ELT.call(arguments.collect::<Result<_>>()?, &kind))
         }),
-        Function::scalar(&["lpad", "rpad"], |call| {
+        SparkFunction::scalar(&["lpad", "rpad"], |call| {
             let kind = text_or_binary(call, [0, 2]);
             call.default(2, if kind == Binary { Literal::Binary(vec![0]) } else { Literal::String(" ".into()) })?;
             let [value, length, filler] = call.arguments_as([kind.clone(), Integer, kind.clone()])?;
             Ok(PAD.call_strict(vec![value, length, filler, lit(call.name == "lpad")], &kind))
         }),
-        Function::scalar(&["repeat"], |call| apply(call, &REPEAT, [TEXT, Integer], TEXT)),
-        Function::scalar(&["space"], |call| {
+        SparkFunction::scalar(&["repeat"], |call| apply(call, &REPEAT, [TEXT, Integer], TEXT)),
+        SparkFunction::scalar(&["space"], |call| {
             let [count] = call.arguments_as([Integer])?;
             Ok(REPEAT.call_strict(vec![lit(" "), count], &TEXT))
         }),
-        Function::scalar(&["overlay"], |call| {
+        SparkFunction::scalar(&["overlay"], |call| {
             call.default(3, Literal::Integer(-1))?;
             let kind = text_or_binary(call, [0, 1]);
             apply(call, &OVERLAY, [kind.clone(), kind.clone(), Integer, Integer], kind)
@@ -52,7 +52,7 @@ const PAD: Kernel = Kernel { name: "spark_pad", run: pad };
 const REPEAT: Kernel = Kernel { name: "spark_repeat", run: repeat };
 const OVERLAY: Kernel = Kernel { name: "spark_overlay", run: overlay };
 
-fn concat(call: &mut Call<'_>) -> Result<Expr> {
+fn concat(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if call.arguments.iter().any(|given| matches!(given.data_type, SparkType::Array { .. })) {
         return collections::concat_arrays(call);
     }
@@ -61,7 +61,7 @@ fn concat(call: &mut Call<'_>) -> Result<Expr> {
     Ok(CONCAT.call_strict(indices.map(|index| call.argument(index, &kind)).collect::<Result<_>>()?, &kind))
 }
 
-fn concat_ws(call: &mut Call<'_>) -> Result<Expr> {
+fn concat_ws(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=usize::MAX)?;
     let arguments = call.arguments.iter().enumerate().map(|(index, given)| match given.data_type {
         SparkType::Array { .. } if index > 0 => {
@@ -73,7 +73,7 @@ fn concat_ws(call: &mut Call<'_>) -> Result<Expr> {
     Ok(build(&CONCAT_WS, arguments.collect::<Result<_>>()?, &TEXT))
 }
 
-fn join(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn join(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let parts = (0..arguments.values.len()).map(|index| arguments.byte_views(index)).collect::<Result<Vec<_>>>()?;
     arguments.bytes_by_row(|row, out| {
         for part in &parts {
@@ -85,7 +85,7 @@ fn join(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// Leaves out NULLs, and takes the elements of arrays one by one.
-fn join_with_separator(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn join_with_separator(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let part = |index| {
         let lists = arguments.array(index)?.as_list_opt::<i32>().cloned();
         let texts = match &lists {
@@ -112,10 +112,10 @@ fn join_with_separator(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn choose(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn choose(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let choices = (1..arguments.values.len()).map(|index| arguments.byte_views(index)).collect::<Result<Vec<_>>>()?;
     let (positions, count) = (arguments.counts(0)?, choices.len());
-    Arguments { values: &arguments.values[..1], ..*arguments }.bytes_by_row(|row, out| {
+    KernelArguments { values: &arguments.values[..1], ..*arguments }.bytes_by_row(|row, out| {
         let position = positions.value(row);
         let chosen = usize::try_from(position - 1).ok().and_then(|index| choices.get(index)).ok_or_else(|| {
             error("INVALID_ARRAY_INDEX", format!("The index {position} is out of bounds. There are {count} values."))
@@ -126,9 +126,9 @@ fn choose(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// A value that is too long is cut.
-fn pad(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn pad(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (values, lengths, fillers) = (arguments.byte_views(0)?, arguments.counts(1)?, arguments.byte_views(2)?);
-    let (unit, is_left) = (Unit::of(arguments.returns), arguments.constant(3) == Some(&true.into()));
+    let (unit, is_left) = (PositionUnit::of(arguments.returns), arguments.constant(3) == Some(&true.into()));
     arguments.bytes_by_row(|row, out| {
         let (value, length, filler) = (values.value(row), lengths.value(row).max(0) as usize, fillers.value(row));
         let (missing, size) = (length.saturating_sub(unit.count(value)), unit.count(filler).max(1));
@@ -141,7 +141,7 @@ fn pad(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn repeat(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn repeat(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, counts) = (arguments.text(0)?, arguments.counts(1)?);
     arguments.text_by_row(|row, out| {
         let (text, count) = (texts.value(row), counts.value(row).max(0) as usize);
@@ -153,8 +153,9 @@ fn repeat(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn overlay(arguments: &Arguments<'_>) -> Result<ArrayRef> {
-    let (values, patches, unit) = (arguments.byte_views(0)?, arguments.byte_views(1)?, Unit::of(arguments.returns));
+fn overlay(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
+    let (values, patches, unit) =
+        (arguments.byte_views(0)?, arguments.byte_views(1)?, PositionUnit::of(arguments.returns));
     let (positions, lengths) = (arguments.counts(2)?, arguments.counts(3)?);
     arguments.bytes_by_row(|row, out| {
         let (value, patch, position) = (values.value(row), patches.value(row), positions.value(row));

@@ -10,25 +10,25 @@ use shoal_spark_plan::SparkType::{Integer, Long};
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::calls::{TEXT, apply, text_or_binary};
-use super::positions::Unit;
-use crate::by_row::{Compiled, text_of_rows};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, collections, error};
+use super::positions::PositionUnit;
+use crate::by_row::{LastCompiled, text_of_rows};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, collections, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["upper", "ucase"], |call| apply(call, &UPPER, [TEXT], TEXT)),
-        Function::scalar(&["lower", "lcase"], |call| apply(call, &LOWER, [TEXT], TEXT)),
-        Function::scalar(&["initcap"], |call| apply(call, &INITCAP, [TEXT], TEXT)),
-        Function::scalar(&["length", "len", "char_length", "character_length"], |call| measure(call, &LENGTH)),
-        Function::scalar(&["octet_length"], |call| measure(call, &OCTETS)),
-        Function::scalar(&["bit_length"], |call| measure(call, &BITS)),
-        Function::scalar(&["ascii"], |call| apply(call, &ASCII, [TEXT], Integer)),
-        Function::scalar(&["char", "chr"], |call| apply(call, &CHAR, [Long], TEXT)),
-        Function::scalar(&["translate"], |call| apply(call, &TRANSLATE, [TEXT; 3], TEXT)),
-        Function::scalar(&["quote"], |call| apply(call, &QUOTE, [TEXT], TEXT)),
-        Function::scalar(&["mask"], mask),
-        Function::scalar(&["reverse"], |call| match (call.arguments.first(), text_or_binary(call, [0])) {
+        SparkFunction::scalar(&["upper", "ucase"], |call| apply(call, &UPPER, [TEXT], TEXT)),
+        SparkFunction::scalar(&["lower", "lcase"], |call| apply(call, &LOWER, [TEXT], TEXT)),
+        SparkFunction::scalar(&["initcap"], |call| apply(call, &INITCAP, [TEXT], TEXT)),
+        SparkFunction::scalar(&["length", "len", "char_length", "character_length"], |call| measure(call, &LENGTH)),
+        SparkFunction::scalar(&["octet_length"], |call| measure(call, &OCTETS)),
+        SparkFunction::scalar(&["bit_length"], |call| measure(call, &BITS)),
+        SparkFunction::scalar(&["ascii"], |call| apply(call, &ASCII, [TEXT], Integer)),
+        SparkFunction::scalar(&["char", "chr"], |call| apply(call, &CHAR, [Long], TEXT)),
+        SparkFunction::scalar(&["translate"], |call| apply(call, &TRANSLATE, [TEXT; 3], TEXT)),
+        SparkFunction::scalar(&["quote"], |call| apply(call, &QUOTE, [TEXT], TEXT)),
+        SparkFunction::scalar(&["mask"], mask),
+        SparkFunction::scalar(&["reverse"], |call| match (call.arguments.first(), text_or_binary(call, [0])) {
             (Some(given), _) if matches!(given.data_type, SparkType::Array { .. }) => collections::reverse_array(call),
             (_, kind) => apply(call, &REVERSE, [kind.clone()], kind),
         }),
@@ -52,7 +52,7 @@ const QUOTE: Kernel = Kernel {
 const LENGTH: Kernel = Kernel {
     name: "spark_length",
     run: |arguments| {
-        let unit = Unit::of(arguments.array(0)?.data_type());
+        let unit = PositionUnit::of(arguments.array(0)?.data_type());
         sizes(arguments, |value| unit.count(value))
     },
 };
@@ -79,16 +79,16 @@ const TRANSLATE: Kernel = Kernel { name: "spark_translate", run: translate };
 const MASK: Kernel = Kernel { name: "spark_mask", run: mask_letters };
 const REVERSE: Kernel = Kernel { name: "spark_reverse", run: reverse };
 
-fn measure(call: &Call<'_>, kernel: &Kernel) -> Result<Expr> {
+fn measure(call: &FunctionCall<'_>, kernel: &Kernel) -> Result<Expr> {
     apply(call, kernel, [text_or_binary(call, [0])], Integer)
 }
 
-fn sizes(arguments: &Arguments<'_>, size: impl Fn(&[u8]) -> usize) -> Result<ArrayRef> {
+fn sizes(arguments: &KernelArguments<'_>, size: impl Fn(&[u8]) -> usize) -> Result<ArrayRef> {
     let values = arguments.byte_views(0)?;
     arguments.number_by_row::<Int64Type>(|row| Ok(Some(size(values.value(row)) as i64)))
 }
 
-pub(super) fn rewrite(arguments: &Arguments<'_>, write: impl Fn(&str, &mut String)) -> Result<ArrayRef> {
+pub(super) fn rewrite(arguments: &KernelArguments<'_>, write: impl Fn(&str, &mut String)) -> Result<ArrayRef> {
     let texts = arguments.text(0)?;
     arguments.text_by_row(|row, out| {
         write(texts.value(row), out);
@@ -96,7 +96,11 @@ pub(super) fn rewrite(arguments: &Arguments<'_>, write: impl Fn(&str, &mut Strin
     })
 }
 
-fn change_case(arguments: &Arguments<'_>, of_ascii: fn(&mut str), of_any: fn(&str) -> String) -> Result<ArrayRef> {
+fn change_case(
+    arguments: &KernelArguments<'_>,
+    of_ascii: fn(&mut str),
+    of_any: fn(&str) -> String,
+) -> Result<ArrayRef> {
     rewrite(arguments, |text, out| {
         if text.is_ascii() {
             out.push_str(text);
@@ -124,7 +128,7 @@ fn capitalize(text: &str, out: &mut String) {
     }
 }
 
-fn reverse(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn reverse(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     if arguments.returns.is_string() {
         return rewrite(arguments, |text, out| out.extend(text.chars().rev()));
     }
@@ -136,12 +140,12 @@ fn reverse(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// A character without a counterpart is deleted.
-fn translate(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn translate(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, sources, targets) = (arguments.text(0)?, arguments.text(1)?, arguments.text(2)?);
-    let (mut tables, mut last_target) = (Compiled::new(), "");
+    let (mut tables, mut last_target) = (LastCompiled::new(), "");
     arguments.text_by_row(|row, out| {
         if std::mem::replace(&mut last_target, targets.value(row)) != targets.value(row) {
-            tables = Compiled::new();
+            tables = LastCompiled::new();
         }
         let table = tables.get(sources.value(row), |source| {
             let (mut table, mut target) = (HashMap::new(), targets.value(row).chars());
@@ -153,7 +157,7 @@ fn translate(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn mask(call: &mut Call<'_>) -> Result<Expr> {
+fn mask(call: &mut FunctionCall<'_>) -> Result<Expr> {
     for (index, letter) in [(1, "X"), (2, "x"), (3, "n")] {
         call.default(index, Literal::String(letter.into()))?;
     }
@@ -169,7 +173,7 @@ fn mask(call: &mut Call<'_>) -> Result<Expr> {
 }
 
 /// The masks are for capitals, small letters, digits and all else. NULL leaves a character as it is.
-fn mask_letters(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn mask_letters(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let texts = arguments.text(0)?;
     let masks = [1, 2, 3, 4].map(|index| arguments.constant_text(index).ok().and_then(|mask| mask.chars().next()));
     text_of_rows(arguments.rows, |row, out| {

@@ -8,13 +8,13 @@ use shoal_spark_plan::SparkType;
 
 use super::calls::{TEXT, text_or_binary};
 use super::letters::LOWER;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["like", "ilike"], like),
-        Function::scalar(&["contains", "startswith", "endswith"], has_part),
+        SparkFunction::scalar(&["like", "ilike"], like),
+        SparkFunction::scalar(&["contains", "startswith", "endswith"], has_part),
     ],
     kernels: &[PATTERN, HAS_PART],
 };
@@ -28,7 +28,7 @@ const PATTERN: Kernel = Kernel {
 };
 const HAS_PART: Kernel = Kernel { name: "spark_has_part", run: compare_parts };
 
-fn like(call: &mut Call<'_>) -> Result<Expr> {
+fn like(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=3)?;
     let escape = if call.arguments.len() == 3 { call.constant_text(2)? } else { "\\" };
     let [letter] = escape.chars().collect::<Vec<_>>()[..] else {
@@ -72,7 +72,7 @@ fn escape_with_backslash(pattern: &str, escape: char, out: &mut String) -> Resul
     Ok(())
 }
 
-fn has_part(call: &mut Call<'_>) -> Result<Expr> {
+fn has_part(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let kind = text_or_binary(call, [0, 1]);
     let [value, part] = call.arguments_as([kind.clone(), kind])?;
     let plain = part.as_literal().and_then(|part| part.try_as_str()?).filter(|part| !part.contains(['%', '_', '\\']));
@@ -84,7 +84,7 @@ fn has_part(call: &mut Call<'_>) -> Result<Expr> {
     })
 }
 
-fn compare_parts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn compare_parts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let compare = match arguments.constant_text(2)? {
         "startswith" => starts_with,
         "endswith" => ends_with,

@@ -8,13 +8,13 @@ use shoal_spark_plan::SparkType;
 
 use super::calls::TEXT;
 use super::digits::Digits;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["to_number", "try_to_number"], to_number),
-        Function::scalar(&["to_char", "to_varchar"], to_char),
+        SparkFunction::scalar(&["to_number", "try_to_number"], to_number),
+        SparkFunction::scalar(&["to_char", "to_varchar"], to_char),
     ],
     kernels: &[PARSE, PRINT],
 };
@@ -31,7 +31,7 @@ const PRINT: Kernel = Kernel {
     },
 };
 
-fn to_number(call: &mut Call<'_>) -> Result<Expr> {
+fn to_number(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let [text, _] = call.arguments_as([TEXT; 2])?;
     let (format, is_try) = (call.constant_text(1)?, call.name.starts_with("try_"));
     let template = Template::new(format)?;
@@ -43,7 +43,7 @@ fn to_number(call: &mut Call<'_>) -> Result<Expr> {
     Ok(PARSE.call(vec![text, lit(format), lit(is_try)], &returns))
 }
 
-fn to_char(call: &mut Call<'_>) -> Result<Expr> {
+fn to_char(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
     let mut arguments = call.arguments.clone();
     let other = match &arguments[0].data_type {
@@ -78,7 +78,7 @@ fn to_char(call: &mut Call<'_>) -> Result<Expr> {
     Ok(value.expr)
 }
 
-fn parse(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn parse(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, format) = (arguments.text(0)?, arguments.constant_text(1)?);
     let (template, is_try) = (Template::new(format)?, arguments.constant(2) == Some(&true.into()));
     let numbers = arguments.number_by_row::<Decimal128Type>(|row| match template.parse(texts.value(row)) {

@@ -2,12 +2,12 @@
 
 /// What positions count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unit {
+pub(super) enum PositionUnit {
     Character,
     Byte,
 }
 
-impl Unit {
+impl PositionUnit {
     pub(super) fn of(data_type: &arrow::datatypes::DataType) -> Self {
         if data_type.is_string() { Self::Character } else { Self::Byte }
     }

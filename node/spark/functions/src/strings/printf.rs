@@ -10,18 +10,18 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
 use super::calls::TEXT;
-use super::digits::{Digits, Half};
-use crate::by_row::{Compiled, add_to_batch, check_value_size, text_of_rows};
+use super::digits::{Digits, HalfRounding};
+use crate::by_row::{LastCompiled, add_to_batch, check_value_size, text_of_rows};
 use crate::cast::cast_array;
-use crate::function::Family;
-use crate::{Arguments, Call, CastMode, Function, Kernel, error, refusal};
+use crate::function::FunctionFamily;
+use crate::{CastMode, FunctionCall, Kernel, KernelArguments, SparkFunction, error, refusal};
 
-pub(super) const FAMILY: Family =
-    Family { functions: &[Function::scalar(&["format_string", "printf"], build)], kernels: &[FORMAT] };
+pub(super) const FAMILY: FunctionFamily =
+    FunctionFamily { functions: &[SparkFunction::scalar(&["format_string", "printf"], build)], kernels: &[FORMAT] };
 
 const FORMAT: Kernel = Kernel { name: "spark_format_string", run: format };
 
-fn build(call: &mut Call<'_>) -> Result<Expr> {
+fn build(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let mut arguments = vec![call.argument(0, &TEXT)?];
     for given in &call.arguments[1..] {
         if given.data_type == SparkType::Binary || given.data_type.to_arrow().is_nested() {
@@ -42,7 +42,7 @@ struct Operand {
 
 impl Operand {
     /// Like Spark, it takes dates and timestamps as the numbers that they store.
-    fn new(arguments: &Arguments<'_>, index: usize) -> Result<Self> {
+    fn new(arguments: &KernelArguments<'_>, index: usize) -> Result<Self> {
         let given = arguments.array(index)?;
         let data_type = given.data_type().clone();
         let numbers = match &data_type {
@@ -71,10 +71,10 @@ struct Conversion {
     letter: char,
 }
 
-fn format(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn format(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let operands =
         (1..arguments.values.len()).map(|index| Operand::new(arguments, index)).collect::<Result<Vec<_>>>()?;
-    let (formats, mut compiled) = (arguments.text(0)?, Compiled::new());
+    let (formats, mut compiled) = (arguments.text(0)?, LastCompiled::new());
     text_of_rows(arguments.rows, |row, out| {
         if formats.is_null(row) {
             return Ok(false);
@@ -183,11 +183,11 @@ impl Conversion {
             let (before, after) = self.sign(double < 0.0);
             return if double.is_nan() { "NaN".into() } else { format!("{before}Infinity{after}") };
         } else if self.letter == 'f' {
-            return self.plain(&Digits::parse(&double.to_string()).round(places, Half::Up), places, "");
+            return self.plain(&Digits::parse(&double.to_string()).round(places, HalfRounding::Up), places, "");
         }
         let scientific = format!("{double:e}");
         let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-        let mut digits = Digits::parse(mantissa).round(places, Half::Up);
+        let mut digits = Digits::parse(mantissa).round(places, HalfRounding::Up);
         let exponent = exponent.parse().unwrap_or(0) + i32::from(digits.whole == "10");
         digits.whole.truncate(1);
         self.plain(&digits, places, &format!("e{exponent:+03}"))

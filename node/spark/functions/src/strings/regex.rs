@@ -13,28 +13,30 @@ use shoal_spark_plan::SparkType::{Boolean, Integer};
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::calls::{TEXT, apply};
-use super::positions::Unit;
-use crate::by_row::{Compiled, add_to_batch};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
-use matcher::Groups;
-pub(crate) use matcher::Matcher;
+use super::positions::PositionUnit;
+use crate::by_row::{LastCompiled, add_to_batch};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
+use matcher::CaptureGroups;
+pub(crate) use matcher::RegexMatcher;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["rlike", "regexp", "regexp_like"], |call| {
+        SparkFunction::scalar(&["rlike", "regexp", "regexp_like"], |call| {
             call.shown = Some(call.column_name().replacen(call.name, &call.name.to_uppercase(), 1));
             apply(call, &IS_MATCH, [TEXT; 2], Boolean)
         }),
-        Function::scalar(&["regexp_extract"], |call| with_number(call, &EXTRACT, 1, TEXT)),
-        Function::scalar(&["regexp_extract_all"], |call| with_number(call, &EXTRACT_ALL, 1, SparkType::array(TEXT))),
-        Function::scalar(&["regexp_instr"], |call| with_number(call, &POSITION, 0, Integer)),
-        Function::scalar(&["split"], |call| {
+        SparkFunction::scalar(&["regexp_extract"], |call| with_number(call, &EXTRACT, 1, TEXT)),
+        SparkFunction::scalar(&["regexp_extract_all"], |call| {
+            with_number(call, &EXTRACT_ALL, 1, SparkType::array(TEXT))
+        }),
+        SparkFunction::scalar(&["regexp_instr"], |call| with_number(call, &POSITION, 0, Integer)),
+        SparkFunction::scalar(&["split"], |call| {
             with_number(call, &SPLIT, -1, SparkType::Array { element: Box::new(TEXT), contains_null: false })
         }),
-        Function::scalar(&["regexp_count"], |call| apply(call, &COUNT, [TEXT; 2], Integer)),
-        Function::scalar(&["regexp_substr"], |call| Ok(SUBSTR.call(call.arguments_as([TEXT; 2])?.into(), &TEXT))),
-        Function::scalar(&["regexp_replace"], |call| {
+        SparkFunction::scalar(&["regexp_count"], |call| apply(call, &COUNT, [TEXT; 2], Integer)),
+        SparkFunction::scalar(&["regexp_substr"], |call| Ok(SUBSTR.call(call.arguments_as([TEXT; 2])?.into(), &TEXT))),
+        SparkFunction::scalar(&["regexp_replace"], |call| {
             call.default(3, Literal::Integer(1))?;
             let arguments = call.arguments_as([TEXT, TEXT, TEXT, Integer])?;
             match arguments[3].as_literal().ok_or_else(|| call.not_constant(3))? {
@@ -51,8 +53,8 @@ pub(super) const FAMILY: Family = Family {
 const IS_MATCH: Kernel = Kernel {
     name: "spark_rlike",
     run: |arguments| {
-        let (texts, patterns, mut matchers) = (arguments.text(0)?, arguments.text(1)?, Compiled::new());
-        arguments.boolean_by_row(|row| matchers.get(patterns.value(row), Matcher::new)?.is_match(texts.value(row)))
+        let (texts, patterns, mut matchers) = (arguments.text(0)?, arguments.text(1)?, LastCompiled::new());
+        arguments.boolean_by_row(|row| matchers.get(patterns.value(row), RegexMatcher::new)?.is_match(texts.value(row)))
     },
 };
 const COUNT: Kernel = Kernel {
@@ -104,30 +106,37 @@ const REPLACE: Kernel = Kernel { name: "spark_regexp_replace", run: replace };
 
 type Push<'a> = &'a mut dyn FnMut(&str) -> Result<()>;
 
-fn with_number(call: &mut Call<'_>, kernel: &Kernel, default: i32, returns: SparkType) -> Result<Expr> {
+fn with_number(call: &mut FunctionCall<'_>, kernel: &Kernel, default: i32, returns: SparkType) -> Result<Expr> {
     call.default(2, Literal::Integer(default))?;
     apply(call, kernel, [TEXT, TEXT, Integer], returns)
 }
 
-fn numbers(arguments: &Arguments<'_>, compute: impl Fn(&Matcher, &str) -> Result<usize>) -> Result<ArrayRef> {
-    let (texts, patterns, mut matchers) = (arguments.text(0)?, arguments.text(1)?, Compiled::new());
+fn numbers(
+    arguments: &KernelArguments<'_>,
+    compute: impl Fn(&RegexMatcher, &str) -> Result<usize>,
+) -> Result<ArrayRef> {
+    let (texts, patterns, mut matchers) = (arguments.text(0)?, arguments.text(1)?, LastCompiled::new());
     arguments.number_by_row::<Int64Type>(|row| {
-        Ok(Some(compute(matchers.get(patterns.value(row), Matcher::new)?, texts.value(row))? as i64))
+        Ok(Some(compute(matchers.get(patterns.value(row), RegexMatcher::new)?, texts.value(row))? as i64))
     })
 }
 
 fn rewrite(
-    arguments: &Arguments<'_>,
-    write: impl Fn(usize, &Matcher, &str, &mut String) -> Result<bool>,
+    arguments: &KernelArguments<'_>,
+    write: impl Fn(usize, &RegexMatcher, &str, &mut String) -> Result<bool>,
 ) -> Result<ArrayRef> {
-    let (texts, patterns, mut matchers) = (arguments.text(0)?, arguments.text(1)?, Compiled::new());
-    arguments
-        .text_by_row(|row, out| write(row, matchers.get(patterns.value(row), Matcher::new)?, texts.value(row), out))
+    let (texts, patterns, mut matchers) = (arguments.text(0)?, arguments.text(1)?, LastCompiled::new());
+    arguments.text_by_row(|row, out| {
+        write(row, matchers.get(patterns.value(row), RegexMatcher::new)?, texts.value(row), out)
+    })
 }
 
-fn lists(arguments: &Arguments<'_>, fill: impl Fn(&Matcher, &str, i64, Push<'_>) -> Result<()>) -> Result<ArrayRef> {
+fn lists(
+    arguments: &KernelArguments<'_>,
+    fill: impl Fn(&RegexMatcher, &str, i64, Push<'_>) -> Result<()>,
+) -> Result<ArrayRef> {
     let (texts, patterns, numbers) = (arguments.text(0)?, arguments.text(1)?, arguments.counts(2)?);
-    let (is_complete, mut matchers, mut total) = (arguments.is_complete(), Compiled::new(), 0);
+    let (is_complete, mut matchers, mut total) = (arguments.is_complete(), LastCompiled::new(), 0);
     let mut lists = ListBuilder::new(StringViewBuilder::new());
     if let DataType::List(item) = arguments.returns {
         lists = lists.with_field(item.clone());
@@ -135,7 +144,7 @@ fn lists(arguments: &Arguments<'_>, fill: impl Fn(&Matcher, &str, i64, Push<'_>)
     for row in 0..arguments.rows {
         if is_complete(row) {
             fill(
-                matchers.get(patterns.value(row), Matcher::new)?,
+                matchers.get(patterns.value(row), RegexMatcher::new)?,
                 texts.value(row),
                 numbers.value(row),
                 &mut |part| {
@@ -151,7 +160,7 @@ fn lists(arguments: &Arguments<'_>, fill: impl Fn(&Matcher, &str, i64, Push<'_>)
 }
 
 /// A group that took no part in the match is empty.
-fn group<'a>(groups: &Groups<'a>, index: i64) -> Result<&'a str> {
+fn group<'a>(groups: &CaptureGroups<'a>, index: i64) -> Result<&'a str> {
     let Some(index) = usize::try_from(index).ok().filter(|&index| index < groups.len()) else {
         let message = format!("Expects group index between 0 and {}, but got {index}.", groups.len() - 1);
         return Err(error("INVALID_PARAMETER_VALUE.REGEX_GROUP_INDEX", message));
@@ -159,7 +168,7 @@ fn group<'a>(groups: &Groups<'a>, index: i64) -> Result<&'a str> {
     Ok(groups.get(index).map_or("", |found| found.as_str()))
 }
 
-pub(crate) fn split(matcher: &Matcher, text: &str, limit: i64, push: Push<'_>) -> Result<()> {
+pub(crate) fn split(matcher: &RegexMatcher, text: &str, limit: i64, push: Push<'_>) -> Result<()> {
     let cuts = matcher.matches(text).filter(|found| match found {
         Ok(found) => found.end > 0 && !(matcher.is_empty() && found.start == text.len()),
         Err(_) => true,
@@ -173,11 +182,11 @@ pub(crate) fn split(matcher: &Matcher, text: &str, limit: i64, push: Push<'_>) -
     push(&text[done..])
 }
 
-fn replace(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn replace(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (replacements, positions) = (arguments.text(2)?, arguments.counts(3)?);
     rewrite(arguments, |row, matcher, whole, out| {
         let (replacement, skipped) = (replacements.value(row), positions.value(row).max(1) as usize - 1);
-        let (before, text) = whole.split_at(Unit::Character.offset(whole.as_bytes(), skipped));
+        let (before, text) = whole.split_at(PositionUnit::Character.offset(whole.as_bytes(), skipped));
         out.push_str(before);
         if skipped > 0 && text.is_empty() {
             return Ok(true);

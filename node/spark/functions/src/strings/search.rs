@@ -8,26 +8,26 @@ use shoal_spark_plan::Literal;
 use shoal_spark_plan::SparkType::Integer;
 
 use super::calls::{TEXT, apply};
-use super::positions::Unit;
+use super::positions::PositionUnit;
 use crate::by_row::add_to_batch;
-use crate::function::Family;
-use crate::{Arguments, Function, Kernel};
+use crate::function::FunctionFamily;
+use crate::{Kernel, KernelArguments, SparkFunction};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["instr"], |call| {
+        SparkFunction::scalar(&["instr"], |call| {
             let [text, wanted] = call.arguments_as([TEXT; 2])?;
             Ok(LOCATE.call_strict(vec![wanted, text, lit(1)], &Integer))
         }),
-        Function::scalar(&["locate", "position"], |call| {
+        SparkFunction::scalar(&["locate", "position"], |call| {
             call.default(2, Literal::Integer(1))?;
             apply(call, &LOCATE, [TEXT, TEXT, Integer], Integer)
         }),
-        Function::scalar(&["replace"], |call| {
+        SparkFunction::scalar(&["replace"], |call| {
             call.default(2, Literal::String(String::new()))?;
             apply(call, &REPLACE, [TEXT; 3], TEXT)
         }),
-        Function::scalar(&["find_in_set"], |call| apply(call, &FIND_IN_SET, [TEXT; 2], Integer)),
+        SparkFunction::scalar(&["find_in_set"], |call| apply(call, &FIND_IN_SET, [TEXT; 2], Integer)),
     ],
     kernels: &[LOCATE, REPLACE, FIND_IN_SET],
 };
@@ -44,10 +44,10 @@ const FIND_IN_SET: Kernel = Kernel {
 };
 
 /// A start of NULL gives 0, whatever the texts are.
-fn locate(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn locate(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (wanted, texts, starts) = (arguments.text(0)?, arguments.text(1)?, arguments.counts(2)?);
     let is_complete = arguments.is_complete();
-    Arguments { values: &[], ..*arguments }.number_by_row::<Int64Type>(|row| {
+    KernelArguments { values: &[], ..*arguments }.number_by_row::<Int64Type>(|row| {
         if !is_complete(row) {
             return Ok(starts.is_null(row).then_some(0));
         }
@@ -55,12 +55,12 @@ fn locate(arguments: &Arguments<'_>) -> Result<ArrayRef> {
         if start < 1 || wanted.is_empty() {
             return Ok(Some(i64::from(start >= 1)));
         }
-        let rest = &text[Unit::Character.offset(text.as_bytes(), start as usize - 1)..];
+        let rest = &text[PositionUnit::Character.offset(text.as_bytes(), start as usize - 1)..];
         Ok(Some(rest.find(wanted).map_or(0, |at| start + rest[..at].chars().count() as i64)))
     })
 }
 
-fn replace(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn replace(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, olds, news) = (arguments.text(0)?, arguments.text(1)?, arguments.text(2)?);
     arguments.text_by_row(|row, out| {
         let (text, old, new, mut done) = (texts.value(row), olds.value(row), news.value(row), 0);

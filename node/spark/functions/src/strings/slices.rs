@@ -7,26 +7,26 @@ use shoal_spark_plan::Literal;
 use shoal_spark_plan::SparkType::Integer;
 
 use super::calls::{TEXT, apply, text_or_binary};
-use super::positions::Unit;
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error};
+use super::positions::PositionUnit;
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["substring", "substr"], |call| {
+        SparkFunction::scalar(&["substring", "substr"], |call| {
             call.default(2, Literal::Integer(i32::MAX))?;
             let kind = text_or_binary(call, [0]);
             apply(call, &SUBSTRING, [kind.clone(), Integer, Integer], kind)
         }),
-        Function::scalar(&["left"], |call| {
+        SparkFunction::scalar(&["left"], |call| {
             let kind = text_or_binary(call, [0]);
             let [value, length] = call.arguments_as([kind.clone(), Integer])?;
             Ok(SUBSTRING.call_strict(vec![value, lit(1), length], &kind))
         }),
-        Function::scalar(&["right"], |call| apply(call, &RIGHT, [TEXT, Integer], TEXT)),
-        Function::scalar(&["trim", "btrim", "ltrim", "rtrim"], trim),
-        Function::scalar(&["substring_index"], |call| apply(call, &SUBSTRING_INDEX, [TEXT, TEXT, Integer], TEXT)),
-        Function::scalar(&["split_part"], |call| apply(call, &SPLIT_PART, [TEXT, TEXT, Integer], TEXT)),
+        SparkFunction::scalar(&["right"], |call| apply(call, &RIGHT, [TEXT, Integer], TEXT)),
+        SparkFunction::scalar(&["trim", "btrim", "ltrim", "rtrim"], trim),
+        SparkFunction::scalar(&["substring_index"], |call| apply(call, &SUBSTRING_INDEX, [TEXT, TEXT, Integer], TEXT)),
+        SparkFunction::scalar(&["split_part"], |call| apply(call, &SPLIT_PART, [TEXT, TEXT, Integer], TEXT)),
     ],
     kernels: &[SUBSTRING, RIGHT, TRIM, SUBSTRING_INDEX, SPLIT_PART],
 };
@@ -37,7 +37,7 @@ const RIGHT: Kernel = Kernel {
     run: |arguments| {
         let lengths = arguments.counts(1)?;
         slice(arguments, |row, text| {
-            Ok(&text[Unit::Character.range(text.as_bytes(), -lengths.value(row), lengths.value(row))])
+            Ok(&text[PositionUnit::Character.range(text.as_bytes(), -lengths.value(row), lengths.value(row))])
         })
     },
 };
@@ -45,7 +45,7 @@ const TRIM: Kernel = Kernel { name: "spark_trim", run: trim_ends };
 const SUBSTRING_INDEX: Kernel = Kernel { name: "spark_substring_index", run: substring_index };
 const SPLIT_PART: Kernel = Kernel { name: "spark_split_part", run: split_part };
 
-fn slice(arguments: &Arguments<'_>, part: impl Fn(usize, &str) -> Result<&str>) -> Result<ArrayRef> {
+fn slice(arguments: &KernelArguments<'_>, part: impl Fn(usize, &str) -> Result<&str>) -> Result<ArrayRef> {
     let texts = arguments.text(0)?;
     arguments.text_by_row(|row, out| {
         out.push_str(part(row, texts.value(row))?);
@@ -53,10 +53,10 @@ fn slice(arguments: &Arguments<'_>, part: impl Fn(usize, &str) -> Result<&str>) 
     })
 }
 
-fn substring(arguments: &Arguments<'_>) -> Result<ArrayRef> {
-    let (positions, lengths, unit) = (arguments.counts(1)?, arguments.counts(2)?, Unit::of(arguments.returns));
+fn substring(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
+    let (positions, lengths, unit) = (arguments.counts(1)?, arguments.counts(2)?, PositionUnit::of(arguments.returns));
     let range = |row, value: &[u8]| unit.range(value, positions.value(row), lengths.value(row));
-    if unit == Unit::Character {
+    if unit == PositionUnit::Character {
         return slice(arguments, |row, text| Ok(&text[range(row, text.as_bytes())]));
     }
     let values = arguments.byte_views(0)?;
@@ -67,7 +67,7 @@ fn substring(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// Only `btrim` has the characters to remove after the text.
-fn trim(call: &mut Call<'_>) -> Result<Expr> {
+fn trim(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     let ends = match call.name {
         "ltrim" => "LEADING",
@@ -85,7 +85,7 @@ fn trim(call: &mut Call<'_>) -> Result<Expr> {
     Ok(TRIM.call_strict(vec![text, letters, lit(ends)], &TEXT))
 }
 
-fn trim_ends(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn trim_ends(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (letters, ends) = (arguments.text(1)?, arguments.constant_text(2)?);
     let (trims_start, trims_end) = (ends != "TRAILING", ends != "LEADING");
     slice(arguments, |row, text| {
@@ -96,7 +96,7 @@ fn trim_ends(arguments: &Arguments<'_>) -> Result<ArrayRef> {
 }
 
 /// Unlike in `split_part`, delimiters may overlap.
-fn substring_index(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn substring_index(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (delimiters, counts) = (arguments.text(1)?, arguments.counts(2)?);
     slice(arguments, |row, text| {
         let (delimiter, count) = (delimiters.value(row), counts.value(row));
@@ -112,7 +112,7 @@ fn substring_index(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     })
 }
 
-fn split_part(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn split_part(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (delimiters, positions) = (arguments.text(1)?, arguments.counts(2)?);
     slice(arguments, |row, text| {
         let (delimiter, position) = (delimiters.value(row), positions.value(row));

@@ -11,17 +11,17 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 
 use super::calls::{TEXT, apply};
 use super::letters::rewrite;
-use crate::function::Family;
-use crate::{Arguments, Function, Kernel, error};
+use crate::function::FunctionFamily;
+use crate::{Kernel, KernelArguments, SparkFunction, error};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["url_encode"], |call| apply(call, &ENCODE, [TEXT], TEXT)),
-        Function::scalar(&["url_decode", "try_url_decode"], |call| {
+        SparkFunction::scalar(&["url_encode"], |call| apply(call, &ENCODE, [TEXT], TEXT)),
+        SparkFunction::scalar(&["url_decode", "try_url_decode"], |call| {
             let [text] = call.arguments_as([TEXT])?;
             Ok(DECODE.call(vec![lit(call.name.starts_with("try_")), text], &TEXT))
         }),
-        Function::scalar(&["parse_url", "try_parse_url"], |call| {
+        SparkFunction::scalar(&["parse_url", "try_parse_url"], |call| {
             call.expect(2..=3)?;
             let texts = (0..call.arguments.len()).map(|index| call.argument(index, &TEXT));
             let is_try = Ok(lit(call.name.starts_with("try_")));
@@ -62,7 +62,7 @@ const PARSE: Kernel = Kernel {
 
 /// `write` gives `None` for a malformed URL. That fails, unless the first argument is true.
 fn by_url(
-    arguments: &Arguments<'_>,
+    arguments: &KernelArguments<'_>,
     class: &str,
     lenient: &str,
     write: impl Fn(usize, &str, &mut String) -> Option<bool>,

@@ -11,18 +11,18 @@ use shoal_spark_plan::{Literal, SparkType};
 
 use super::calls::{TEXT, apply};
 use super::letters::rewrite;
-use crate::function::Family;
-use crate::{Arguments, Function, Kernel, refusal};
+use crate::function::FunctionFamily;
+use crate::{Kernel, KernelArguments, SparkFunction, refusal};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["levenshtein"], |call| match call.arguments.len() {
+        SparkFunction::scalar(&["levenshtein"], |call| match call.arguments.len() {
             3.. => apply(call, &LEVENSHTEIN, [TEXT, TEXT, Integer], Integer),
             _ => apply(call, &LEVENSHTEIN, [TEXT; 2], Integer),
         }),
-        Function::scalar(&["soundex"], |call| apply(call, &SOUNDEX, [TEXT], TEXT)),
-        Function::scalar(&["luhn_check"], |call| apply(call, &LUHN, [TEXT], Boolean)),
-        Function::scalar(&["sentences"], |call| {
+        SparkFunction::scalar(&["soundex"], |call| apply(call, &SOUNDEX, [TEXT], TEXT)),
+        SparkFunction::scalar(&["luhn_check"], |call| apply(call, &LUHN, [TEXT], Boolean)),
+        SparkFunction::scalar(&["sentences"], |call| {
             (1..=2).try_for_each(|index| call.default(index, Literal::String(String::new())))?;
             // Java has rules of its own only for Thai, whose letters are refused.
             let [text, _language, _country] = call.arguments_as([TEXT; 3])?;
@@ -53,7 +53,7 @@ const SENTENCES: Kernel = Kernel { name: "spark_sentences", run: sentences };
 const STEPS_MAX: usize = 1 << 30;
 
 /// A distance above the threshold is -1.
-fn distances(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn distances(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (left, right) = (arguments.text(0)?, arguments.text(1)?);
     let thresholds = (arguments.values.len() > 2).then(|| arguments.counts(2)).transpose()?;
     arguments.number_by_row::<Int64Type>(|row| {
@@ -81,7 +81,7 @@ fn soundex(text: &str, out: &mut String) {
     out.extend([first.to_ascii_uppercase()].into_iter().chain(digits).chain(*b"000").take(4).map(char::from));
 }
 
-fn sentences(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn sentences(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let mut results = ListBuilder::new(ListBuilder::new(StringViewBuilder::new()));
     for text in &arguments.text(0)? {
         let mut rest = text.unwrap_or("");

@@ -9,11 +9,11 @@ use shoal_types::Result;
 
 use super::sources::{local, partitions, read};
 use crate::data_type::decode_schema;
-use crate::decoder::{Decoder, count, decode, invalid, missing, no_jvm, no_streaming, options, text_pairs};
+use crate::decoder::{PlanDecoder, count, decode, invalid, missing, no_jvm, no_streaming, options, text_pairs};
 use crate::expression::python_function;
 use crate::messages::relations::{self as messages, RelationKind as Kind};
 
-impl Decoder<'_> {
+impl PlanDecoder<'_> {
     /// `seed` is for a sample that has none.
     pub(super) fn operator(&mut self, kind: Kind, seed: i64) -> Result<RelationKind> {
         use RelationKind as R;

@@ -8,13 +8,13 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, Tr
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::functions_aggregate::grouping::grouping_udaf;
 use datafusion::logical_expr::{Expr, cast, lit};
-use shoal_spark_functions::{Call, Kind, Lambdas, Modifiers, Value, error, function};
+use shoal_spark_functions::{CallModifiers, FunctionCall, FunctionKind, LambdaArguments, TypedExpr, error, function};
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType};
 
 use super::predicate;
 use crate::read::INPUT_FILE_NAME;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 const HIGHER_ORDER: [&str; 12] = [
     "aggregate",
@@ -45,20 +45,21 @@ struct Syntax<'e> {
 
 impl Resolver<'_> {
     /// Resolves a call that is not over a window, and not a whole column of a select list.
-    pub(super) fn call(&mut self, expression: &Expression, scope: &mut Scope<'_>) -> Result<Value> {
+    pub(super) fn call(&mut self, expression: &Expression, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         // The arguments of an aggregate are of the rows before the select list.
         let prefers_aliases = scope.prefers_aliases;
-        let is_aggregate = function(Syntax::of(expression)?.name).is_some_and(|known| known.kind == Kind::Aggregate);
+        let is_aggregate =
+            function(Syntax::of(expression)?.name).is_some_and(|known| known.kind == FunctionKind::Aggregate);
         scope.prefers_aliases &= !is_aggregate;
         let call = self.any_call(expression, scope);
         scope.prefers_aliases = prefers_aliases;
         match call? {
-            (value, Kind::Scalar | Kind::Aggregate) => Ok(value),
-            (value, Kind::Window) => {
+            (value, FunctionKind::Scalar | FunctionKind::Aggregate) => Ok(value),
+            (value, FunctionKind::Window) => {
                 let what = format!("Window function \"{}\" requires an OVER clause.", value.name);
                 Err(error("WINDOW_FUNCTION_WITHOUT_OVER_CLAUSE", what))
             }
-            (value, Kind::Generator { .. }) => {
+            (value, FunctionKind::Generator { .. }) => {
                 let what = format!("The generator \"{}\" must be a whole column of a select list.", value.name);
                 Err(error("UNSUPPORTED_GENERATOR.NESTED_IN_EXPRESSIONS", what))
             }
@@ -66,7 +67,11 @@ impl Resolver<'_> {
     }
 
     /// Resolves a call of a function of any kind.
-    pub(crate) fn any_call(&mut self, expression: &Expression, scope: &mut Scope<'_>) -> Result<(Value, Kind)> {
+    pub(crate) fn any_call(
+        &mut self,
+        expression: &Expression,
+        scope: &mut NameScope<'_>,
+    ) -> Result<(TypedExpr, FunctionKind)> {
         let syntax = Syntax::of(expression)?;
         let written = syntax.arguments_by_position()?;
         let (mut arguments, mut field_names, mut lambdas) = (Vec::new(), Vec::new(), Vec::new());
@@ -88,26 +93,30 @@ impl Resolver<'_> {
             }
         }
         let Some(function) = function(syntax.name) else {
-            syntax.check_clauses(Kind::Scalar)?;
+            syntax.check_clauses(FunctionKind::Scalar)?;
             if syntax.name == INPUT_FILE_NAME && arguments.is_empty() {
-                return Ok((self.input_file_name(scope)?, Kind::Scalar));
+                return Ok((self.input_file_name(scope)?, FunctionKind::Scalar));
             }
-            return Ok((self.grouping_call(syntax.name, arguments, scope)?, Kind::Scalar));
+            return Ok((self.grouping_call(syntax.name, arguments, scope)?, FunctionKind::Scalar));
         };
         syntax.check_clauses(function.kind)?;
         let keys =
             syntax.within_group.iter().map(|key| self.sort_key(key, scope).map(|(key, value)| (key, value.name)));
         let (within_group, key_names) = keys.collect::<Result<_>>()?;
         let Syntax { is_distinct, ignores_nulls, respects_nulls, .. } = syntax;
-        let modifiers = Modifiers { is_distinct, ignores_nulls, respects_nulls, within_group, key_names };
+        let modifiers = CallModifiers { is_distinct, ignores_nulls, respects_nulls, within_group, key_names };
 
         let schema = Arc::clone(&scope.schema);
         let context = self.context(&schema);
         let has_lambdas = !lambdas.is_empty();
         let mut bodies = LambdaBodies { resolver: self, scope, lambdas };
-        let lambdas = has_lambdas.then_some(&mut bodies as &mut dyn Lambdas);
-        let mut value =
-            function.call(Call { field_names, modifiers, lambdas, ..Call::new(syntax.name, arguments, context) })?;
+        let lambdas = has_lambdas.then_some(&mut bodies as &mut dyn LambdaArguments);
+        let mut value = function.call(FunctionCall {
+            field_names,
+            modifiers,
+            lambdas,
+            ..FunctionCall::new(syntax.name, arguments, context)
+        })?;
 
         if let Some(condition) = syntax.filter {
             let condition = self.expression(condition, scope)?;
@@ -121,8 +130,8 @@ impl Resolver<'_> {
     }
 
     /// Resolves `grouping` and `grouping_id`, which the table of functions lacks, since they need the keys.
-    fn grouping_call(&self, name: &str, arguments: Vec<Value>, scope: &Scope<'_>) -> Result<Value> {
-        let call = Call::new(name, arguments, self.context(&scope.schema));
+    fn grouping_call(&self, name: &str, arguments: Vec<TypedExpr>, scope: &NameScope<'_>) -> Result<TypedExpr> {
+        let call = FunctionCall::new(name, arguments, self.context(&scope.schema));
         let keys = || call.arguments.iter().map(|key| key.expr.clone()).collect();
         let expr = match name {
             "grouping" => call.expect(1..=1).map(|()| cast(grouping_udaf().call(keys()), DataType::Int8))?,
@@ -160,13 +169,13 @@ impl<'e> Syntax<'e> {
         }
     }
 
-    fn check_clauses(&self, kind: Kind) -> Result<()> {
+    fn check_clauses(&self, kind: FunctionKind) -> Result<()> {
         let clause = match kind {
-            Kind::Aggregate => return Ok(()),
+            FunctionKind::Aggregate => return Ok(()),
             _ if self.is_distinct => "DISTINCT",
             _ if self.filter.is_some() => "FILTER CLAUSE",
             _ if !self.within_group.is_empty() => "WITHIN GROUP (ORDER BY ...)",
-            _ if self.ignores_nulls && kind != Kind::Window => "IGNORE NULLS",
+            _ if self.ignores_nulls && kind != FunctionKind::Window => "IGNORE NULLS",
             _ => return Ok(()),
         };
         let what = format!("The function `{}` does not support {clause}.", self.name);
@@ -231,7 +240,7 @@ fn named_parameters(function: &str) -> Result<Vec<(&'static str, Option<Literal>
 }
 
 /// Returns the name that `struct` gives to the field of an argument.
-fn field_name(argument: &Expression, value: &Value) -> Option<String> {
+fn field_name(argument: &Expression, value: &TypedExpr) -> Option<String> {
     match argument {
         Expression::Attribute { name, .. } | Expression::Alias { names: name, .. } => name.last().cloned(),
         Expression::Extract { key, .. } => match &**key {
@@ -260,16 +269,16 @@ pub(super) fn misplaced_lambda() -> DataFusionError {
 
 struct LambdaBodies<'r, 'a, 's> {
     resolver: &'r mut Resolver<'a>,
-    scope: &'r mut Scope<'s>,
+    scope: &'r mut NameScope<'s>,
     lambdas: Vec<(&'r [String], &'r Expression)>,
 }
 
-impl Lambdas for LambdaBodies<'_, '_, '_> {
+impl LambdaArguments for LambdaBodies<'_, '_, '_> {
     fn arities(&self) -> Vec<usize> {
         self.lambdas.iter().map(|(parameters, _)| parameters.len()).collect()
     }
 
-    fn resolve(&mut self, index: usize, parameters: &[Value]) -> Result<Value> {
+    fn resolve(&mut self, index: usize, parameters: &[TypedExpr]) -> Result<TypedExpr> {
         let (names, body) = *self.lambdas.get(index).ok_or_else(misplaced_lambda)?;
         let around = self.scope.parameters.len();
         self.scope.parameters.extend(names.iter().cloned().zip(parameters.iter().cloned()));

@@ -3,13 +3,13 @@
 use arrow::datatypes::IntervalMonthDayNano;
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::logical_expr::{WindowFrame, WindowFrameBound, WindowFrameUnits};
-use shoal_spark_functions::{CastMode, Context, Value, cast, error, literal};
+use shoal_spark_functions::{CastMode, ExprContext, TypedExpr, cast, error, literal};
 use shoal_spark_plan::{Frame, FrameBound, Literal, SparkType};
 
 const MICROSECONDS_PER_DAY: i64 = 86_400_000_000;
 
 /// Checks a frame against the keys of its window's order. Offsets become positive, and of the type that the key needs.
-pub(super) fn window_frame(frame: &Frame, order: &[Value], context: Context<'_>) -> Result<WindowFrame> {
+pub(super) fn window_frame(frame: &Frame, order: &[TypedExpr], context: ExprContext<'_>) -> Result<WindowFrame> {
     if (&frame.lower, &frame.upper) == (&FrameBound::Unbounded, &FrameBound::Unbounded) {
         return Ok(WindowFrame::new(None));
     }
@@ -48,7 +48,7 @@ pub(super) fn window_frame(frame: &Frame, order: &[Value], context: Context<'_>)
             None => unbounded(ScalarValue::UInt64(None)),
         })
     };
-    let is_nested = |key: &Value| matches!(key.data_type, SparkType::Struct(_) | SparkType::Array { .. });
+    let is_nested = |key: &TypedExpr| matches!(key.data_type, SparkType::Struct(_) | SparkType::Array { .. });
     let units = match frame.is_range {
         // DataFusion has no range over such keys. They allow no offsets, so groups of peers mean the same.
         true if order.iter().any(is_nested) => WindowFrameUnits::Groups,
@@ -60,7 +60,7 @@ pub(super) fn window_frame(frame: &Frame, order: &[Value], context: Context<'_>)
 }
 
 /// Returns the text of a frame in the name of a column.
-pub(super) fn frame_name(frame: &Frame, context: Context<'_>) -> Result<String> {
+pub(super) fn frame_name(frame: &Frame, context: ExprContext<'_>) -> Result<String> {
     let bound = |bound: &FrameBound, side: &str| -> Result<String> {
         Ok(match bound {
             FrameBound::Unbounded => format!("UNBOUNDED {side}"),
@@ -91,7 +91,7 @@ fn row_distance(distance: &Literal) -> Result<ScalarValue> {
     rows.ok_or_else(|| mismatch("SPECIFIED_WINDOW_FRAME_UNACCEPTED_TYPE", "An offset of ROWS must be an \"INT\"."))
 }
 
-fn range_distance(distance: &Literal, key: &SparkType, context: Context<'_>) -> Result<ScalarValue> {
+fn range_distance(distance: &Literal, key: &SparkType, context: ExprContext<'_>) -> Result<ScalarValue> {
     let interval = |months, days, microseconds: i64| {
         let days = i32::try_from(microseconds / MICROSECONDS_PER_DAY).ok()?.checked_add(days)?;
         let nanoseconds = microseconds % MICROSECONDS_PER_DAY * 1000;

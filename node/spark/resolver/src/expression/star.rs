@@ -2,18 +2,22 @@
 
 use datafusion::common::Result;
 use regex::{Regex, RegexBuilder};
-use shoal_spark_functions::{Value, error, refusal, update_field};
+use shoal_spark_functions::{TypedExpr, error, refusal, update_field};
 use shoal_spark_plan::{Expression, SparkType};
 
 use super::field_of;
-use crate::column::{Column, Visibility};
+use crate::column::{SparkColumn, Visibility};
 use crate::resolved::column_value;
 use crate::resolver::Resolver;
-use crate::scope::{Scope, ambiguous_data_frame, find, foreign_column, quoted, unresolved};
+use crate::scope::{NameScope, ambiguous_data_frame, find, foreign_column, quoted, unresolved};
 
 impl Resolver<'_> {
     /// Returns the columns of a star or a pattern. Those that the input has keep their ids.
-    pub(crate) fn expand(&mut self, star: &Expression, scope: &mut Scope<'_>) -> Result<Vec<(Column, Value)>> {
+    pub(crate) fn expand(
+        &mut self,
+        star: &Expression,
+        scope: &mut NameScope<'_>,
+    ) -> Result<Vec<(SparkColumn, TypedExpr)>> {
         let (columns, except) = match star {
             Expression::Star { target, plan_id, except } => match self.columns_of(target, *plan_id, scope)? {
                 Some(columns) => (columns, except.as_slice()),
@@ -25,8 +29,11 @@ impl Resolver<'_> {
             }
             _ => (Vec::new(), &[][..]),
         };
-        let with_value = |column: &Column| {
-            Ok((Column { visibility: Visibility::Visible, ..column.clone() }, column_value(column, &scope.schema)?))
+        let with_value = |column: &SparkColumn| {
+            Ok((
+                SparkColumn { visibility: Visibility::Visible, ..column.clone() },
+                column_value(column, &scope.schema)?,
+            ))
         };
         self.without(columns.into_iter().map(with_value).collect::<Result<_>>()?, except, scope)
     }
@@ -36,8 +43,8 @@ impl Resolver<'_> {
         &self,
         target: &[String],
         plan_id: Option<i64>,
-        scope: &Scope<'s>,
-    ) -> Result<Option<Vec<&'s Column>>> {
+        scope: &NameScope<'s>,
+    ) -> Result<Option<Vec<&'s SparkColumn>>> {
         let with = |visibility| scope.columns.iter().copied().filter(move |column| column.visibility == visibility);
         let join_keys = with(Visibility::Hidden).filter(|column| !column.name.starts_with('_'));
         match (target, plan_id) {
@@ -51,7 +58,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn expand_struct(&mut self, target: &[String], scope: &mut Scope<'_>) -> Result<Vec<(Column, Value)>> {
+    fn expand_struct(&mut self, target: &[String], scope: &mut NameScope<'_>) -> Result<Vec<(SparkColumn, TypedExpr)>> {
         if self.base_of(target, None, scope)?.is_none() {
             let known: Vec<String> = scope.visible().map(|column| quoted(&[&column.name])).collect();
             let what = format!("Cannot resolve {}.* given input columns {}.", quoted(target), known.join(", "));
@@ -64,7 +71,7 @@ impl Resolver<'_> {
         };
         let field = |name: &String| {
             let value = field_of(value.clone(), name, self.context(&scope.schema))?;
-            Ok((self.new_column(name), Value { name: format!("{} AS {name}", value.name), ..value }))
+            Ok((self.new_column(name), TypedExpr { name: format!("{} AS {name}", value.name), ..value }))
         };
         fields.iter().map(|field| &field.name).map(field).collect()
     }
@@ -72,10 +79,10 @@ impl Resolver<'_> {
     /// Applies `EXCEPT`, which may name columns and fields.
     fn without(
         &self,
-        mut all: Vec<(Column, Value)>,
+        mut all: Vec<(SparkColumn, TypedExpr)>,
         except: &[Vec<String>],
-        scope: &Scope<'_>,
-    ) -> Result<Vec<(Column, Value)>> {
+        scope: &NameScope<'_>,
+    ) -> Result<Vec<(SparkColumn, TypedExpr)>> {
         for name in except {
             let columns = || all.iter().map(|(column, _)| column);
             let (found, parts) =
@@ -92,7 +99,10 @@ impl Resolver<'_> {
 }
 
 /// Returns the columns of `df["*"]`, in the sequence that they have in `df`. In a self-join, one side must have all.
-fn columns_of_data_frame<'s>(columns: impl Iterator<Item = &'s Column>, plan_id: i64) -> Result<Vec<&'s Column>> {
+fn columns_of_data_frame<'s>(
+    columns: impl Iterator<Item = &'s SparkColumn>,
+    plan_id: i64,
+) -> Result<Vec<&'s SparkColumn>> {
     let mut placed: Vec<_> = columns.filter_map(|column| Some((column.place_in(plan_id)?, column))).collect();
     placed.retain(|(place, _)| place.position < place.width);
     placed.sort_by_key(|(place, _)| (place.use_number, place.position));

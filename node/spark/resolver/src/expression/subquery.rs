@@ -7,20 +7,20 @@ use datafusion::common::{Result, Spans};
 use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::{Expr, Subquery};
-use shoal_spark_functions::{Value, coerce_all, error};
+use shoal_spark_functions::{TypedExpr, coerce_all, error};
 use shoal_spark_plan::{RelationId, SubqueryKind};
 
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 impl Resolver<'_> {
     pub(super) fn subquery(
         &mut self,
         relation: RelationId,
         kind: &SubqueryKind,
-        scope: &mut Scope<'_>,
-    ) -> Result<Value> {
+        scope: &mut NameScope<'_>,
+    ) -> Result<TypedExpr> {
         let rows = self.inside(scope.to_outer(), |resolver| resolver.relation(relation))?;
         let (expr, name) = match kind {
             SubqueryKind::Scalar => {
@@ -46,7 +46,12 @@ impl Resolver<'_> {
         self.context(&scope.schema).value(expr, name)
     }
 
-    fn in_subquery(&mut self, values: Vec<Value>, rows: Resolved, scope: &Scope<'_>) -> Result<(Expr, String)> {
+    fn in_subquery(
+        &mut self,
+        values: Vec<TypedExpr>,
+        rows: ResolvedRelation,
+        scope: &NameScope<'_>,
+    ) -> Result<(Expr, String)> {
         let columns = rows.values()?;
         if columns.len() != values.len() {
             let (left, right) = (values.len(), columns.len());
@@ -96,13 +101,13 @@ fn has_in_subquery(expr: &Expr) -> Result<bool> {
     expr.exists(|part| Ok(matches!(part, Expr::InSubquery(_))))
 }
 
-fn subquery(rows: Resolved) -> Result<Subquery> {
+fn subquery(rows: ResolvedRelation) -> Result<Subquery> {
     let plan = rows.only_visible()?.plan;
     Ok(Subquery { outer_ref_columns: plan.all_out_ref_exprs(), subquery: Arc::new(plan), spans: Spans::new() })
 }
 
 /// Lists the columns of the scope that a subquery uses, as its name does.
-fn outer_names(subquery: &Subquery, scope: &Scope<'_>) -> String {
+fn outer_names(subquery: &Subquery, scope: &NameScope<'_>) -> String {
     let name = |expr: &Expr| {
         let Expr::OuterReferenceColumn(_, used) = expr else { return None };
         scope.columns.iter().find(|column| column.id == used.name).map(|column| column.name.as_str())

@@ -4,15 +4,15 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{Expr, WindowFrame};
-use shoal_spark_functions::{Kind, Value, error, refusal};
+use shoal_spark_functions::{FunctionKind, TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, Frame, FrameBound, Literal, Window};
 
 use super::frame::{frame_name, window_frame};
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 impl Resolver<'_> {
-    pub(super) fn window_call(&mut self, window: &Window, scope: &mut Scope<'_>) -> Result<Value> {
+    pub(super) fn window_call(&mut self, window: &Window, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         if let Expression::Python { function, .. } = &window.function {
             return Err(refusal(format!("the Python function `{}` over a window", function.name), ""));
         }
@@ -23,19 +23,19 @@ impl Resolver<'_> {
         let context = self.context(&scope.schema);
 
         let (frame, frame_name) = match (kind, function_of(&window.function)) {
-            (Kind::Aggregate, (_, _, true)) => {
+            (FunctionKind::Aggregate, (_, _, true)) => {
                 let what = format!("Distinct window functions are not supported: \"{}\".", call.name);
                 return Err(error("DISTINCT_WINDOW_FUNCTION_UNSUPPORTED", what));
             }
-            (Kind::Window, _) if order.is_empty() => {
+            (FunctionKind::Window, _) if order.is_empty() => {
                 let what = format!("Window function {} requires the window to be ordered. Add ORDER BY.", call.name);
                 return Err(error("WINDOW_FUNCTION_FRAME_NOT_ORDERED", what));
             }
-            (Kind::Aggregate, _) | (Kind::Window, ("nth_value", ..)) => {
+            (FunctionKind::Aggregate, _) | (FunctionKind::Window, ("nth_value", ..)) => {
                 let frame = window.frame.clone().unwrap_or_else(|| default_frame(!order.is_empty()));
                 (window_frame(&frame, &order, context)?, frame_name(&frame, context)?)
             }
-            (Kind::Window, (name, arguments, _)) => {
+            (FunctionKind::Window, (name, arguments, _)) => {
                 let frame = own_frame(name, arguments);
                 if window.frame.as_ref().is_some_and(|given| *given != frame) {
                     let class = if matches!(name, "lag" | "lead") { "1035" } else { "1036" };
@@ -54,8 +54,8 @@ impl Resolver<'_> {
 
         let over = |part| {
             let mut function = match (part, kind) {
-                (Expr::AggregateFunction(aggregate), Kind::Aggregate) => over_window(aggregate)?,
-                (Expr::WindowFunction(function), Kind::Window) => *function,
+                (Expr::AggregateFunction(aggregate), FunctionKind::Aggregate) => over_window(aggregate)?,
+                (Expr::WindowFunction(function), FunctionKind::Window) => *function,
                 (other, _) => return Ok(Transformed::no(other)),
             };
             function.params.partition_by = partition.iter().map(|key| key.expr.clone()).collect();
@@ -99,7 +99,7 @@ fn own_frame(function: &str, arguments: &[Expression]) -> Frame {
     Frame { is_range: false, lower: row.clone(), upper: row }
 }
 
-fn clause(keyword: &str, keys: &[Value]) -> String {
+fn clause(keyword: &str, keys: &[TypedExpr]) -> String {
     let names: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
     if names.is_empty() { String::new() } else { format!("{keyword} BY {} ", names.join(", ")) }
 }

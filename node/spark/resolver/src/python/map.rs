@@ -7,12 +7,12 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use serde_json::{Value as Json, json};
 use shoal_engine::{PipeMode, pipe_through};
-use shoal_spark_functions::{Value, error, refusal};
+use shoal_spark_functions::{TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, PythonFunction, RelationId, SparkType};
 
 use super::worker;
 use crate::column::reference;
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// The evaluation types of functions of partitions, of groups, and of pairs of groups.
@@ -22,13 +22,13 @@ const OF_PAIRS: [i32; 2] = [206, 210];
 
 /// One input of a function of groups.
 struct Side {
-    rows: Resolved,
-    keys: Vec<Value>,
-    columns: Vec<Value>,
+    rows: ResolvedRelation,
+    keys: Vec<TypedExpr>,
+    columns: Vec<TypedExpr>,
 }
 
 impl Resolver<'_> {
-    pub(crate) fn map_partitions(&mut self, input: RelationId, function: &PythonFunction) -> Result<Resolved> {
+    pub(crate) fn map_partitions(&mut self, input: RelationId, function: &PythonFunction) -> Result<ResolvedRelation> {
         check_kind(function, &OF_PARTITIONS)?;
         let input = self.relation(input)?;
         let (sent, names): (_, Vec<_>) = input.visible().map(|column| (column.id.clone(), column.name.clone())).unzip();
@@ -44,7 +44,7 @@ impl Resolver<'_> {
         &mut self,
         inputs: &[(RelationId, Vec<Expression>)],
         function: &PythonFunction,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         check_kind(function, if inputs.len() == 1 { &OF_GROUPS } else { &OF_PAIRS })?;
         let mut sides = Vec::new();
         for (input, keys) in inputs {
@@ -77,7 +77,7 @@ impl Resolver<'_> {
         layout: Json,
         sent: Vec<String>,
         mode: PipeMode,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         let SparkType::Struct(fields) = &function.returns else {
             return Err(error("INVALID_SCHEMA.NON_STRUCT_TYPE", "The schema of the function's rows is not a struct."));
         };
@@ -89,13 +89,13 @@ impl Resolver<'_> {
             columns.push(column);
         }
         let pipe = worker::pipe(vec![(function, layout)], sent, mode, self.settings);
-        Ok(Resolved::new(pipe_through(input, pipe, Arc::new(Schema::new(answer)))?, columns))
+        Ok(ResolvedRelation::new(pipe_through(input, pipe, Arc::new(Schema::new(answer)))?, columns))
     }
 }
 
 /// Returns what is sent for a row of one side.
 fn row_of(sides: &[Side], own: usize) -> Result<Vec<Expr>> {
-    let comparable = |key: &Value| shoal_functions::normalize().call(vec![key.expr.clone()]);
+    let comparable = |key: &TypedExpr| shoal_functions::normalize().call(vec![key.expr.clone()]);
     let mut row: Vec<_> = sides[own].keys.iter().map(comparable).collect();
     for (at, side) in sides.iter().enumerate() {
         for column in &side.columns {
@@ -112,7 +112,7 @@ fn check_keys(sides: &[Side]) -> Result<usize> {
     let (Some(Side { keys: left, .. }), Some(Side { keys: right, .. })) = (sides.first(), sides.last()) else {
         return Ok(0);
     };
-    let fits = |(left, right): (&Value, &Value)| {
+    let fits = |(left, right): (&TypedExpr, &TypedExpr)| {
         left.data_type == right.data_type || left.data_type.is_integral() && right.data_type.is_integral()
     };
     match left.len() == right.len() && left.iter().zip(right).all(fits) {

@@ -12,16 +12,16 @@ use shoal_engine::ReadOptions;
 use shoal_spark_functions::{cast_by_name, error, nullable};
 use shoal_spark_plan::{Settings, SparkType, StructField};
 
-use super::Table;
-use super::source::{Files, Format};
-use crate::column::{Column, Output, reference};
-use crate::resolved::Resolved;
+use super::OpenedTable;
+use super::source::{SourceFiles, SourceFormat};
+use crate::column::{OutputColumn, SparkColumn, reference};
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 use crate::write::stored_metadata;
 
 impl Resolver<'_> {
     /// Returns the rows of a table with a schema, if there is one.
-    pub(crate) fn stored(&mut self, table: &Table) -> Result<Option<Resolved>> {
+    pub(crate) fn stored(&mut self, table: &OpenedTable) -> Result<Option<ResolvedRelation>> {
         let Some(scan) = table.scan()? else { return Ok(None) };
         let column = |field: &FieldRef| {
             let mut column = StructField::of(field).map_err(external)?;
@@ -77,10 +77,10 @@ impl Resolver<'_> {
     }
 
     /// Returns no rows. Only a given schema, or that of text, tells their columns.
-    pub(super) fn no_files(&mut self, files: &Files<'_>) -> Result<Resolved> {
+    pub(super) fn no_files(&mut self, files: &SourceFiles<'_>) -> Result<ResolvedRelation> {
         let columns = match (files.schema, &files.format) {
             (Some(schema), _) => schema.to_vec(),
-            (None, Format::Text) => vec![StructField::new("value", SparkType::String)],
+            (None, SourceFormat::Text) => vec![StructField::new("value", SparkType::String)],
             (None, _) => {
                 return Err(error("UNABLE_TO_INFER_SCHEMA", "There is no file to infer a schema from: give one."));
             }
@@ -94,13 +94,20 @@ impl Resolver<'_> {
         self.with_columns_of(plan, columns.into_iter().zip(values).collect())
     }
 
-    pub(super) fn with_columns_of(&mut self, plan: LogicalPlan, columns: Vec<(StructField, Expr)>) -> Result<Resolved> {
+    pub(super) fn with_columns_of(
+        &mut self,
+        plan: LogicalPlan,
+        columns: Vec<(StructField, Expr)>,
+    ) -> Result<ResolvedRelation> {
         let output = |(StructField { name, metadata, .. }, expr)| {
             // The optimizer compares columns with their qualifiers.
-            Ok(Output { column: Column { metadata, ..self.new_column(name) }, expr: normalize_col(expr, &plan)? })
+            Ok(OutputColumn {
+                column: SparkColumn { metadata, ..self.new_column(name) },
+                expr: normalize_col(expr, &plan)?,
+            })
         };
         let outputs = columns.into_iter().map(output).collect::<Result<_>>()?;
-        self.project(Resolved::new(plan, Vec::new()), outputs)
+        self.project(ResolvedRelation::new(plan, Vec::new()), outputs)
     }
 }
 

@@ -3,13 +3,13 @@
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_engine::ReadOptions;
-use shoal_spark_functions::{Value, refusal};
+use shoal_spark_functions::{TypedExpr, refusal};
 use shoal_spark_plan::{Expression, Literal, SparkType, StructField};
 
 use crate::column::{Visibility, reference};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 pub(crate) const INPUT_FILE_NAME: &str = "input_file_name";
 
@@ -23,7 +23,7 @@ impl Resolver<'_> {
         &mut self,
         plan: LogicalPlan,
         mut columns: Vec<(StructField, Expr)>,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         let (field, shown) = (format!("{}filename", ReadOptions::PATH_PREFIX), columns.len());
         if plan.schema().has_column_with_unqualified_name(&field) {
             columns.push((StructField::new(HIDDEN_COLUMN, SparkType::String), reference(&field)));
@@ -33,12 +33,12 @@ impl Resolver<'_> {
         Ok(rows)
     }
 
-    pub(crate) fn input_file_name(&mut self, scope: &mut Scope<'_>) -> Result<Value> {
+    pub(crate) fn input_file_name(&mut self, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         self.of_file_path(Expression::column(HIDDEN_COLUMN), format!("{INPUT_FILE_NAME}()"), scope)
     }
 
     /// Resolves a field of `_metadata`.
-    pub(crate) fn file_metadata(&mut self, fields: &[String], scope: &mut Scope<'_>) -> Result<Value> {
+    pub(crate) fn file_metadata(&mut self, fields: &[String], scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         let (path, field) = (Expression::column(HIDDEN_COLUMN), fields.join("."));
         let expression = match field.as_str() {
             "file_path" => path,
@@ -51,9 +51,9 @@ impl Resolver<'_> {
         self.of_file_path(expression, field, scope)
     }
 
-    fn of_file_path(&mut self, expression: Expression, name: String, scope: &mut Scope<'_>) -> Result<Value> {
+    fn of_file_path(&mut self, expression: Expression, name: String, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         let remedy = "use it on the rows of one spark.read of plain files, before a view, a join or an aggregate";
         let value = self.expression(&expression, scope).map_err(|_| refusal(format!("{name} here"), remedy))?;
-        Ok(Value { name, ..value })
+        Ok(TypedExpr { name, ..value })
     }
 }

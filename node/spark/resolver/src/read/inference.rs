@@ -10,8 +10,8 @@ use shoal_spark_functions::RecordFormat;
 use shoal_spark_plan::{Inference, Plan, Query, Question, RelationKind};
 
 use super::records::rows_of_files;
-use super::source::{Format, Source};
-use super::tables::{Reader, distinct_readers, readers};
+use super::source::{ReadSource, SourceFormat};
+use super::tables::{ReadingRelation, distinct_readers, readers};
 use crate::column::reference;
 use crate::resolver::Resolver;
 
@@ -19,7 +19,7 @@ use crate::resolver::Resolver;
 pub(crate) async fn settle(query: &Query, evaluator: &dyn Evaluator) -> Result<Option<Query>> {
     let mut known = Inference::default();
     for reader in &distinct_readers(&query.plan) {
-        let Some(format) = format_to_infer(Source::of(reader.kind, &query.settings)?) else { continue };
+        let Some(format) = format_to_infer(ReadSource::of(reader.kind, &query.settings)?) else { continue };
         let (dialect, mut first, mut types) = (format.dialect(), None, None);
         if dialect.is_some() {
             first = answer(question(query, reader, &known, Question::FirstRecord)?, evaluator).await?;
@@ -37,22 +37,22 @@ pub(crate) async fn settle(query: &Query, evaluator: &dyn Evaluator) -> Result<O
     }))
 }
 
-fn format_to_infer(source: Source<'_>) -> Option<Box<RecordFormat>> {
+fn format_to_infer(source: ReadSource<'_>) -> Option<Box<RecordFormat>> {
     match source {
-        Source::Files(files) if files.schema.is_none() => {
-            if let Format::Records(format) = files.format {
+        ReadSource::Files(files) if files.schema.is_none() => {
+            if let SourceFormat::Records(format) = files.format {
                 Some(format)
             } else {
                 None
             }
         }
-        Source::Column { format, schema: None, .. } => Some(format),
+        ReadSource::Column { format, schema: None, .. } => Some(format),
         _ => None,
     }
 }
 
 /// Returns the query that asks about a reader. For files it has nothing else, so that all their readers share it.
-fn question(query: &Query, reader: &Reader<'_>, known: &Inference, question: Question) -> Result<Query> {
+fn question(query: &Query, reader: &ReadingRelation<'_>, known: &Inference, question: Question) -> Result<Query> {
     let (mut plan, root, inference) = match reader.kind {
         RelationKind::Read(_) => {
             let mut plan = Plan::default();
@@ -75,17 +75,17 @@ impl<'a> Resolver<'a> {
     /// Returns the plan that answers a question about a reader, in at most one value.
     pub(crate) fn answer_question(&mut self, (number, question): (usize, Question)) -> Result<LogicalPlan> {
         let reader = readers(self.plan).into_iter().nth(number);
-        let Reader { plan, kind, .. } =
+        let ReadingRelation { plan, kind, .. } =
             reader.ok_or_else(|| internal_datafusion_err!("there is no reader {number}"))?;
         self.plan = plan;
-        let (records, record, format) = match Source::of(kind, self.settings)? {
-            Source::Column { input, format, .. } => {
+        let (records, record, format) = match ReadSource::of(kind, self.settings)? {
+            ReadSource::Column { input, format, .. } => {
                 let (records, record) = self.records_in_column(input)?;
                 (records, record, format)
             }
-            Source::Files(files) => {
+            ReadSource::Files(files) => {
                 let scan = self.tables.of(kind).map(|table| table.scan()).transpose()?.flatten();
-                let (Some(scan), Format::Records(format)) = (scan, files.format) else {
+                let (Some(scan), SourceFormat::Records(format)) = (scan, files.format) else {
                     return LogicalPlanBuilder::empty(false).project([lit(0)])?.build();
                 };
                 let (records, record) = match question {

@@ -2,10 +2,10 @@
 
 use datafusion::common::Result;
 use shoal_spark_functions::{error, refusal};
-use shoal_spark_plan::Options;
+use shoal_spark_plan::FormatOptions;
 
 /// The options that have not been used yet.
-pub(crate) struct OptionList(pub Options);
+pub(crate) struct OptionList(pub FormatOptions);
 
 impl OptionList {
     pub(crate) fn text(&mut self, name: &str) -> Option<String> {

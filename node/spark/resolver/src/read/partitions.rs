@@ -10,8 +10,8 @@ use shoal_engine::ReadOptions;
 use shoal_spark_functions::{CastMode, cast, cast_array, error};
 use shoal_spark_plan::{SparkType, StructField};
 
-use super::Table;
-use super::source::Files;
+use super::OpenedTable;
+use super::source::SourceFiles;
 use crate::column::reference;
 use crate::resolver::Resolver;
 
@@ -19,8 +19,8 @@ impl Resolver<'_> {
     /// Returns each column with its value. A scan skips the files that a filter on such a value rules out.
     pub(super) fn partition_columns(
         &self,
-        files: &Files<'_>,
-        table: &Table,
+        files: &SourceFiles<'_>,
+        table: &OpenedTable,
         scan: &LogicalPlan,
     ) -> Result<Vec<(StructField, Expr)>> {
         let folders: BTreeSet<_> = table.files.iter().map(|file| files.listing.partitions(file)).collect();

@@ -9,14 +9,14 @@ use shoal_arrow::error::external;
 use shoal_arrow::table_kind::TableKind;
 use shoal_engine::{Encoding, ReadOptions, RecordEnd, RecordSyntax, TableRequest, TableVersion, catalog_folder};
 use shoal_spark_functions::{CastMode, RecordFormat, cast_array, error, refusal};
-use shoal_spark_plan::{Options, Read, RelationId, RelationKind, Settings, SparkType, StructField, spark_error};
+use shoal_spark_plan::{FormatOptions, Read, RelationId, RelationKind, Settings, SparkType, StructField, spark_error};
 
 use super::listing::FileListing;
 use super::{OptionList, plain_path};
 
 const CATALOG: &str = "spark_catalog";
 
-pub(super) enum Source<'a> {
+pub(super) enum ReadSource<'a> {
     Stored {
         name: StoredName,
         version: Option<TableVersion>,
@@ -27,7 +27,7 @@ pub(super) enum Source<'a> {
         version: Option<TableVersion>,
         is_delta: bool,
     },
-    Files(Box<Files<'a>>),
+    Files(Box<SourceFiles<'a>>),
     /// Records in the one column of a relation.
     Column {
         input: RelationId,
@@ -36,14 +36,14 @@ pub(super) enum Source<'a> {
     },
 }
 
-pub(super) struct Files<'a> {
-    pub format: Format,
+pub(super) struct SourceFiles<'a> {
+    pub format: SourceFormat,
     pub schema: Option<&'a [StructField]>,
     pub listing: FileListing,
     options: ReadOptions,
 }
 
-pub(super) enum Format {
+pub(super) enum SourceFormat {
     /// The files have a schema.
     Typed(TableKind),
     Text,
@@ -102,7 +102,7 @@ pub(crate) fn format_of(format: Option<&str>, settings: &Settings) -> Result<Str
     }
 }
 
-impl<'a> Source<'a> {
+impl<'a> ReadSource<'a> {
     pub(super) fn of(kind: &'a RelationKind, settings: &Settings) -> Result<Self> {
         match kind {
             RelationKind::Table { name, options } => {
@@ -148,12 +148,12 @@ impl<'a> Source<'a> {
         // The ending of a file tells its compression, and inference reads all records.
         options.without_effect(&["compression", "samplingratio"]);
         let format = match name.as_str() {
-            "parquet" => options.finish(&name).map(|()| Format::Typed(TableKind::Parquet))?,
-            "avro" => options.finish(&name).map(|()| Format::Typed(TableKind::Avro))?,
+            "parquet" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Parquet))?,
+            "avro" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Avro))?,
             "noop" => return Err(refusal("reading the format noop", "")),
             _ => text_format(&name, options, &mut reading, settings)?,
         };
-        Ok(Self::Files(Box::new(Files { format, schema: read.schema.as_deref(), listing, options: reading })))
+        Ok(Self::Files(Box::new(SourceFiles { format, schema: read.schema.as_deref(), listing, options: reading })))
     }
 
     /// Returns the request for the session's table `name`, if it needs one. `with_names` adds the names of files.
@@ -165,7 +165,7 @@ impl<'a> Source<'a> {
             Self::Lake { folder, version, .. } => TableRequest::iceberg(name, folder, version).map_err(external)?,
             Self::Files(mut files) => {
                 files.options.with_names = with_names;
-                let kind = if let Format::Typed(kind) = files.format { kind } else { TableKind::Text };
+                let kind = if let SourceFormat::Typed(kind) = files.format { kind } else { TableKind::Text };
                 TableRequest::files(name, files.listing.paths.clone(), (kind, files.options), Arc::new(files.listing))
             }
             Self::Column { .. } => return Ok(None),
@@ -174,7 +174,12 @@ impl<'a> Source<'a> {
 }
 
 /// Reads the options of CSV, JSON or text, and tells `reading` where records end.
-fn text_format(name: &str, mut options: OptionList, reading: &mut ReadOptions, settings: &Settings) -> Result<Format> {
+fn text_format(
+    name: &str,
+    mut options: OptionList,
+    reading: &mut ReadOptions,
+    settings: &Settings,
+) -> Result<SourceFormat> {
     let (charset, encoding) = (options.text("charset"), options.text("encoding"));
     reading.encoding = Some(Encoding::named(encoding.or(charset).as_deref().unwrap_or("utf-8")).map_err(external)?);
     let mut end = match options.text("linesep").as_deref().map(str::as_bytes) {
@@ -185,9 +190,9 @@ fn text_format(name: &str, mut options: OptionList, reading: &mut ReadOptions, s
     if name == "text" {
         end = if options.flag("wholetext")? == Some(true) { RecordEnd::File } else { end };
         reading.records = Some(RecordSyntax { end, comment: None, skips_blanks: false });
-        return options.finish(name).map(|()| Format::Text);
+        return options.finish(name).map(|()| SourceFormat::Text);
     }
-    let rest: Options = options.0.clone();
+    let rest: FormatOptions = options.0.clone();
     let format = RecordFormat::new(name == "csv", &rest, settings)?;
     if options.flag("multiline")? == Some(true) {
         end = match format.dialect() {
@@ -200,7 +205,7 @@ fn text_format(name: &str, mut options: OptionList, reading: &mut ReadOptions, s
     }
     reading.records =
         Some(RecordSyntax { end, comment: format.dialect().and_then(|csv| csv.comment), skips_blanks: true });
-    Ok(Format::Records(Box::new(format)))
+    Ok(SourceFormat::Records(Box::new(format)))
 }
 
 /// Reads the options of a table, which can only choose a version.

@@ -13,20 +13,20 @@ use shoal_arrow::error::external;
 use shoal_engine::{TableRequest, declared_schema, table_files};
 use shoal_spark_plan::{Expression, Plan, Query, RelationKind, StructField, with_stack};
 
-use super::source::Source;
+use super::source::ReadSource;
 use super::{FILE_METADATA, INPUT_FILE_NAME};
 use crate::write::{TARGET, target_request};
 
 /// What is known of the sources of a query, by the addresses of their relations.
 #[derive(Default)]
-pub(crate) struct Tables {
-    sources: BTreeMap<usize, Arc<Table>>,
+pub(crate) struct OpenedTables {
+    sources: BTreeMap<usize, Arc<OpenedTable>>,
     /// The table that the query writes.
-    pub target: Arc<Table>,
+    pub target: Arc<OpenedTable>,
 }
 
 #[derive(Default)]
-pub(crate) struct Table {
+pub(crate) struct OpenedTable {
     name: String,
     /// `None` if there is no such table, or no file.
     provider: Option<Arc<dyn TableProvider>>,
@@ -37,7 +37,7 @@ pub(crate) struct Table {
 }
 
 /// A relation that reads or parses.
-pub(super) struct Reader<'a> {
+pub(super) struct ReadingRelation<'a> {
     pub plan: &'a Plan,
     pub kind: &'a RelationKind,
     /// Relations that read the same have one number.
@@ -45,8 +45,8 @@ pub(super) struct Reader<'a> {
 }
 
 /// Returns the readers of a plan and of its views, each after those that it depends on.
-pub(super) fn readers(plan: &Plan) -> Vec<Reader<'_>> {
-    fn collect<'a>(plan: &'a Plan, all: &mut Vec<Reader<'a>>) {
+pub(super) fn readers(plan: &Plan) -> Vec<ReadingRelation<'_>> {
+    fn collect<'a>(plan: &'a Plan, all: &mut Vec<ReadingRelation<'a>>) {
         for (_, relation) in plan.relations() {
             let kind = &relation.kind;
             let number = match kind {
@@ -58,7 +58,7 @@ pub(super) fn readers(plan: &Plan) -> Vec<Reader<'_>> {
                 }
                 _ => continue,
             };
-            all.push(Reader { plan, kind, number: number.unwrap_or(all.len()) });
+            all.push(ReadingRelation { plan, kind, number: number.unwrap_or(all.len()) });
         }
     }
     let mut all = Vec::new();
@@ -67,8 +67,8 @@ pub(super) fn readers(plan: &Plan) -> Vec<Reader<'_>> {
 }
 
 /// Returns the first reader of each number.
-pub(super) fn distinct_readers(plan: &Plan) -> Vec<Reader<'_>> {
-    let is_first = |(at, reader): &(usize, Reader<'_>)| *at == reader.number;
+pub(super) fn distinct_readers(plan: &Plan) -> Vec<ReadingRelation<'_>> {
+    let is_first = |(at, reader): &(usize, ReadingRelation<'_>)| *at == reader.number;
     readers(plan).into_iter().enumerate().filter(is_first).map(|(_, reader)| reader).collect()
 }
 
@@ -86,34 +86,34 @@ pub(crate) fn table_requests(query: &Query) -> Result<Vec<TableRequest>> {
     };
     let with_names = query.plan.all_expressions().map_err(external)?.any(asks);
     for reader in distinct_readers(&query.plan) {
-        requests.extend(Source::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?);
+        requests.extend(ReadSource::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?);
     }
     Ok(requests)
 }
 
-impl Tables {
+impl OpenedTables {
     pub(crate) async fn open(query: &Query, session: &SessionState) -> Result<Self> {
-        let (mut sources, mut tables) = (BTreeMap::new(), Vec::<Arc<Table>>::new());
+        let (mut sources, mut tables) = (BTreeMap::new(), Vec::<Arc<OpenedTable>>::new());
         for reader in readers(&query.plan) {
             let table = match tables.get(reader.number) {
                 Some(same) => Arc::clone(same),
                 None => {
                     let inferred = query.plan.inference.schemas.get(&reader.number).cloned();
-                    Arc::new(Table { inferred, ..Table::open(table_name(reader.number), session).await? })
+                    Arc::new(OpenedTable { inferred, ..OpenedTable::open(table_name(reader.number), session).await? })
                 }
             };
             sources.insert(std::ptr::from_ref(reader.kind).addr(), Arc::clone(&table));
             tables.push(table);
         }
-        Ok(Self { sources, target: Arc::new(Table::open(TARGET.into(), session).await?) })
+        Ok(Self { sources, target: Arc::new(OpenedTable::open(TARGET.into(), session).await?) })
     }
 
-    pub(super) fn of(&self, kind: &RelationKind) -> Option<Arc<Table>> {
+    pub(super) fn of(&self, kind: &RelationKind) -> Option<Arc<OpenedTable>> {
         self.sources.get(&std::ptr::from_ref(kind).addr()).cloned()
     }
 }
 
-impl Table {
+impl OpenedTable {
     async fn open(name: String, session: &SessionState) -> Result<Self> {
         // A session without any table has no schema either.
         let provider = match session.schema_for_ref(TableReference::bare(name.as_str())) {

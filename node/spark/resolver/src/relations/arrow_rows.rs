@@ -14,14 +14,14 @@ use shoal_engine::{arrow_batches, arrow_schema};
 use shoal_spark_functions::{CastMode, cast_array, error};
 use shoal_spark_plan::StructField;
 
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// Local rows have at most this many values. Their bytes do not bound them, since NULLs may take none.
 const VALUES_MAX: usize = 100_000_000;
 
 impl Resolver<'_> {
-    pub(crate) fn local(&mut self, streams: &[Bytes], schema: Option<&[StructField]>) -> Result<Resolved> {
+    pub(crate) fn local(&mut self, streams: &[Bytes], schema: Option<&[StructField]>) -> Result<ResolvedRelation> {
         // Arrow's decoder panics on some wrong lengths.
         let decoded = catch_unwind(AssertUnwindSafe(|| decode(streams)));
         let (sent, batches) = decoded.map_err(|_| invalid("they are damaged"))?.map_err(invalid)?;

@@ -5,13 +5,13 @@ use datafusion::logical_expr::LogicalPlanBuilder;
 use shoal_spark_plan::RelationId;
 
 use super::{check_comparable, not_among};
-use crate::column::Output;
-use crate::resolved::Resolved;
+use crate::column::OutputColumn;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl Resolver<'_> {
     /// Keeps the first row for each value of the named columns.
-    pub(crate) fn deduplicate(&mut self, input: RelationId, names: Option<&[String]>) -> Result<Resolved> {
+    pub(crate) fn deduplicate(&mut self, input: RelationId, names: Option<&[String]>) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let Some(names) = names else { return self.distinct(input) };
         let is_named = |name: &str, wanted: &String| self.settings.same_name(name, wanted);
@@ -26,7 +26,7 @@ impl Resolver<'_> {
                 outputs.push(column.keep());
             } else {
                 let expr = self.context(input.plan.schema()).call("first", vec![value])?.expr;
-                outputs.push(Output { column: column.clone(), expr });
+                outputs.push(OutputColumn { column: column.clone(), expr });
             }
         }
         if keys.is_empty() {
@@ -36,12 +36,12 @@ impl Resolver<'_> {
         self.aggregate(input, keys.into_iter().map(|key| key.expr).collect(), outputs)
     }
 
-    pub(super) fn distinct(&mut self, input: Resolved) -> Result<Resolved> {
+    pub(super) fn distinct(&mut self, input: ResolvedRelation) -> Result<ResolvedRelation> {
         let input = input.only_visible()?;
         if input.columns.is_empty() {
             return input.slice(0, Some(1));
         }
         check_comparable(&input.values()?)?;
-        Ok(Resolved { plan: LogicalPlanBuilder::from(input.plan).distinct()?.build()?, ..input })
+        Ok(ResolvedRelation { plan: LogicalPlanBuilder::from(input.plan).distinct()?.build()?, ..input })
     }
 }

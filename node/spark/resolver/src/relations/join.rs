@@ -8,15 +8,15 @@ use datafusion::logical_expr::{self, Expr, LogicalPlan, Subquery};
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Join, JoinType};
 
-use crate::column::{Column, Visibility};
-use crate::resolved::Resolved;
+use crate::column::{SparkColumn, Visibility};
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// The columns of the left and the right side that `USING` names.
-type Keys = Vec<[Column; 2]>;
+type Keys = Vec<[SparkColumn; 2]>;
 
 impl Resolver<'_> {
-    pub(crate) fn join(&mut self, join: &Join) -> Result<Resolved> {
+    pub(crate) fn join(&mut self, join: &Join) -> Result<ResolvedRelation> {
         let mut left = self.relation(join.left)?;
         left.columns.retain(|column| column.visibility != Visibility::Dropped);
         let mut right = if join.is_lateral { self.lateral(join, &left)? } else { self.relation(join.right)? };
@@ -35,27 +35,27 @@ impl Resolver<'_> {
         if !matches!(join.join_type, JoinType::Semi | JoinType::Anti) {
             left.columns.append(&mut right.columns);
         }
-        self.merge_keys(Resolved::new(plan, left.columns), keys, join.join_type)
+        self.merge_keys(ResolvedRelation::new(plan, left.columns), keys, join.join_type)
     }
 
-    fn lateral(&mut self, join: &Join, left: &Resolved) -> Result<Resolved> {
+    fn lateral(&mut self, join: &Join, left: &ResolvedRelation) -> Result<ResolvedRelation> {
         if !matches!(join.join_type, JoinType::Inner | JoinType::Cross | JoinType::Left) {
             return Err(error("INVALID_LATERAL_JOIN_TYPE", "A lateral join must be an inner, cross or left join."));
         }
         let right = self.with_outer(left, |resolver| resolver.relation(join.right))?;
         let outer_ref_columns = right.plan.all_out_ref_exprs();
         let subquery = Subquery { subquery: Arc::new(right.plan), outer_ref_columns, spans: Spans::new() };
-        Ok(Resolved::new(LogicalPlan::Subquery(subquery), right.columns))
+        Ok(ResolvedRelation::new(LogicalPlan::Subquery(subquery), right.columns))
     }
 
-    fn using_keys(&self, join: &Join, left: &Resolved, right: &Resolved) -> Result<Keys> {
-        let find = |side: &Resolved, name: &str| {
+    fn using_keys(&self, join: &Join, left: &ResolvedRelation, right: &ResolvedRelation) -> Result<Keys> {
+        let find = |side: &ResolvedRelation, name: &str| {
             side.visible().find(|column| self.settings.same_name(&column.name, name)).cloned()
         };
         if join.is_natural {
             return Ok(left.visible().filter_map(|one| Some([one.clone(), find(right, &one.name)?])).collect());
         }
-        let require = |side: &Resolved, which: &str, name: &str| {
+        let require = |side: &ResolvedRelation, which: &str, name: &str| {
             find(side, name).ok_or_else(|| {
                 let known: Vec<_> = side.visible().map(|column| format!("`{}`", column.name)).collect();
                 let what = format!("USING column `{name}` cannot be resolved on the {which} side of the join.");
@@ -66,7 +66,12 @@ impl Resolver<'_> {
     }
 
     /// Puts one column for each pair of keys first, and hides the keys that it stands for.
-    fn merge_keys(&mut self, mut joined: Resolved, keys: Keys, join_type: JoinType) -> Result<Resolved> {
+    fn merge_keys(
+        &mut self,
+        mut joined: ResolvedRelation,
+        keys: Keys,
+        join_type: JoinType,
+    ) -> Result<ResolvedRelation> {
         if keys.is_empty() {
             return Ok(joined);
         }
@@ -86,7 +91,7 @@ impl Resolver<'_> {
                 column.visibility = Visibility::Hidden;
             }
         }
-        outputs.extend(joined.visible().map(Column::keep));
+        outputs.extend(joined.visible().map(SparkColumn::keep));
         self.project(joined, outputs)
     }
 }

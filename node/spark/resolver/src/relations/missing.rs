@@ -3,18 +3,23 @@
 use arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, cast, lit};
-use shoal_spark_functions::{Context, Value, error, literal};
+use shoal_spark_functions::{ExprContext, TypedExpr, error, literal};
 use shoal_spark_plan::{Literal, RelationId, SparkType};
 
 use super::{attributes, constant, convert, illegal_argument};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl Resolver<'_> {
-    pub(crate) fn fill_missing(&mut self, input: RelationId, names: &[String], fills: &[Literal]) -> Result<Resolved> {
+    pub(crate) fn fill_missing(
+        &mut self,
+        input: RelationId,
+        names: &[String],
+        fills: &[Literal],
+    ) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let targets = self.targets(names, &input)?;
-        let pairs: Vec<(Value, &Literal)> = match fills {
+        let pairs: Vec<(TypedExpr, &Literal)> = match fills {
             [fill] => targets.into_iter().filter(|target| fits(fill, target)).map(|target| (target, fill)).collect(),
             _ if fills.len() == targets.len() && !names.is_empty() => targets.into_iter().zip(fills).collect(),
             _ => return Err(illegal_argument("fillna takes one value, or one for each column.")),
@@ -26,7 +31,12 @@ impl Resolver<'_> {
         })
     }
 
-    pub(crate) fn drop_missing(&mut self, input: RelationId, names: &[String], least: Option<u32>) -> Result<Resolved> {
+    pub(crate) fn drop_missing(
+        &mut self,
+        input: RelationId,
+        names: &[String],
+        least: Option<u32>,
+    ) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let (targets, context) = (self.targets(names, &input)?, self.context(input.plan.schema()));
         let present = targets.into_iter().map(|target| Ok(without_nan(target, context)?.expr.is_not_null()));
@@ -46,7 +56,7 @@ impl Resolver<'_> {
         input: RelationId,
         names: &[String],
         replacements: &[(Literal, Literal)],
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let targets = self.targets(names, &input)?;
         if let Some(nested) = targets.iter().find(|target| target.expr.try_as_col().is_none()) {
@@ -69,16 +79,16 @@ impl Resolver<'_> {
     }
 
     /// No names stand for all columns.
-    pub(super) fn targets(&mut self, names: &[String], input: &Resolved) -> Result<Vec<Value>> {
+    pub(super) fn targets(&mut self, names: &[String], input: &ResolvedRelation) -> Result<Vec<TypedExpr>> {
         if names.is_empty() { input.values() } else { attributes(self, names, input) }
     }
 
     /// Replaces the columns for which `change` returns a value.
     fn change(
         &mut self,
-        input: Resolved,
-        change: impl Fn(Value, Context<'_>) -> Result<Option<Value>>,
-    ) -> Result<Resolved> {
+        input: ResolvedRelation,
+        change: impl Fn(TypedExpr, ExprContext<'_>) -> Result<Option<TypedExpr>>,
+    ) -> Result<ResolvedRelation> {
         let mut outputs = Vec::new();
         for column in input.visible() {
             let changed = change(input.value(column)?, self.context(input.plan.schema()))?;
@@ -89,13 +99,13 @@ impl Resolver<'_> {
 }
 
 /// Whether a constant is meant for a column: a number for numbers, and otherwise for its own type.
-fn fits(constant: &Literal, column: &Value) -> bool {
+fn fits(constant: &Literal, column: &TypedExpr) -> bool {
     let of = constant.data_type();
     of == column.data_type || (of.is_numeric() && column.data_type.is_numeric())
 }
 
 /// Turns NaN into NULL.
-pub(super) fn without_nan(value: Value, context: Context<'_>) -> Result<Value> {
+pub(super) fn without_nan(value: TypedExpr, context: ExprContext<'_>) -> Result<TypedExpr> {
     match value.data_type {
         SparkType::Float | SparkType::Double => {
             let null = constant(Literal::Null(value.data_type.clone()), context)?;

@@ -15,18 +15,24 @@ use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::union::UnionExec;
 use shoal_arrow::batches::BATCH_ROWS;
-use shoal_spark_functions::{Call, error};
+use shoal_spark_functions::{FunctionCall, error};
 use shoal_spark_plan::{Expression, SparkType};
 
 use super::{illegal_argument, one_row};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 const PARTITION_ROWS_TARGET: i128 = 4 << 20;
 const PARTITIONS_MAX: i128 = 64;
 
 impl Resolver<'_> {
-    pub(crate) fn range(&mut self, start: i64, end: i64, step: i64, partitions: Option<u32>) -> Result<Resolved> {
+    pub(crate) fn range(
+        &mut self,
+        start: i64,
+        end: i64,
+        step: i64,
+        partitions: Option<u32>,
+    ) -> Result<ResolvedRelation> {
         if step == 0 {
             return Err(illegal_argument("requirement failed: step (0) cannot be 0"));
         }
@@ -36,13 +42,13 @@ impl Resolver<'_> {
         self.scan(Arc::new(Range { start, step, rows, partitions }), vec!["id".into()])
     }
 
-    pub(crate) fn table_function(&mut self, name: &str, arguments: &[Expression]) -> Result<Resolved> {
+    pub(crate) fn table_function(&mut self, name: &str, arguments: &[Expression]) -> Result<ResolvedRelation> {
         if name != "range" {
             return self.generator_table(name, arguments);
         }
         let nothing = one_row();
         let arguments = arguments.iter().map(|argument| self.value(argument, &nothing)).collect::<Result<_>>()?;
-        let call = Call::new(name, arguments, self.context(nothing.plan.schema()));
+        let call = FunctionCall::new(name, arguments, self.context(nothing.plan.schema()));
         call.expect(1..=4)?;
         let mut numbers = Vec::new();
         for index in 0..call.arguments.len() {
@@ -60,7 +66,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn evaluate(&self, expr: Expr, nothing: &Resolved) -> Result<ScalarValue> {
+    fn evaluate(&self, expr: Expr, nothing: &ResolvedRelation) -> Result<ScalarValue> {
         let expr = self.session.create_physical_expr(expr, nothing.plan.schema())?;
         let options = RecordBatchOptions::new().with_row_count(Some(1));
         let row = RecordBatch::try_new_with_options(Arc::new(Schema::empty()), Vec::new(), &options)?;

@@ -4,22 +4,22 @@ use datafusion::common::Result;
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Expression, RelationId};
 
-use crate::column::{Column, Output};
-use crate::resolved::Resolved;
+use crate::column::{OutputColumn, SparkColumn};
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 impl Resolver<'_> {
-    pub(crate) fn alias(&mut self, input: RelationId, alias: &str) -> Result<Resolved> {
+    pub(crate) fn alias(&mut self, input: RelationId, alias: &str) -> Result<ResolvedRelation> {
         let mut input = self.relation(input)?;
-        input.columns.retain(Column::is_visible);
+        input.columns.retain(SparkColumn::is_visible);
         for column in &mut input.columns {
             column.qualifier = vec![alias.to_owned()];
         }
         Ok(input)
     }
 
-    pub(crate) fn rename_all(&mut self, input: RelationId, names: &[String]) -> Result<Resolved> {
+    pub(crate) fn rename_all(&mut self, input: RelationId, names: &[String]) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let (columns, given) = (input.visible().count(), names.len());
         if columns != given {
@@ -31,9 +31,9 @@ impl Resolver<'_> {
     }
 
     /// Applies the renames one after the other. A name that no column has is no error.
-    pub(crate) fn rename(&mut self, input: RelationId, renames: &[(String, String)]) -> Result<Resolved> {
+    pub(crate) fn rename(&mut self, input: RelationId, renames: &[(String, String)]) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
-        let rename = |column: &Column| {
+        let rename = |column: &SparkColumn| {
             let mut name = None;
             for (old, new) in renames {
                 if self.settings.same_name(name.unwrap_or(&column.name), old) {
@@ -47,9 +47,14 @@ impl Resolver<'_> {
     }
 
     /// As in Spark, whatever is no column of the input drops nothing.
-    pub(crate) fn drop(&mut self, input: RelationId, columns: &[Expression], names: &[String]) -> Result<Resolved> {
+    pub(crate) fn drop(
+        &mut self,
+        input: RelationId,
+        columns: &[Expression],
+        names: &[String],
+    ) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
-        let (scope, mut dropped) = (Scope::new(&[&input])?, Vec::new());
+        let (scope, mut dropped) = (NameScope::new(&[&input])?, Vec::new());
         for column in columns {
             if let Expression::Attribute { name, plan_id } = column
                 && let Some((column, parts)) = scope.find(name, *plan_id, self.settings)?
@@ -58,13 +63,16 @@ impl Resolver<'_> {
                 dropped.push(column.original());
             }
         }
-        let is_named = |column: &Column| names.iter().any(|name| self.settings.same_name(&column.name, name));
+        let is_named = |column: &SparkColumn| names.iter().any(|name| self.settings.same_name(&column.name, name));
         let kept = input.visible().filter(|column| !dropped.contains(&column.original()) && !is_named(column));
-        let outputs = kept.map(Column::keep).collect();
+        let outputs = kept.map(SparkColumn::keep).collect();
         self.project(input, outputs)
     }
 
-    fn renamed(&self, column: &Column, name: &str) -> Output {
-        Output { column: Column { metadata: column.metadata.clone(), ..self.new_column(name) }, expr: column.expr() }
+    fn renamed(&self, column: &SparkColumn, name: &str) -> OutputColumn {
+        OutputColumn {
+            column: SparkColumn { metadata: column.metadata.clone(), ..self.new_column(name) },
+            expr: column.expr(),
+        }
     }
 }

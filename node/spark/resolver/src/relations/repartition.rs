@@ -6,9 +6,9 @@ use shoal_spark_plan::{Expression, Literal, RelationId};
 
 use super::attribute;
 use crate::expression::check_is_plain;
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 
 /// The hints whose parameters name columns.
 const PARTITIONING_HINTS: [&str; 3] = ["repartition", "repartition_by_range", "rebalance"];
@@ -19,10 +19,10 @@ impl Resolver<'_> {
         input: RelationId,
         count: Option<u32>,
         keys: &[Expression],
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         // `DISTRIBUTE BY` may name a column that the select list leaves out.
         let input = self.relation_for(input, keys)?;
-        let mut scope = Scope::new(&[&input])?;
+        let mut scope = NameScope::new(&[&input])?;
         scope.reveal_dropped(&input);
         for key in keys {
             let key =
@@ -33,7 +33,12 @@ impl Resolver<'_> {
         if count == Some(1) { input.slice(0, Some(u64::MAX)) } else { Ok(input) }
     }
 
-    pub(crate) fn hint(&mut self, input: RelationId, name: &str, parameters: &[Expression]) -> Result<Resolved> {
+    pub(crate) fn hint(
+        &mut self,
+        input: RelationId,
+        name: &str,
+        parameters: &[Expression],
+    ) -> Result<ResolvedRelation> {
         if !PARTITIONING_HINTS.iter().any(|known| known.eq_ignore_ascii_case(name)) {
             return self.relation(input);
         }

@@ -1,16 +1,16 @@
 //! `unpivot` and `transpose`: the cells of the new rows are gathered in arrays, and those are unnested side by side.
 
 use datafusion::common::Result;
-use shoal_spark_functions::{Context, Value, error, extract};
+use shoal_spark_functions::{ExprContext, TypedExpr, error, extract};
 use shoal_spark_plan::{Expression, Literal, RelationId, SparkType, Unpivot};
 
 use super::{common_type_of, constant, convert, texts, unnest};
-use crate::column::{Column, Output};
-use crate::resolved::Resolved;
+use crate::column::{OutputColumn, SparkColumn};
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl Resolver<'_> {
-    pub(crate) fn unpivot(&mut self, unpivot: &Unpivot) -> Result<Resolved> {
+    pub(crate) fn unpivot(&mut self, unpivot: &Unpivot) -> Result<ResolvedRelation> {
         let input = self.relation(unpivot.input)?;
         let mut resolve =
             |list: &Option<Vec<Expression>>| list.as_ref().map(|list| self.outputs(list, &input)).transpose();
@@ -40,11 +40,11 @@ impl Resolver<'_> {
         input: RelationId,
         index: Option<&Expression>,
         names: Option<&[Literal]>,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let index = match index {
             Some(index) => self.outputs(std::slice::from_ref(index), &input)?.pop(),
-            None => input.visible().next().map(Column::keep),
+            None => input.visible().next().map(SparkColumn::keep),
         };
         let invalid_index = |why| error("TRANSPOSE_INVALID_INDEX_COLUMN", format!("The index of transpose {why}."));
         let index = index.ok_or_else(|| invalid_index("is missing"))?;
@@ -67,30 +67,30 @@ impl Resolver<'_> {
             let cells = extract(rows.clone(), constant(Literal::Integer(at), context)?, context)?;
             outputs.push(self.named(constant(name.clone(), context)?.name, cells.expr));
         }
-        let columns: Vec<Column> = outputs.iter().map(|output| output.column.clone()).collect();
+        let columns: Vec<SparkColumn> = outputs.iter().map(|output| output.column.clone()).collect();
         let rows = unnest(self.aggregate(input, Vec::new(), outputs)?, &columns)?;
         self.never_null(rows, &columns[0])
     }
 
     /// Declares that a column of names has no NULL. An unnest does not say so.
-    fn never_null(&mut self, input: Resolved, names: &Column) -> Result<Resolved> {
+    fn never_null(&mut self, input: ResolvedRelation, names: &SparkColumn) -> Result<ResolvedRelation> {
         let context = self.context(input.plan.schema());
         let arguments = vec![input.value(names)?, constant(Literal::String(String::new()), context)?];
-        let declared = Output { column: names.clone(), expr: context.call("coalesce", arguments)?.expr };
-        let output = |column: &Column| if column.id == names.id { declared.clone() } else { column.keep() };
+        let declared = OutputColumn { column: names.clone(), expr: context.call("coalesce", arguments)?.expr };
+        let output = |column: &SparkColumn| if column.id == names.id { declared.clone() } else { column.keep() };
         let outputs = input.visible().map(output).collect();
         self.project(input, outputs)
     }
 }
 
 /// Returns the columns that are not among `listed`.
-fn others(input: &Resolved, listed: &[Output]) -> Vec<Output> {
-    let is_other = |column: &&Column| listed.iter().all(|output| output.expr != column.expr());
-    input.visible().filter(is_other).map(Column::keep).collect()
+fn others(input: &ResolvedRelation, listed: &[OutputColumn]) -> Vec<OutputColumn> {
+    let is_other = |column: &&SparkColumn| listed.iter().all(|output| output.expr != column.expr());
+    input.visible().filter(is_other).map(SparkColumn::keep).collect()
 }
 
 /// Returns an array of the names of some columns, and one of their values. `class` is for those without a common type.
-fn as_arrays(columns: Vec<Output>, class: &str, context: Context<'_>) -> Result<[Value; 2]> {
+fn as_arrays(columns: Vec<OutputColumn>, class: &str, context: ExprContext<'_>) -> Result<[TypedExpr; 2]> {
     let values = columns.into_iter().map(|output| context.value(output.expr, output.column.name));
     let values = values.collect::<Result<Vec<_>>>()?;
     let names = texts(values.iter().map(|value| value.name.clone()), context)?;

@@ -14,7 +14,7 @@ use shoal_spark_plan::{Expression, Literal, RelationId};
 
 use super::{OWN_ROWS, constant, illegal_argument, unnest};
 use crate::column::reference;
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// Spark lets the sums of a split's weights be off by this much.
@@ -27,7 +27,7 @@ const COPIES_MAX: f64 = 500.0;
 const FRACTION_BITS: u32 = 53;
 
 /// Which rows a sample has.
-pub(crate) struct Share {
+pub(crate) struct SampleShare {
     pub lower: f64,
     pub upper: f64,
     pub with_replacement: bool,
@@ -35,8 +35,8 @@ pub(crate) struct Share {
 }
 
 impl Resolver<'_> {
-    pub(crate) fn sample(&mut self, input: RelationId, share: Share, seed: i64) -> Result<Resolved> {
-        let (Share { lower, upper, .. }, input) = (&share, self.relation(input)?);
+    pub(crate) fn sample(&mut self, input: RelationId, share: SampleShare, seed: i64) -> Result<ResolvedRelation> {
+        let (SampleShare { lower, upper, .. }, input) = (&share, self.relation(input)?);
         let fraction = upper - lower;
         if !(-ROUNDING..=if share.with_replacement { f64::MAX } else { 1.0 + ROUNDING }).contains(&fraction) {
             let range = if share.with_replacement { "nonnegative" } else { "on interval [0, 1] without replacement" };
@@ -57,11 +57,11 @@ impl Resolver<'_> {
 
     pub(super) fn sample_by(
         &mut self,
-        input: Resolved,
+        input: ResolvedRelation,
         column: &Expression,
         fractions: &[(Literal, f64)],
         seed: i64,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         if let Some((_, fraction)) = fractions.iter().find(|(_, fraction)| !(0.0..=1.0).contains(fraction)) {
             return Err(illegal_argument(format!(
                 "requirement failed: Fractions must be in [0, 1], but got {fraction}."
@@ -79,7 +79,7 @@ impl Resolver<'_> {
     }
 
     /// Adds a field with each row's number, and returns a reference to it.
-    fn draw(&mut self, input: Resolved, seed: i64, is_split: bool) -> Result<(Resolved, Expr)> {
+    fn draw(&mut self, input: ResolvedRelation, seed: i64, is_split: bool) -> Result<(ResolvedRelation, Expr)> {
         let id = self.new_id("drawn");
         let drawn = match has_fixed_positions(&input.plan, is_split)? {
             true => self.draw_by_position(input, seed, &id)?,
@@ -88,13 +88,13 @@ impl Resolver<'_> {
         Ok((drawn, reference(&id)))
     }
 
-    fn draw_by_position(&mut self, input: Resolved, seed: i64, id: &str) -> Result<Resolved> {
+    fn draw_by_position(&mut self, input: ResolvedRelation, seed: i64, id: &str) -> Result<ResolvedRelation> {
         let context = self.context(input.plan.schema());
         let number = context.call("rand", vec![constant(Literal::Long(seed), context)?])?.expr;
         self.extend(input, vec![(id.to_owned(), number)])
     }
 
-    fn draw_by_content(&mut self, input: Resolved, seed: i64, id: &str) -> Result<Resolved> {
+    fn draw_by_content(&mut self, input: ResolvedRelation, seed: i64, id: &str) -> Result<ResolvedRelation> {
         let (context, order) = (self.context(input.plan.schema()), input.order.clone());
         let mut hashed = vec![constant(Literal::Long(seed), context)?];
         for value in input.values()? {
@@ -107,7 +107,7 @@ impl Resolver<'_> {
         let hash = context.call("xxhash64", vec![context.value(reference(&hash_id), "")?, context.value(copy, "")?])?;
         let bits = hash.expr & lit((1_i64 << FRACTION_BITS) - 1);
         let number = cast(bits, DataType::Float64) / lit((1_i64 << FRACTION_BITS) as f64);
-        Ok(Resolved { order, ..self.extend(input, vec![(id.to_owned(), number)])? })
+        Ok(ResolvedRelation { order, ..self.extend(input, vec![(id.to_owned(), number)])? })
     }
 }
 

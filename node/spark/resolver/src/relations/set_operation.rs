@@ -6,12 +6,12 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Projection, SortExpr, Union, lit,
 };
-use shoal_spark_functions::{Context, Value, barrier, cast_by_name, common_type, error};
+use shoal_spark_functions::{ExprContext, TypedExpr, barrier, cast_by_name, common_type, error};
 use shoal_spark_plan::{Literal, SetOperation, SetOperator, SparkType, StructField};
 
 use super::{check_comparable, constant, convert, not_among};
-use crate::column::{Column, reference};
-use crate::resolved::Resolved;
+use crate::column::{SparkColumn, reference};
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// A union keeps the orders of its inputs while they have at most this many keys together.
@@ -21,10 +21,10 @@ const ORDER_KEYS_MAX: usize = 16;
 type Fields = Vec<Expr>;
 
 impl Resolver<'_> {
-    pub(crate) fn set_operation(&mut self, operation: &SetOperation) -> Result<Resolved> {
+    pub(crate) fn set_operation(&mut self, operation: &SetOperation) -> Result<ResolvedRelation> {
         let (left, right) = (self.relation(operation.left)?, self.relation(operation.right)?);
-        let mut columns: Vec<Column> =
-            left.visible().map(|column| Column { copy_of: None, ..column.clone() }).collect();
+        let mut columns: Vec<SparkColumn> =
+            left.visible().map(|column| SparkColumn { copy_of: None, ..column.clone() }).collect();
         let pairs = match operation.by_name {
             true => self.pairs_by_name(&left, &right, operation)?,
             false => pairs_by_position(&left, &right, operation)?,
@@ -40,7 +40,7 @@ impl Resolver<'_> {
                 SetOperator::Intersect => LogicalPlanBuilder::intersect(left, right, operation.is_all)?,
                 _ => LogicalPlanBuilder::except(left, right, operation.is_all)?,
             };
-            return Ok(Resolved::new(plan, columns));
+            return Ok(ResolvedRelation::new(plan, columns));
         }
         let mut order = Vec::new();
         if operation.is_all {
@@ -52,17 +52,22 @@ impl Resolver<'_> {
             }
         }
         let plan = union([select(left.plan, left_fields, &ids)?, select(right.plan, right_fields, &ids)?])?;
-        let united = Resolved { plan, columns, order };
+        let united = ResolvedRelation { plan, columns, order };
         if operation.is_all { Ok(united) } else { self.distinct(united) }
     }
 
-    fn pairs_by_name(&self, left: &Resolved, right: &Resolved, operation: &SetOperation) -> Result<Vec<[Value; 2]>> {
+    fn pairs_by_name(
+        &self,
+        left: &ResolvedRelation,
+        right: &ResolvedRelation,
+        operation: &SetOperation,
+    ) -> Result<Vec<[TypedExpr; 2]>> {
         let [ones, mut others] = [left.values()?, right.values()?];
-        let same = |one: &Value, other: &Value| self.settings.same_name(&one.name, &other.name);
+        let same = |one: &TypedExpr, other: &TypedExpr| self.settings.same_name(&one.name, &other.name);
         for values in [&ones, &others] {
             let mut repeated =
                 values.iter().enumerate().filter(|(at, one)| values[..*at].iter().any(|it| same(it, one)));
-            if let Some((_, Value { name, .. })) = repeated.next() {
+            if let Some((_, TypedExpr { name, .. })) = repeated.next() {
                 return Err(error("COLUMN_ALREADY_EXISTS", format!("The column `{name}` already exists. Rename one.")));
             }
         }
@@ -84,7 +89,12 @@ impl Resolver<'_> {
     }
 
     /// Casts each pair of columns to its common type.
-    fn widen(&self, pairs: Vec<[Value; 2]>, inputs: [&Resolved; 2], operation: &SetOperation) -> Result<[Fields; 2]> {
+    fn widen(
+        &self,
+        pairs: Vec<[TypedExpr; 2]>,
+        inputs: [&ResolvedRelation; 2],
+        operation: &SetOperation,
+    ) -> Result<[Fields; 2]> {
         let contexts = inputs.map(|input| self.context(input.plan.schema()));
         let mut fields = [Vec::new(), Vec::new()];
         for (at, pair) in pairs.into_iter().enumerate() {
@@ -107,7 +117,7 @@ impl Resolver<'_> {
     }
 
     /// Returns keys by which the left rows come first, and each side in its own order, with their values on each side.
-    fn union_order(&self, left: &Resolved, right: &Resolved) -> Result<Vec<(SortExpr, [Expr; 2])>> {
+    fn union_order(&self, left: &ResolvedRelation, right: &ResolvedRelation) -> Result<Vec<(SortExpr, [Expr; 2])>> {
         if !(1..=ORDER_KEYS_MAX).contains(&(left.order.len() + right.order.len())) {
             return Ok(Vec::new());
         }
@@ -126,14 +136,18 @@ impl Resolver<'_> {
     }
 }
 
-fn pairs_by_position(left: &Resolved, right: &Resolved, operation: &SetOperation) -> Result<Vec<[Value; 2]>> {
+fn pairs_by_position(
+    left: &ResolvedRelation,
+    right: &ResolvedRelation,
+    operation: &SetOperation,
+) -> Result<Vec<[TypedExpr; 2]>> {
     let (ones, others) = (left.values()?, right.values()?);
     if ones.len() != others.len() {
         let (name, one, other) = (name_of(operation), ones.len(), others.len());
         let what = format!("{name} needs inputs with the same number of columns, but they have {one} and {other}.");
         return Err(error("NUM_COLUMNS_MISMATCH", what));
     }
-    Ok(ones.into_iter().zip(others).map(<[Value; 2]>::from).collect())
+    Ok(ones.into_iter().zip(others).map(<[TypedExpr; 2]>::from).collect())
 }
 
 fn name_of(operation: &SetOperation) -> String {
@@ -145,7 +159,7 @@ fn united_type(
     one: &SparkType,
     other: &SparkType,
     operation: &SetOperation,
-    context: Context<'_>,
+    context: ExprContext<'_>,
 ) -> Option<SparkType> {
     use SparkType::{Array, Struct};
     let (fields, others) = match (one, other) {

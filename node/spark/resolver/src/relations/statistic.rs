@@ -2,20 +2,20 @@
 
 use datafusion::common::{Result, internal_err};
 use shoal_arrow::error::external;
-use shoal_spark_functions::{Context, Value, literal};
+use shoal_spark_functions::{ExprContext, TypedExpr, literal};
 use shoal_spark_plan::{Expression, Literal, RelationId, SparkType, Statistic};
 
 use super::missing::without_nan;
 use super::summary::{DESCRIBED, SUMMARIZED};
 use super::{attribute, attributes, constant, convert, illegal_argument};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// The least support of `freqItems`, as in Spark. A column keeps the inverse number of values.
 const SUPPORT_MIN: f64 = 1e-4;
 
 impl Resolver<'_> {
-    pub(crate) fn statistic(&mut self, input: RelationId, statistic: &Statistic) -> Result<Resolved> {
+    pub(crate) fn statistic(&mut self, input: RelationId, statistic: &Statistic) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         match statistic {
             Statistic::Describe { columns } => {
@@ -41,7 +41,12 @@ impl Resolver<'_> {
     }
 
     /// Counts the pairs first, so that the work for each of many columns is on few rows.
-    fn crosstab(&mut self, input: Resolved, [rows, columns]: [&String; 2], values: &[Literal]) -> Result<Resolved> {
+    fn crosstab(
+        &mut self,
+        input: ResolvedRelation,
+        [rows, columns]: [&String; 2],
+        values: &[Literal],
+    ) -> Result<ResolvedRelation> {
         let row = self.value(&text_or_null(rows).map_err(external)?, &input)?.expr;
         let column = self.value(&crosstab_label(columns).map_err(external)?, &input)?.expr;
         let context = self.context(input.plan.schema());
@@ -63,7 +68,13 @@ impl Resolver<'_> {
     }
 
     /// As in Spark, NULL counts as 0, and too few rows give `otherwise`.
-    fn of_pairs(&mut self, input: Resolved, names: [&String; 2], function: &str, otherwise: f64) -> Result<Resolved> {
+    fn of_pairs(
+        &mut self,
+        input: ResolvedRelation,
+        names: [&String; 2],
+        function: &str,
+        otherwise: f64,
+    ) -> Result<ResolvedRelation> {
         let (numbers, context) = (self.numbers(&names.map(String::clone), &input)?, self.context(input.plan.schema()));
         let arguments = numbers.into_iter().map(|number| or_else(number, Literal::Double(0.0), context));
         let value = context.call(function, arguments.collect::<Result<_>>()?)?;
@@ -72,7 +83,13 @@ impl Resolver<'_> {
     }
 
     /// Gives one cell, with an array of quantiles for each column.
-    fn quantiles(&mut self, input: Resolved, names: &[String], shares: &[f64], error: f64) -> Result<Resolved> {
+    fn quantiles(
+        &mut self,
+        input: ResolvedRelation,
+        names: &[String],
+        shares: &[f64],
+        error: f64,
+    ) -> Result<ResolvedRelation> {
         if error.is_nan() || error < 0.0 {
             return Err(illegal_argument(format!(
                 "requirement failed: Relative Error must be non-negative but got {error}"
@@ -91,7 +108,7 @@ impl Resolver<'_> {
         self.aggregate(input, Vec::new(), vec![output])
     }
 
-    fn frequent_items(&mut self, input: Resolved, names: &[String], support: f64) -> Result<Resolved> {
+    fn frequent_items(&mut self, input: ResolvedRelation, names: &[String], support: f64) -> Result<ResolvedRelation> {
         if !(SUPPORT_MIN..=1.0).contains(&support) {
             return Err(illegal_argument(format!(
                 "requirement failed: Support must be in [1e-4, 1], but got {support}."
@@ -107,9 +124,9 @@ impl Resolver<'_> {
     }
 
     /// Returns numeric columns as doubles.
-    fn numbers(&mut self, names: &[String], input: &Resolved) -> Result<Vec<Value>> {
+    fn numbers(&mut self, names: &[String], input: &ResolvedRelation) -> Result<Vec<TypedExpr>> {
         let (columns, context) = (attributes(self, names, input)?, self.context(input.plan.schema()));
-        let as_double = |column: Value| match column.data_type.is_numeric() {
+        let as_double = |column: TypedExpr| match column.data_type.is_numeric() {
             true => convert(column, &SparkType::Double, context),
             false => Err(illegal_argument(format!("`{}` is a {}, and no number.", column.name, column.data_type))),
         };
@@ -129,6 +146,6 @@ fn text_or_null(column: &str) -> shoal_types::Result<Expression> {
     ))
 }
 
-fn or_else(value: Value, otherwise: Literal, context: Context<'_>) -> Result<Value> {
+fn or_else(value: TypedExpr, otherwise: Literal, context: ExprContext<'_>) -> Result<TypedExpr> {
     context.call("coalesce", vec![value, constant(otherwise, context)?])
 }

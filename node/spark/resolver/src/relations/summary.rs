@@ -1,11 +1,11 @@
 //! `describe` and `summary`: one row of text for each statistic.
 
 use datafusion::common::Result;
-use shoal_spark_functions::{CastMode, Context, Value, cast, error, extract};
+use shoal_spark_functions::{CastMode, ExprContext, TypedExpr, cast, error, extract};
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::{call_distinct, constant, convert, illegal_argument, texts, unnest};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 pub(super) const DESCRIBED: [&str; 5] = ["count", "mean", "stddev", "min", "max"];
@@ -23,7 +23,12 @@ enum Measure {
 
 impl Resolver<'_> {
     /// Only numbers and strings are summarized.
-    pub(super) fn summary(&mut self, input: Resolved, columns: Vec<Value>, statistics: &[&str]) -> Result<Resolved> {
+    pub(super) fn summary(
+        &mut self,
+        input: ResolvedRelation,
+        columns: Vec<TypedExpr>,
+        statistics: &[&str],
+    ) -> Result<ResolvedRelation> {
         let mut shares = Vec::new();
         let measures = statistics.iter().map(|name| parse(name, &mut shares)).collect::<Result<Vec<_>>>()?;
         let context = self.context(input.plan.schema());
@@ -64,7 +69,7 @@ fn parse(statistic: &str, shares: &mut Vec<Literal>) -> Result<Measure> {
     })
 }
 
-fn compute(measure: &Measure, column: &Value, shares: &Value, context: Context<'_>) -> Result<Value> {
+fn compute(measure: &Measure, column: &TypedExpr, shares: &TypedExpr, context: ExprContext<'_>) -> Result<TypedExpr> {
     let number = || match column.data_type {
         SparkType::String => cast(column.clone(), &SparkType::Double, CastMode::Try, context),
         _ => Ok(column.clone()),
@@ -82,7 +87,7 @@ fn compute(measure: &Measure, column: &Value, shares: &Value, context: Context<'
 }
 
 /// Spark prints the percentile of decimals with the digits of a double, but never with an exponent.
-fn decimal_text(decimal: Value, context: Context<'_>) -> Result<Value> {
+fn decimal_text(decimal: TypedExpr, context: ExprContext<'_>) -> Result<TypedExpr> {
     let short = convert(convert(decimal.clone(), &SparkType::Double, context)?, &SparkType::String, context)?;
     let has_exponent =
         context.call("contains", vec![short.clone(), constant(Literal::String("E".into()), context)?])?;

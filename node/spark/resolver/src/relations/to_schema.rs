@@ -5,12 +5,12 @@ use shoal_spark_functions::{cast_by_name, error};
 use shoal_spark_plan::{Literal, RelationId, Settings, SparkType, StructField};
 
 use super::constant;
-use crate::column::Column;
-use crate::resolved::Resolved;
+use crate::column::SparkColumn;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl Resolver<'_> {
-    pub(crate) fn reconcile(&mut self, input: RelationId, schema: &[StructField]) -> Result<Resolved> {
+    pub(crate) fn reconcile(&mut self, input: RelationId, schema: &[StructField]) -> Result<ResolvedRelation> {
         let input = self.relation(input)?;
         let (context, values, columns) =
             (self.context(input.plan.schema()), input.values()?, Vec::from_iter(input.visible()));
@@ -26,7 +26,7 @@ impl Resolver<'_> {
                 None => constant(Literal::Null(field.data_type.clone()), context)?,
             };
             let mut output = self.named(&field.name, value.expr);
-            let old: Option<&Column> = at.map(|at| columns[at]);
+            let old: Option<&SparkColumn> = at.map(|at| columns[at]);
             if let Some(old) = old.filter(|old| old.expr() == output.expr && old.name == field.name) {
                 output = old.keep();
             }

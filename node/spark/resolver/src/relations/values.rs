@@ -9,16 +9,16 @@ use shoal_spark_functions::error;
 use shoal_spark_plan::Expression;
 
 use super::{common_type_of, convert};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
-pub(crate) fn one_row() -> Resolved {
+pub(crate) fn one_row() -> ResolvedRelation {
     let row = EmptyRelation { produce_one_row: true, schema: Arc::new(DFSchema::empty()) };
-    Resolved::new(LogicalPlan::EmptyRelation(row), Vec::new())
+    ResolvedRelation::new(LogicalPlan::EmptyRelation(row), Vec::new())
 }
 
 impl Resolver<'_> {
-    pub(crate) fn values(&mut self, rows: &[Vec<Expression>]) -> Result<Resolved> {
+    pub(crate) fn values(&mut self, rows: &[Vec<Expression>]) -> Result<ResolvedRelation> {
         let width = rows.first().map_or(0, Vec::len);
         if let Some(at) = rows.iter().position(|row| row.len() != width) {
             let what = format!("Inline table expected {width} columns but found {} in row {at}.", rows[at].len());
@@ -45,6 +45,6 @@ impl Resolver<'_> {
             columns.push(column);
         }
         let schema = Arc::new(DFSchema::try_from(Schema::new(fields))?);
-        Ok(Resolved::new(LogicalPlan::Values(Values { schema, values }), columns))
+        Ok(ResolvedRelation::new(LogicalPlan::Values(Values { schema, values }), columns))
     }
 }

@@ -8,15 +8,15 @@ use shoal_spark_plan::{Expression, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, Relation
 use shoal_types::Error;
 
 use super::Resolver;
-use crate::column::Column;
+use crate::column::SparkColumn;
 use crate::growth::too_large;
-use crate::relations::{Share, one_row};
-use crate::resolved::{Resolved, tag};
+use crate::relations::{SampleShare, one_row};
+use crate::resolved::{ResolvedRelation, tag};
 use crate::syntax::mentions;
 
 impl<'a> Resolver<'a> {
     /// Resolves a relation. Each call gives its columns new ids.
-    pub(crate) fn relation(&mut self, id: RelationId) -> Result<Resolved> {
+    pub(crate) fn relation(&mut self, id: RelationId) -> Result<ResolvedRelation> {
         self.relations += 1;
         if self.depth >= PLAN_DEPTH_MAX {
             return Err(too_large(format!("nests more than {PLAN_DEPTH_MAX} steps")));
@@ -40,7 +40,7 @@ impl<'a> Resolver<'a> {
         &mut self,
         id: RelationId,
         users: impl IntoIterator<Item = &'e Expression>,
-    ) -> Result<Resolved> {
+    ) -> Result<ResolvedRelation> {
         let further_up = self.wanted.len();
         self.wanted.extend(mentions(users));
         let resolved = self.relation(id);
@@ -48,7 +48,7 @@ impl<'a> Resolver<'a> {
         resolved
     }
 
-    fn relation_of_kind(&mut self, kind: &'a RelationKind) -> Result<Resolved> {
+    fn relation_of_kind(&mut self, kind: &'a RelationKind) -> Result<ResolvedRelation> {
         use RelationKind::*;
         match kind {
             Table { .. } | Read(_) | Parse { .. } => self.read(kind),
@@ -78,7 +78,7 @@ impl<'a> Resolver<'a> {
             Tail { input, rows } => self.tail(*input, *rows),
             Deduplicate { input, columns } => self.deduplicate(*input, columns.as_deref()),
             &Sample { input, lower, upper, with_replacement, seed, is_split } => {
-                self.sample(input, Share { lower, upper, with_replacement, is_split }, seed)
+                self.sample(input, SampleShare { lower, upper, with_replacement, is_split }, seed)
             }
             Repartition { input, partitions, by } => self.repartition(*input, *partitions, by),
             Hint { input, name, parameters } => self.hint(*input, name, parameters),
@@ -104,13 +104,13 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    fn view(&mut self, name: &[String], plan: &'a Plan, root: RelationId) -> Result<Resolved> {
+    fn view(&mut self, name: &[String], plan: &'a Plan, root: RelationId) -> Result<ResolvedRelation> {
         // Nothing around it can name what is inside, and its plan numbers DataFrames by itself.
         let around = (replace(&mut self.plan, plan), take(&mut self.outer), take(&mut self.wanted));
         let view = self.relation(root);
         (self.plan, self.outer, self.wanted) = around;
         let mut view = view?;
-        view.columns.retain(Column::is_visible);
+        view.columns.retain(SparkColumn::is_visible);
         for column in &mut view.columns {
             column.qualifier = name.to_vec();
             column.plan_ids.clear();

@@ -6,24 +6,28 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_functions::{error, refusal};
 use shoal_spark_plan::{Aggregate, Expression, Grouping};
 
-use super::items::Item;
+use super::items::SelectItem;
 use crate::expression::{has, has_aggregate, has_window};
 use crate::resolver::Resolver;
-use crate::scope::Scope;
+use crate::scope::NameScope;
 use crate::syntax::{at_ordinal, ordinal, without_alias};
 
 /// A cube has one grouping set for each subset of its keys.
 const CUBE_KEYS_MAX: usize = 12;
 
 #[derive(Default)]
-pub(super) struct Keys {
+pub(super) struct GroupingKeys {
     pub exprs: Vec<Expr>,
     pub sets: Option<Vec<Vec<Expr>>>,
 }
 
 impl Resolver<'_> {
     /// Resolves the columns and the keys of an aggregate.
-    pub(super) fn grouped_items(&mut self, aggregate: &Aggregate, scope: &mut Scope<'_>) -> Result<(Vec<Item>, Keys)> {
+    pub(super) fn grouped_items(
+        &mut self,
+        aggregate: &Aggregate,
+        scope: &mut NameScope<'_>,
+    ) -> Result<(Vec<SelectItem>, GroupingKeys)> {
         // The list may name the column that `window(…)` adds.
         for key in aggregate.keys.iter().map(without_alias) {
             if matches!(key, Expression::Function { name, .. } if name == "window") {
@@ -52,10 +56,10 @@ impl Resolver<'_> {
                 Some(sets.iter().map(set).collect::<Result<_>>()?)
             }
         };
-        Ok((items, Keys { exprs, sets }))
+        Ok((items, GroupingKeys { exprs, sets }))
     }
 
-    fn key(&mut self, key: &Expression, items: &[Item], scope: &mut Scope<'_>) -> Result<Expr> {
+    fn key(&mut self, key: &Expression, items: &[SelectItem], scope: &mut NameScope<'_>) -> Result<Expr> {
         let shown = || items.iter().filter(|item| item.is_shown);
         if let Some(position) = ordinal(key) {
             let Some(item) = at_ordinal(shown(), position) else {
@@ -82,11 +86,11 @@ impl Resolver<'_> {
     }
 }
 
-fn is_time_window(item: &Item, scope: &Scope<'_>) -> bool {
+fn is_time_window(item: &SelectItem, scope: &NameScope<'_>) -> bool {
     scope.time_window.as_ref().is_some_and(|window| item.column.name == window.column.name)
 }
 
-fn key_of(item: &Item, items: &[Item]) -> Result<Expr> {
+fn key_of(item: &SelectItem, items: &[SelectItem]) -> Result<Expr> {
     if item.generator.is_some() || uses_item(&item.expr, items) {
         let what = format!(
             "The key \"{}\" uses a generator or an alias of the same list. Make it a column first.",
@@ -97,12 +101,12 @@ fn key_of(item: &Item, items: &[Item]) -> Result<Expr> {
     Ok(item.expr.clone())
 }
 
-fn uses_item(expr: &Expr, items: &[Item]) -> bool {
+fn uses_item(expr: &Expr, items: &[SelectItem]) -> bool {
     has(expr, |part| item_of(part, items).is_some())
 }
 
 /// Returns the computed item that an expression is a reference to.
-fn item_of<'i>(expr: &Expr, items: &'i [Item]) -> Option<&'i Item> {
+fn item_of<'i>(expr: &Expr, items: &'i [SelectItem]) -> Option<&'i SelectItem> {
     let field = expr.try_as_col()?;
     items.iter().find(|item| item.column.id == field.name && item.is_pending())
 }

@@ -7,12 +7,12 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use serde_json::{Value as Json, json};
 
-use crate::column::Column;
+use crate::column::SparkColumn;
 
 const KEY: &str = "comment";
 
 /// Gives each field of the written rows the comment of the column of its name. A table takes those of new columns.
-pub(super) fn with_comments(rows: LogicalPlan, columns: &[Column]) -> Result<LogicalPlan> {
+pub(super) fn with_comments(rows: LogicalPlan, columns: &[SparkColumn]) -> Result<LogicalPlan> {
     let comments: BTreeMap<_, _> = columns.iter().filter_map(|it| Some((it.name.as_str(), comment(it)?))).collect();
     if comments.is_empty() {
         return Ok(rows);
@@ -30,7 +30,7 @@ pub(crate) fn stored_metadata(field: &Field) -> Option<String> {
     field.metadata().get(KEY).map(|text| json!({ KEY: text.as_str() }).to_string())
 }
 
-fn comment(column: &Column) -> Option<String> {
+fn comment(column: &SparkColumn) -> Option<String> {
     let metadata: Json = serde_json::from_str(column.metadata.as_deref()?).ok()?;
     Some(metadata.get(KEY)?.as_str()?.to_owned())
 }

@@ -2,7 +2,7 @@
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, lit};
-use shoal_spark_functions::{CastMode, Value, cast, error};
+use shoal_spark_functions::{CastMode, TypedExpr, cast, error};
 use shoal_spark_plan::{SparkType, StructField};
 
 use super::named;
@@ -17,8 +17,8 @@ impl Resolver<'_> {
         &self,
         layout: &FileLayout,
         plan: LogicalPlan,
-        data: Vec<Value>,
-        partitions: Vec<Value>,
+        data: Vec<TypedExpr>,
+        partitions: Vec<TypedExpr>,
     ) -> Result<LogicalPlan> {
         let mut columns: Vec<_> = data.iter().map(|value| (value.name.clone(), value.expr.clone())).collect();
         let mut may_be_blank = None;
@@ -54,7 +54,7 @@ impl Resolver<'_> {
 }
 
 /// Refuses the types that Spark would not read back from Parquet as they were.
-pub(super) fn check_storable(format: &str, value: &Value) -> Result<()> {
+pub(super) fn check_storable(format: &str, value: &TypedExpr) -> Result<()> {
     fn is_storable(data_type: &SparkType) -> bool {
         use SparkType::*;
         match data_type {

@@ -3,14 +3,14 @@
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit, when};
 use shoal_arrow::error::external;
-use shoal_spark_functions::{CastMode, Value, cast, error, refusal};
+use shoal_spark_functions::{CastMode, TypedExpr, cast, error, refusal};
 use shoal_spark_plan::{Expression, Plan, Settings, SparkType, Write, WriteTarget};
 
 use super::files::check_storable;
 use super::target::TableLayout;
 use super::{named, split_partitions};
 use crate::read::{StoredName, check_distinct};
-use crate::resolved::Resolved;
+use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 impl Resolver<'_> {
@@ -19,7 +19,7 @@ impl Resolver<'_> {
         write: &Write,
         layout: &TableLayout,
         plan: LogicalPlan,
-        mut values: Vec<Value>,
+        mut values: Vec<TypedExpr>,
     ) -> Result<LogicalPlan> {
         let target = std::sync::Arc::clone(&self.tables.target);
         let Some(table) = self.stored(&target)? else {
@@ -67,16 +67,16 @@ impl Resolver<'_> {
     }
 
     /// Resolves the values of `PARTITION (name = value)`, each as the type of its column.
-    fn constants(&mut self, partition: &[(String, Expression)], table: &Resolved) -> Result<Vec<Value>> {
+    fn constants(&mut self, partition: &[(String, Expression)], table: &ResolvedRelation) -> Result<Vec<TypedExpr>> {
         let (columns, mut constants) = (table.values()?, Vec::new());
-        let nothing = Resolved::new(LogicalPlanBuilder::empty(true).build()?, Vec::new());
+        let nothing = ResolvedRelation::new(LogicalPlanBuilder::empty(true).build()?, Vec::new());
         for (name, value) in partition {
             let column = columns.iter().find(|column| self.settings.same_name(&column.name, name));
             let column =
                 column.ok_or_else(|| error("NON_PARTITION_COLUMN", format!("There is no column `{name}`.")))?;
             let value = self.value(value, &nothing)?;
             let value = cast(value, &column.data_type, CastMode::Ansi, self.context(nothing.plan.schema()))?;
-            constants.push(Value { name: column.name.clone(), ..value });
+            constants.push(TypedExpr { name: column.name.clone(), ..value });
         }
         Ok(constants)
     }
@@ -85,9 +85,9 @@ impl Resolver<'_> {
     fn with_kept_rows(
         &mut self,
         rows: LogicalPlan,
-        table: Resolved,
+        table: ResolvedRelation,
         layout: &TableLayout,
-        constants: &[Value],
+        constants: &[TypedExpr],
     ) -> Result<LogicalPlan> {
         let new = self.adopt(rows, table.visible().map(|column| column.name.clone()).collect::<Vec<_>>())?;
         let (is_replaced, is_new) =
@@ -96,14 +96,14 @@ impl Resolver<'_> {
         let message = context.value(lit("A written row does not match replaceWhere."), "")?;
         let failure = cast(context.call("raise_error", vec![message])?, &SparkType::Boolean, CastMode::Ansi, context)?;
         let checked = when(is_new, lit(true)).otherwise(failure.expr)?;
-        let filtered = |rows: Resolved, condition: Expr| {
+        let filtered = |rows: ResolvedRelation, condition: Expr| {
             let columns: Vec<_> = rows.visible().map(|column| (column.name.clone(), column.expr())).collect();
             named(LogicalPlanBuilder::from(rows.plan).filter(condition)?.build()?, columns)
         };
         LogicalPlanBuilder::from(filtered(table, is_replaced.is_not_true())?).union(filtered(new, checked)?)?.build()
     }
 
-    fn replaced(&mut self, rows: &Resolved, layout: &TableLayout, constants: &[Value]) -> Result<Expr> {
+    fn replaced(&mut self, rows: &ResolvedRelation, layout: &TableLayout, constants: &[TypedExpr]) -> Result<Expr> {
         let mut condition = match &layout.replace_where {
             Some(text) => {
                 let mut subqueries = Plan::default();
@@ -127,10 +127,10 @@ impl Resolver<'_> {
 
 /// Names the values of an INSERT after the columns that they go to.
 fn name_by_position(
-    values: &mut [Value],
+    values: &mut [TypedExpr],
     listed: &[String],
-    columns: &[Value],
-    constants: &[Value],
+    columns: &[TypedExpr],
+    constants: &[TypedExpr],
     settings: &Settings,
 ) -> Result<()> {
     let open = columns.iter().map(|column| &column.name).filter(|name| constants.iter().all(|it| it.name != **name));

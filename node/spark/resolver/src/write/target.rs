@@ -10,12 +10,12 @@ use shoal_types::shown_url;
 
 use crate::read::{OptionList, StoredName, format_of, plain_path};
 
-pub(super) struct Target {
+pub(super) struct WriteDestination {
     pub request: WriteRequest,
-    pub layout: Layout,
+    pub layout: WriteLayout,
 }
 
-pub(super) enum Layout {
+pub(super) enum WriteLayout {
     Table(TableLayout),
     Files(FileLayout),
 }
@@ -37,7 +37,7 @@ pub(super) struct TableLayout {
     pub is_delta: bool,
 }
 
-impl Target {
+impl WriteDestination {
     /// Returns `None` if nothing is written.
     pub(super) fn of(query: &Query) -> Result<Option<Self>> {
         let Some(write) = &query.write else { return Ok(None) };
@@ -98,7 +98,7 @@ fn table_format(
     name: Option<StoredName>,
     mode: &mut WriteMode,
     mut options: OptionList,
-) -> Result<(WriteFormat, Layout)> {
+) -> Result<(WriteFormat, WriteLayout)> {
     if let Some(format) = write.format.as_deref().filter(|format| !matches!(*format, "delta" | "parquet")) {
         return Err(refusal(format!("tables of the format {format}"), "tables are Delta: leave the format out"));
     }
@@ -124,10 +124,10 @@ fn table_format(
     let keeps_columns = matches!(mode, WriteMode::Append | WriteMode::Overwrite | WriteMode::OverwritePartitions);
     let keeps_rows = *mode == WriteMode::Overwrite && (replace_where.is_some() || has_constants);
     let layout = TableLayout { keeps_columns, keeps_rows, replace_where, adds_columns, is_delta };
-    Ok((WriteFormat::Table { if_missing, adds_columns }, Layout::Table(layout)))
+    Ok((WriteFormat::Table { if_missing, adds_columns }, WriteLayout::Table(layout)))
 }
 
-fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Result<(WriteFormat, Layout)> {
+fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Result<(WriteFormat, WriteLayout)> {
     let (codec, compression) = (options.text("codec"), options.text("compression"));
     let codec = match (compression.or(codec).map(|name| name.to_lowercase()).as_deref(), format) {
         (None | Some("snappy"), "parquet") => Codec::Snappy,
@@ -142,7 +142,7 @@ fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Re
     };
     options.without_effect(&["mergeschema", "overwriteschema"]);
     if format == "parquet" {
-        return options.finish(format).map(|()| (WriteFormat::Parquet(codec), Layout::Files(FileLayout::Parquet)));
+        return options.finish(format).map(|()| (WriteFormat::Parquet(codec), WriteLayout::Files(FileLayout::Parquet)));
     }
     let separator = options.text("linesep").unwrap_or_else(|| "\n".into());
     let is_utf_8 = |value: &str| matches!(value.to_lowercase().as_str(), "utf-8" | "utf8");
@@ -160,7 +160,7 @@ fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Re
             ));
         }
     };
-    Ok((WriteFormat::Lines { ending: ending.into(), has_header, separator, codec }, Layout::Files(layout)))
+    Ok((WriteFormat::Lines { ending: ending.into(), has_header, separator, codec }, WriteLayout::Files(layout)))
 }
 
 /// Whether the rows come from `coalesce(1)` or `repartition(1)`, by which scripts ask for one file.

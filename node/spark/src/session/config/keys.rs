@@ -1,6 +1,6 @@
 //! The keys of Spark's configuration that have a default here. All others tune Spark, and are only kept.
 
-use self::Rule::*;
+use self::ValueRule::*;
 
 pub(super) const ANSI: &str = "spark.sql.ansi.enabled";
 pub(super) const CASE_SENSITIVE: &str = "spark.sql.caseSensitive";
@@ -13,7 +13,7 @@ pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
 
 /// The values that a key takes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rule {
+pub(super) enum ValueRule {
     Any,
     Boolean,
     Number,
@@ -25,7 +25,7 @@ pub(super) enum Rule {
 }
 
 /// Keys with their defaults.
-pub(super) const KEYS: &[(&str, &str, Rule)] = &[
+pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     // These are followed.
     (CASE_SENSITIVE, "false", Boolean),
     (DEFAULT_FORMAT, "parquet", Any),

@@ -15,11 +15,11 @@ use datafusion::common::{Column, DFSchema, JoinType, Result as DfResult};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, SortExpr, binary_expr};
 
 use super::nodes::{
-    Names, aggregate, all_named, as_exprs, extend, filter, join, named, not_distinct, outer_references, project,
+    UniqueNames, aggregate, all_named, as_exprs, extend, filter, join, named, not_distinct, outer_references, project,
 };
 
 pub(super) struct Domain<'a> {
-    pub names: &'a Names,
+    pub names: &'a UniqueNames,
     /// The outer columns, as the subquery names them.
     pub parameters: Vec<Column>,
     pub outer: &'a LogicalPlan,
@@ -32,7 +32,7 @@ pub(super) struct Domain<'a> {
 }
 
 /// A part of a subquery without its outer references. It holds the rows for all outer rows, and maybe others.
-pub(super) struct Flat {
+pub(super) struct FlatSubquery {
     /// Has the columns of the original under their names, and those that the other fields use.
     pub plan: LogicalPlan,
     pub correlation: Correlation,
@@ -48,7 +48,7 @@ pub(super) enum Correlation {
     Bound(Vec<Column>),
 }
 
-impl Flat {
+impl FlatSubquery {
     pub(super) fn new(plan: LogicalPlan, correlation: Correlation) -> Self {
         Self { plan, correlation, order: Vec::new() }
     }
@@ -92,7 +92,7 @@ impl Domain<'_> {
     pub(super) fn join(
         &self,
         (left, values): (LogicalPlan, &[Column]),
-        right: Flat,
+        right: FlatSubquery,
         kind: JoinType,
         on: Vec<Expr>,
     ) -> DfResult<LogicalPlan> {
@@ -113,7 +113,7 @@ impl Domain<'_> {
     }
 
     /// Joins with the domain, unless that is done. Also returns the columns with the values of the parameters.
-    pub(super) fn bind(&self, mut flat: Flat) -> DfResult<(Flat, Vec<Column>)> {
+    pub(super) fn bind(&self, mut flat: FlatSubquery) -> DfResult<(FlatSubquery, Vec<Column>)> {
         if let Correlation::Bound(values) = &flat.correlation {
             let values = values.clone();
             return Ok((flat, values));
@@ -121,11 +121,11 @@ impl Domain<'_> {
         let (rows, values) = self.rows()?;
         let order = std::mem::take(&mut flat.order);
         let plan = self.join((rows, &values), flat, JoinType::Inner, Vec::new())?;
-        Ok((Flat { plan, correlation: Correlation::Bound(values.clone()), order }, values))
+        Ok((FlatSubquery { plan, correlation: Correlation::Bound(values.clone()), order }, values))
     }
 
     /// Binds the input of a node if the node itself refers to parameters.
-    pub(super) fn bind_for(&self, node: &LogicalPlan, input: Flat) -> DfResult<(Flat, Vec<Column>)> {
+    pub(super) fn bind_for(&self, node: &LogicalPlan, input: FlatSubquery) -> DfResult<(FlatSubquery, Vec<Column>)> {
         match node.expressions().iter().any(|expr| self.is_used_by(expr)) {
             true => self.bind(input),
             false => Ok((input, Vec::new())),
@@ -135,7 +135,7 @@ impl Domain<'_> {
     /// Returns columns that partition the rows, so that an outer row has the rows of one partition or none.
     ///
     /// Equalities give such columns without the domain: `t.k = outer_ref(o.k)` partitions by `t.k`.
-    pub(super) fn partition(&self, flat: Flat) -> DfResult<(Flat, Vec<Column>)> {
+    pub(super) fn partition(&self, flat: FlatSubquery) -> DfResult<(FlatSubquery, Vec<Column>)> {
         let Correlation::Conditions(conditions) = &flat.correlation else { return self.bind(flat) };
         let (mut keys, mut items, mut by_keys) = (Vec::new(), Vec::new(), Vec::new());
         for condition in conditions {
@@ -150,7 +150,7 @@ impl Domain<'_> {
             keys.push(key);
         }
         let plan = extend(flat.plan, items)?;
-        Ok((Flat { plan, correlation: Correlation::Conditions(by_keys), order: flat.order }, keys))
+        Ok((FlatSubquery { plan, correlation: Correlation::Conditions(by_keys), order: flat.order }, keys))
     }
 
     /// Splits an equality into its inner and its outer side.

@@ -23,10 +23,10 @@ use datafusion::logical_expr::{
 };
 use shoal_functions::only_value;
 
-use super::domain::Flat;
+use super::domain::FlatSubquery;
 use super::nodes::{aggregate, as_exprs, columns, extend, named, outer_references, project};
 use super::one_row::first_rows;
-use super::outer::Outer;
+use super::outer::OuterPlan;
 use super::repeatable::{SharedRows, is_volatile};
 use super::unsupported;
 
@@ -75,7 +75,7 @@ fn is_correlated(plan: &LogicalPlan) -> bool {
     !outer_references(plan).is_empty()
 }
 
-impl Outer<'_> {
+impl OuterPlan<'_> {
     /// Applies the conditions that a semi or anti join can. Returns the others, without their subqueries.
     pub(super) fn restrict(&mut self, conditions: Vec<Expr>) -> DfResult<Vec<Expr>> {
         let (mut remaining, mut others) = (Vec::new(), Vec::new());
@@ -190,7 +190,7 @@ impl Outer<'_> {
         let (flat, keys) = domain.partition(domain.flatten(rows)?)?;
         let (value, count) = (self.names.column("value"), self.names.column("rows"));
         let results = vec![named(first_value(column.clone(), flat.order), &value), named(count_all(), &count)];
-        let grouped = Flat::new(aggregate(flat.plan, as_exprs(&keys), results)?, flat.correlation);
+        let grouped = FlatSubquery::new(aggregate(flat.plan, as_exprs(&keys), results)?, flat.correlation);
         self.join_flat(&domain, grouped, JoinType::Left, Vec::new())?;
         let (value, count) = (Expr::Column(value), Expr::Column(count));
         Ok(match takes_first {

@@ -18,14 +18,14 @@ use datafusion::logical_expr::{
     Distinct, Expr, LogicalPlan, MaterializedCtePlan, Sort, SortExpr, SubqueryAlias, Unnest,
 };
 
-use super::domain::{Correlation, Domain, Flat};
+use super::domain::{Correlation, Domain, FlatSubquery};
 use super::nodes::{all_named, as_exprs, columns, extend, filter, project, replace_columns, values_as_union};
 use super::unsupported;
 
 impl Domain<'_> {
-    pub(super) fn flatten(&self, node: &LogicalPlan) -> DfResult<Flat> {
+    pub(super) fn flatten(&self, node: &LogicalPlan) -> DfResult<FlatSubquery> {
         if !self.is_used_in(node) {
-            return Ok(Flat::new(node.clone(), Correlation::Conditions(Vec::new())));
+            return Ok(FlatSubquery::new(node.clone(), Correlation::Conditions(Vec::new())));
         }
         self.refuse_outer_aggregates(node)?;
         match node {
@@ -41,17 +41,17 @@ impl Domain<'_> {
                 let input = self.flatten(&it.input)?;
                 let aliased = SubqueryAlias::try_new(Arc::new(input.plan.clone()), it.alias.clone())?;
                 let (from, to) = (input.plan.schema().columns(), aliased.schema.columns());
-                Flat { plan: LogicalPlan::SubqueryAlias(aliased), ..input }.rename(&from, &to)
+                FlatSubquery { plan: LogicalPlan::SubqueryAlias(aliased), ..input }.rename(&from, &to)
             }
             LogicalPlan::Unnest(it) => {
                 let input = self.flatten(&it.input)?;
                 let unnest = Unnest::try_new(Arc::new(input.plan), it.exec_columns.clone(), it.options.clone())?;
-                Ok(Flat { plan: LogicalPlan::Unnest(unnest), ..input })
+                Ok(FlatSubquery { plan: LogicalPlan::Unnest(unnest), ..input })
             }
             LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(it)) if !self.is_used_in(&it.cte) => {
                 let input = self.flatten(&it.continuation)?;
                 let cte = it.with_new_inputs(Arc::clone(&it.cte), Arc::new(input.plan));
-                Ok(Flat { plan: LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(cte)), ..input })
+                Ok(FlatSubquery { plan: LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(cte)), ..input })
             }
             LogicalPlan::Values(it) => self.flatten(&values_as_union(it, Ok)?),
             LogicalPlan::Sort(it) => self.sort(node, it),
@@ -83,7 +83,7 @@ impl Domain<'_> {
         Ok(())
     }
 
-    pub(super) fn filter(&self, mut input: Flat, conditions: Vec<Expr>) -> DfResult<Flat> {
+    pub(super) fn filter(&self, mut input: FlatSubquery, conditions: Vec<Expr>) -> DfResult<FlatSubquery> {
         let mut here = Vec::new();
         for condition in conditions {
             match &mut input.correlation {
@@ -92,26 +92,26 @@ impl Domain<'_> {
                 Correlation::Conditions(_) => here.push(condition),
             }
         }
-        Ok(Flat { plan: filter(input.plan, here)?, ..input })
+        Ok(FlatSubquery { plan: filter(input.plan, here)?, ..input })
     }
 
     /// Projects these items, and under new names the columns that the correlation and the order use.
-    pub(super) fn project(&self, input: Flat, mut items: Vec<Expr>) -> DfResult<Flat> {
+    pub(super) fn project(&self, input: FlatSubquery, mut items: Vec<Expr>) -> DfResult<FlatSubquery> {
         let mut carried = columns(&input.plan);
         carried.retain(|column| input.uses(column));
         let names = self.names.columns("carried", carried.len());
         items.extend(all_named(as_exprs(&carried), &names));
-        Flat { plan: project(input.plan, items)?, ..input }.rename(&carried, &names)
+        FlatSubquery { plan: project(input.plan, items)?, ..input }.rename(&carried, &names)
     }
 
     /// Only notes the order. A join would not keep it.
-    fn sort(&self, node: &LogicalPlan, sort: &Sort) -> DfResult<Flat> {
+    fn sort(&self, node: &LogicalPlan, sort: &Sort) -> DfResult<FlatSubquery> {
         let (input, values) = self.bind_for(node, self.flatten(&sort.input)?)?;
         let keys = sort.expr.iter().map(|term| self.substitute(term.expr.clone(), &values));
         let names = self.names.columns("order", sort.expr.len());
         let plan = extend(input.plan, all_named(keys.collect::<DfResult<_>>()?, &names))?;
         let order = sort.expr.iter().zip(as_exprs(&names)).map(|(term, key)| term.with_expr(key)).collect();
-        let sorted = Flat { plan, order, ..input };
+        let sorted = FlatSubquery { plan, order, ..input };
         match sort.fetch {
             Some(fetch) => self.first_rows(sorted, Vec::new(), fetch),
             None => Ok(sorted),
@@ -119,7 +119,7 @@ impl Domain<'_> {
     }
 }
 
-impl Flat {
+impl FlatSubquery {
     fn uses(&self, column: &Column) -> bool {
         let is_in = |expr: &Expr| expr.column_refs().contains(column);
         self.order.iter().any(|term| is_in(&term.expr))

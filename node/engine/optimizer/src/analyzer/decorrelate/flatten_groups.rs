@@ -21,16 +21,16 @@ use datafusion::logical_expr::{
     lit,
 };
 
-use super::domain::{Correlation, Domain, Flat};
+use super::domain::{Correlation, Domain, FlatSubquery};
 use super::nodes::{aggregate, all_named, as_exprs, columns, filter, join, keep_name, named, project, union};
 
 impl Domain<'_> {
-    pub(super) fn aggregate(&self, node: &LogicalPlan, of: &Aggregate) -> DfResult<Flat> {
+    pub(super) fn aggregate(&self, node: &LogicalPlan, of: &Aggregate) -> DfResult<FlatSubquery> {
         if of.group_expr.is_empty() {
             let (rows, values) = self.rows()?;
             let (plan, results) = self.join_aggregate((rows, &values), node, of)?;
             let items = [all_named(results, &columns(node)), as_exprs(&values)].concat();
-            return Ok(Flat::new(project(plan, items)?, Correlation::Bound(values)));
+            return Ok(FlatSubquery::new(project(plan, items)?, Correlation::Bound(values)));
         }
         let groups = self.groups(node, of)?;
         if of.group_expr.iter().all(has_grand_total) {
@@ -41,12 +41,12 @@ impl Domain<'_> {
     }
 
     /// Aggregates the rows of each outer row that has any.
-    fn groups(&self, node: &LogicalPlan, of: &Aggregate) -> DfResult<Flat> {
+    fn groups(&self, node: &LogicalPlan, of: &Aggregate) -> DfResult<FlatSubquery> {
         let (input, values) = self.bind_for(node, self.flatten(&of.input)?)?;
         let (input, keys) = self.partition(input)?;
         let keys = [self.substitute_named(&of.group_expr, &values)?, as_exprs(&keys)].concat();
         let plan = aggregate(input.plan, keys, self.substitute_named(&of.aggr_expr, &values)?)?;
-        Ok(Flat::new(plan, input.correlation))
+        Ok(FlatSubquery::new(plan, input.correlation))
     }
 
     /// Joins an aggregate without `GROUP BY` to `left`, and returns expressions for its results.
@@ -72,7 +72,12 @@ impl Domain<'_> {
     }
 
     /// Adds the rows that the grouping set `()` gives for the outer rows without rows.
-    fn add_totals_of_no_rows(&self, groups: Flat, node: &LogicalPlan, of: &Aggregate) -> DfResult<Flat> {
+    fn add_totals_of_no_rows(
+        &self,
+        groups: FlatSubquery,
+        node: &LogicalPlan,
+        of: &Aggregate,
+    ) -> DfResult<FlatSubquery> {
         let (rows, values) = self.rows()?;
         let without_rows = self.join((rows, &values), self.flatten(&of.input)?, JoinType::LeftAnti, Vec::new())?;
         let (input, unused) = self.bind(self.flatten(&of.input)?)?;
@@ -86,16 +91,16 @@ impl Domain<'_> {
         let all = [columns(node), values.clone()].concat();
         let both =
             vec![project(groups.plan, as_exprs(&[columns(node), bound].concat()))?, project(totals, as_exprs(&all))?];
-        Ok(Flat::new(union(both, &all)?, Correlation::Bound(values)))
+        Ok(FlatSubquery::new(union(both, &all)?, Correlation::Bound(values)))
     }
 
-    pub(super) fn distinct(&self, input: &LogicalPlan) -> DfResult<Flat> {
+    pub(super) fn distinct(&self, input: &LogicalPlan) -> DfResult<FlatSubquery> {
         let (flat, keys) = self.partition(self.flatten(input)?)?;
         let plan = aggregate(flat.plan, as_exprs(&[columns(input), keys].concat()), Vec::new())?;
-        Ok(Flat::new(plan, flat.correlation))
+        Ok(FlatSubquery::new(plan, flat.correlation))
     }
 
-    pub(super) fn distinct_on(&self, node: &LogicalPlan, of: &DistinctOn) -> DfResult<Flat> {
+    pub(super) fn distinct_on(&self, node: &LogicalPlan, of: &DistinctOn) -> DfResult<FlatSubquery> {
         let (mut input, values) = self.bind_for(node, self.flatten(&of.input)?)?;
         let substitute = |expr: &Expr| self.substitute(expr.clone(), &values);
         let order = of.sort_expr.iter().flatten().map(|term| Ok(term.with_expr(substitute(&term.expr)?)));
@@ -105,7 +110,7 @@ impl Domain<'_> {
         self.project(first, all_named(items, &columns(node)))
     }
 
-    pub(super) fn window(&self, node: &LogicalPlan, of: &Window) -> DfResult<Flat> {
+    pub(super) fn window(&self, node: &LogicalPlan, of: &Window) -> DfResult<FlatSubquery> {
         let (input, values) = self.bind_for(node, self.flatten(&of.input)?)?;
         let (input, keys) = self.partition(input)?;
         let mut partition = |call: Expr| {
@@ -119,10 +124,10 @@ impl Domain<'_> {
         };
         let calls = of.window_expr.iter().map(|call| keep_name(call.clone(), &mut partition));
         let window = Window::try_new(calls.collect::<DfResult<_>>()?, Arc::new(input.plan))?;
-        Ok(Flat { plan: LogicalPlan::Window(window), ..input })
+        Ok(FlatSubquery { plan: LogicalPlan::Window(window), ..input })
     }
 
-    pub(super) fn limit(&self, node: &LogicalPlan, of: &Limit) -> DfResult<Flat> {
+    pub(super) fn limit(&self, node: &LogicalPlan, of: &Limit) -> DfResult<FlatSubquery> {
         let (input, _) = self.bind_for(node, self.flatten(&of.input)?)?;
         let (numbered, mut number) = self.number_rows(input, Vec::new())?;
         let mut conditions = Vec::new();
@@ -137,12 +142,12 @@ impl Domain<'_> {
     }
 
     /// Keeps the first `count` rows for each outer row and each value of `by`.
-    pub(super) fn first_rows(&self, input: Flat, by: Vec<Expr>, count: usize) -> DfResult<Flat> {
+    pub(super) fn first_rows(&self, input: FlatSubquery, by: Vec<Expr>, count: usize) -> DfResult<FlatSubquery> {
         let (numbered, number) = self.number_rows(input, by)?;
         self.filter(numbered, vec![number.lt_eq(lit(i64::try_from(count).unwrap_or(i64::MAX)))])
     }
 
-    fn number_rows(&self, input: Flat, by: Vec<Expr>) -> DfResult<(Flat, Expr)> {
+    fn number_rows(&self, input: FlatSubquery, by: Vec<Expr>) -> DfResult<(FlatSubquery, Expr)> {
         let (input, keys) = self.partition(input)?;
         let mut call = WindowFunction::new(WindowFunctionDefinition::WindowUDF(row_number_udwf()), Vec::new());
         call.params.partition_by = [as_exprs(&keys), by].concat();
@@ -150,7 +155,7 @@ impl Domain<'_> {
         call.params.window_frame = WindowFrame::new(Some(true));
         let name = self.names.column("number");
         let window = Window::try_new(vec![named(call.into(), &name)], Arc::new(input.plan))?;
-        Ok((Flat { plan: LogicalPlan::Window(window), ..input }, cast(Expr::Column(name), DataType::Int64)))
+        Ok((FlatSubquery { plan: LogicalPlan::Window(window), ..input }, cast(Expr::Column(name), DataType::Int64)))
     }
 
     fn substitute_named(&self, exprs: &[Expr], values: &[Column]) -> DfResult<Vec<Expr>> {

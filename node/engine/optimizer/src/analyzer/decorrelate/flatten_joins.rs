@@ -8,11 +8,11 @@ use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, Join, Operator, Union, binary_expr};
 
-use super::domain::{Correlation, Domain, Flat};
+use super::domain::{Correlation, Domain, FlatSubquery};
 use super::nodes::{all_named, as_exprs, columns, extend, join, project, union};
 
 impl Domain<'_> {
-    pub(super) fn flatten_join(&self, of: &Join) -> DfResult<Flat> {
+    pub(super) fn flatten_join(&self, of: &Join) -> DfResult<FlatSubquery> {
         let (left, right, on) = (self.flatten(&of.left)?, self.flatten(&of.right)?, conditions(of));
         match of.join_type {
             JoinType::Inner => self.inner_join(left, right, on),
@@ -22,49 +22,61 @@ impl Domain<'_> {
         }
     }
 
-    fn inner_join(&self, left: Flat, right: Flat, on: Vec<Expr>) -> DfResult<Flat> {
+    fn inner_join(&self, left: FlatSubquery, right: FlatSubquery, on: Vec<Expr>) -> DfResult<FlatSubquery> {
         match (&left.correlation, &right.correlation) {
             (Correlation::Conditions(one), Correlation::Conditions(other)) => {
                 let (later, here): (Vec<_>, Vec<_>) = on.into_iter().partition(|on| self.is_used_by(on));
                 let correlation = Correlation::Conditions([one.as_slice(), other, &later].concat());
-                Ok(Flat::new(join(left.plan, right.plan, JoinType::Inner, here)?, correlation))
+                Ok(FlatSubquery::new(join(left.plan, right.plan, JoinType::Inner, here)?, correlation))
             }
             (Correlation::Bound(_), _) => self.join_bound(left, right, JoinType::Inner, on),
             (_, Correlation::Bound(_)) => self.join_bound(right, left, JoinType::Inner, on),
         }
     }
 
-    fn left_join(&self, left: Flat, right: Flat, kind: JoinType, on: Vec<Expr>) -> DfResult<Flat> {
+    fn left_join(
+        &self,
+        left: FlatSubquery,
+        right: FlatSubquery,
+        kind: JoinType,
+        on: Vec<Expr>,
+    ) -> DfResult<FlatSubquery> {
         let is_same_for_all = matches!(&right.correlation, Correlation::Conditions(all) if all.is_empty());
         if is_same_for_all && !on.iter().any(|on| self.is_used_by(on)) {
-            return Ok(Flat::new(join(left.plan, right.plan, kind, on)?, left.correlation));
+            return Ok(FlatSubquery::new(join(left.plan, right.plan, kind, on)?, left.correlation));
         }
         self.join_bound(left, right, kind, on)
     }
 
-    fn join_bound(&self, left: Flat, right: Flat, kind: JoinType, on: Vec<Expr>) -> DfResult<Flat> {
+    fn join_bound(
+        &self,
+        left: FlatSubquery,
+        right: FlatSubquery,
+        kind: JoinType,
+        on: Vec<Expr>,
+    ) -> DfResult<FlatSubquery> {
         let (left, values) = self.bind(left)?;
-        Ok(Flat::new(self.join((left.plan, &values), right, kind, on)?, left.correlation))
+        Ok(FlatSubquery::new(self.join((left.plan, &values), right, kind, on)?, left.correlation))
     }
 
     /// A row may come from either side alone, so both need the domain.
-    fn full_join(&self, left: Flat, right: Flat, on: Vec<Expr>) -> DfResult<Flat> {
+    fn full_join(&self, left: FlatSubquery, right: FlatSubquery, on: Vec<Expr>) -> DfResult<FlatSubquery> {
         let ((left, of_left), (right, of_right)) = (self.bind(left)?, self.bind(right)?);
         let plan = self.join((left.plan, &of_left), right, JoinType::Full, on)?;
         let either = as_exprs(&of_left).into_iter().zip(as_exprs(&of_right));
         let values = self.names.columns("outer", of_left.len());
         let either = all_named(either.map(|(left, right)| coalesce(vec![left, right])).collect(), &values);
-        Ok(Flat::new(extend(plan, either)?, Correlation::Bound(values)))
+        Ok(FlatSubquery::new(extend(plan, either)?, Correlation::Bound(values)))
     }
 
-    pub(super) fn union(&self, of: &Union) -> DfResult<Flat> {
+    pub(super) fn union(&self, of: &Union) -> DfResult<FlatSubquery> {
         let values = self.names.columns("outer", self.parameters.len());
         let names = [of.schema.columns(), values.clone()].concat();
         let inputs = of.inputs.iter().map(|input| {
             let (flat, bound) = self.bind(self.flatten(input)?)?;
             project(flat.plan, all_named(as_exprs(&[columns(input), bound].concat()), &names))
         });
-        Ok(Flat::new(union(inputs.collect::<DfResult<_>>()?, &names)?, Correlation::Bound(values)))
+        Ok(FlatSubquery::new(union(inputs.collect::<DfResult<_>>()?, &names)?, Correlation::Bound(values)))
     }
 }
 

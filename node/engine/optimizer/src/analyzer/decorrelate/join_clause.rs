@@ -16,10 +16,10 @@ use super::domain::Domain;
 use super::expressions::{is_joined, needs_join, used_columns};
 use super::flatten_joins::{conditions, keeps_right};
 use super::nodes::{
-    Names, all_named, as_exprs, columns, extend, filter, join, named, outer_references, project, replace_columns,
+    UniqueNames, all_named, as_exprs, columns, extend, filter, join, named, outer_references, project, replace_columns,
     select,
 };
-use super::outer::Outer;
+use super::outer::OuterPlan;
 use super::{rewrite_filter, rewrite_values, unsupported};
 
 /// Whether a node is a join whose right side sees the columns of its left side.
@@ -46,7 +46,7 @@ pub(super) fn without_lateral_marker(table: LogicalPlan) -> LogicalPlan {
     }
 }
 
-pub(super) fn rewrite(names: &Names, of: Join, is_lateral: bool) -> DfResult<LogicalPlan> {
+pub(super) fn rewrite(names: &UniqueNames, of: Join, is_lateral: bool) -> DfResult<LogicalPlan> {
     let is_lateral = is_lateral && refers_to(&of.right, &of.left);
     if !is_lateral && !of.filter.iter().any(needs_join) {
         return Ok(LogicalPlan::Join(of));
@@ -87,7 +87,7 @@ fn refers_to(subquery: &LogicalPlan, rows: &LogicalPlan) -> bool {
 }
 
 /// Makes each subquery that uses only one side a column of that side.
-fn compute_on_one_side(names: &Names, condition: Expr, sides: &mut [LogicalPlan; 2]) -> DfResult<Expr> {
+fn compute_on_one_side(names: &UniqueNames, condition: Expr, sides: &mut [LogicalPlan; 2]) -> DfResult<Expr> {
     let rewritten = condition.transform_down(|expr| {
         if !is_joined(&expr) {
             return Ok(Transformed::no(expr));
@@ -106,7 +106,7 @@ fn compute_on_one_side(names: &Names, condition: Expr, sides: &mut [LogicalPlan;
 }
 
 fn lateral_join(
-    names: &Names,
+    names: &UniqueNames,
     left: LogicalPlan,
     right: &LogicalPlan,
     kind: JoinType,
@@ -120,7 +120,7 @@ fn lateral_join(
         return filter(expand_each_row(names, &left, right)?, on);
     }
     let (of_left, of_right) = (columns(&left), columns(right));
-    let (plan, row) = Outer::join_to(names, left, &[], |outer| {
+    let (plan, row) = OuterPlan::join_to(names, left, &[], |outer| {
         let row = if matches!(kind, JoinType::Inner | JoinType::Left) { outer.one_row(right)? } else { None };
         if row.is_none() {
             outer.join(right, kind, on.clone())?;
@@ -150,7 +150,7 @@ fn reads_no_table(subquery: &LogicalPlan) -> bool {
 }
 
 /// Runs such a subquery on the outer rows themselves, as if they were its domain. No join back is needed.
-fn expand_each_row(names: &Names, outer: &LogicalPlan, subquery: &LogicalPlan) -> DfResult<LogicalPlan> {
+fn expand_each_row(names: &UniqueNames, outer: &LogicalPlan, subquery: &LogicalPlan) -> DfResult<LogicalPlan> {
     let all: Vec<Column> = columns(outer);
     let (parameters, arguments, is_read) = (all.clone(), all.clone(), &Cell::new(false));
     let domain = Domain { names, parameters, outer, arguments, is_distinct: false, is_read };

@@ -16,9 +16,9 @@ use datafusion::logical_expr::{
 
 /// Gives out names that occur once in a query.
 #[derive(Default)]
-pub(super) struct Names(Cell<usize>);
+pub(super) struct UniqueNames(Cell<usize>);
 
-impl Names {
+impl UniqueNames {
     pub(super) fn column(&self, stem: &str) -> Column {
         self.0.set(self.0.get() + 1);
         Column::new_unqualified(format!("__{stem}_{}", self.0.get()))

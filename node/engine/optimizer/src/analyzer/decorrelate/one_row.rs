@@ -14,7 +14,7 @@ use datafusion::logical_expr::{Distinct, Expr, FetchType, Limit, LogicalPlan, Sk
 
 use super::domain::Domain;
 use super::nodes::{columns, replace_columns};
-use super::outer::Outer;
+use super::outer::OuterPlan;
 
 pub(super) struct OneRow {
     pub values: Vec<Expr>,
@@ -41,7 +41,7 @@ impl OneRow {
     }
 }
 
-impl Outer<'_> {
+impl OuterPlan<'_> {
     /// Joins what the subquery's row is made from. Returns `None`, and joins nothing, if it may have several rows.
     pub(super) fn one_row(&mut self, subquery: &LogicalPlan) -> DfResult<Option<OneRow>> {
         let domain = self.domain(subquery);

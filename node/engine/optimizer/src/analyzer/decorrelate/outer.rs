@@ -5,12 +5,12 @@ use std::cell::Cell;
 use datafusion::common::{Column, JoinType, Result as DfResult};
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
-use super::domain::{Domain, Flat};
-use super::nodes::{Names, columns, outer_references};
+use super::domain::{Domain, FlatSubquery};
+use super::nodes::{UniqueNames, columns, outer_references};
 use super::repeatable::{SharedRows, is_repeatable};
 
-pub(super) struct Outer<'a> {
-    pub names: &'a Names,
+pub(super) struct OuterPlan<'a> {
+    pub names: &'a UniqueNames,
     /// The rows with all that has been joined to them.
     pub plan: LogicalPlan,
     /// The rows before any join. Domains read these.
@@ -22,20 +22,20 @@ pub(super) struct Outer<'a> {
     pub shared: Vec<SharedRows>,
 }
 
-impl<'a> Outer<'a> {
+impl<'a> OuterPlan<'a> {
     /// Lets `work` join subqueries to `rows`. Returns the joined plan and the result of `work`.
     ///
     /// If a domain reads rows that are not repeatable, `work` is done again over a shared copy.
     pub(super) fn join_to<T>(
-        names: &Names,
+        names: &UniqueNames,
         rows: LogicalPlan,
         renamed: &[(Column, Column)],
-        work: impl Fn(&mut Outer<'_>) -> DfResult<T>,
+        work: impl Fn(&mut OuterPlan<'_>) -> DfResult<T>,
     ) -> DfResult<(LogicalPlan, T)> {
         let is_read_again = Cell::new(false);
         let attempt = |rows: &LogicalPlan| -> DfResult<(LogicalPlan, T)> {
             let is_read_again = &is_read_again;
-            let mut outer = Outer { names, plan: rows.clone(), rows, renamed, is_read_again, shared: Vec::new() };
+            let mut outer = OuterPlan { names, plan: rows.clone(), rows, renamed, is_read_again, shared: Vec::new() };
             let result = work(&mut outer)?;
             Ok((outer.shared.into_iter().try_fold(outer.plan, |plan, shared| shared.around(plan))?, result))
         };
@@ -67,7 +67,13 @@ impl<'a> Outer<'a> {
         self.join_flat(&domain, domain.flatten(subquery)?, kind, on)
     }
 
-    pub(super) fn join_flat(&mut self, domain: &Domain<'_>, flat: Flat, kind: JoinType, on: Vec<Expr>) -> DfResult<()> {
+    pub(super) fn join_flat(
+        &mut self,
+        domain: &Domain<'_>,
+        flat: FlatSubquery,
+        kind: JoinType,
+        on: Vec<Expr>,
+    ) -> DfResult<()> {
         self.plan = domain.join((std::mem::take(&mut self.plan), &domain.arguments), flat, kind, on)?;
         Ok(())
     }

@@ -8,33 +8,33 @@ use datafusion::logical_expr::Expr;
 use shoal_arrow::error::external;
 use shoal_spark_plan::{Literal, SparkType, StructField};
 
-use super::parse::Syntax;
+use super::parse::JsonSyntax;
 use super::path::{follow, parse_path};
 use super::read::malformed_record;
 use super::write::to_json;
-use super::{Json, JsonOptions, Mode, Parser, infer, read_records, settle};
+use super::{Json, JsonOptions, JsonParser, ParseMode, infer, read_records, settle};
 use crate::collections::generators::{INNER, table};
 use crate::collections::layout::{nullable, structs};
-use crate::collections::lists::{Lists, column};
+use crate::collections::lists::{ListColumn, column};
 use crate::collections::typing::{exprs, type_error};
-use crate::function::Family;
-use crate::{Arguments, Call, Function, Kernel, error, literal, records};
+use crate::function::FunctionFamily;
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, literal, records};
 
-pub(in crate::collections) const FAMILY: Family = Family {
+pub(in crate::collections) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        Function::scalar(&["from_json"], from_json),
-        Function::scalar(&["to_json"], build_to_json),
-        Function::scalar(&["schema_of_json"], schema_of_json),
-        Function::scalar(&["get_json_object"], |call| {
+        SparkFunction::scalar(&["from_json"], from_json),
+        SparkFunction::scalar(&["to_json"], build_to_json),
+        SparkFunction::scalar(&["schema_of_json"], schema_of_json),
+        SparkFunction::scalar(&["get_json_object"], |call| {
             Ok(GET.call(call.arguments_as([SparkType::String, SparkType::String])?.into(), &SparkType::String))
         }),
-        Function::scalar(&["json_array_length"], |call| {
+        SparkFunction::scalar(&["json_array_length"], |call| {
             Ok(LENGTH.call(call.arguments_as([SparkType::String])?.into(), &SparkType::Integer))
         }),
-        Function::scalar(&["json_object_keys"], |call| {
+        SparkFunction::scalar(&["json_object_keys"], |call| {
             Ok(KEYS.call(call.arguments_as([SparkType::String])?.into(), &SparkType::array(SparkType::String)))
         }),
-        Function::new(&["json_tuple"], INNER, json_tuple),
+        SparkFunction::new(&["json_tuple"], INNER, json_tuple),
     ],
     kernels: &[FROM, TO, GET, LENGTH, KEYS, TUPLE],
 };
@@ -78,7 +78,7 @@ const KEYS: Kernel = Kernel {
         let objects: Vec<_> = texts.iter().map(object).collect();
         let keys = StringViewArray::from_iter_values(objects.iter().flatten().flatten().map(|(key, _)| key));
         let lengths: Vec<_> = objects.iter().map(|entries| entries.as_ref().map(Vec::len)).collect();
-        Lists::from_lengths(Arc::new(keys), &lengths)?.finish(arguments.returns)
+        ListColumn::from_lengths(Arc::new(keys), &lengths)?.finish(arguments.returns)
     },
 };
 
@@ -96,20 +96,22 @@ const TUPLE: Kernel = Kernel {
             Ok(Arc::new(values.collect::<StringViewArray>()))
         };
         let rows = structs((1..arguments.values.len()).map(field).collect::<Result<_>>()?, None, arguments.rows)?;
-        Lists::from_lengths(rows, &vec![Some(1); arguments.rows])?.finish(arguments.returns)
+        ListColumn::from_lengths(rows, &vec![Some(1); arguments.rows])?.finish(arguments.returns)
     },
 };
 
 /// Parses for the functions that have no options. What follows the value is ignored.
 fn first_value(text: Option<&str>) -> Option<Json<'_>> {
-    Parser::new(text?, Syntax { single_quotes: true, control_characters: true, ..Syntax::default() }).next()?.ok()
+    JsonParser::new(text?, JsonSyntax { single_quotes: true, control_characters: true, ..JsonSyntax::default() })
+        .next()?
+        .ok()
 }
 
 fn object(text: Option<&str>) -> Option<Vec<(std::borrow::Cow<'_, str>, Json<'_>)>> {
     if let Json::Object(entries) = first_value(text)? { Some(entries) } else { None }
 }
 
-fn from_json(call: &mut Call<'_>) -> Result<Expr> {
+fn from_json(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=3)?;
     let schema = call.arguments[1].evaluate();
     let Some(schema) = schema.as_ref().and_then(|schema| schema.try_as_str()?) else {
@@ -124,19 +126,19 @@ fn from_json(call: &mut Call<'_>) -> Result<Expr> {
         return Err(type_error(call, "INVALID_JSON_MAP_KEY_TYPE", "the keys of maps must be strings"));
     }
     let (options, [encoded, zone]) = options_at(call, 2)?;
-    if options.mode == Mode::DropMalformed {
+    if options.mode == ParseMode::DropMalformed {
         return Err(error("PARSE_MODE_UNSUPPORTED", "The modes of `from_json` are PERMISSIVE and FAILFAST."));
     }
     read_records(&[], &returns, &options)?;
     Ok(FROM.call(vec![call.argument(0, &SparkType::String)?, encoded, zone], &returns))
 }
 
-fn parse_texts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
+fn parse_texts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, options) = (arguments.text(0)?, kernel_options(arguments)?);
     let to = SparkType::of(arguments.returns).map_err(external)?;
     let wants_objects = matches!(&to, SparkType::Array { element, .. } if matches!(**element, SparkType::Struct(_)));
     let record = |text| {
-        let value = match Parser::new(text, options.syntax).next()? {
+        let value = match JsonParser::new(text, options.syntax).next()? {
             Ok(one @ Json::Object(_)) if wants_objects => Some(Json::Array(vec![one])),
             other => other.ok(),
         };
@@ -145,7 +147,7 @@ fn parse_texts(arguments: &Arguments<'_>) -> Result<ArrayRef> {
     Ok(read_records(&texts.iter().map(|text| record(text?)).collect::<Vec<_>>(), &to, &options)?.0)
 }
 
-fn build_to_json(call: &mut Call<'_>) -> Result<Expr> {
+fn build_to_json(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     call.shown = Some(format!("to_json({})", call.arguments[0].name));
     check_nested(call, &call.arguments[0].data_type)?;
@@ -153,7 +155,7 @@ fn build_to_json(call: &mut Call<'_>) -> Result<Expr> {
     Ok(TO.call(vec![call.arguments[0].expr.clone(), encoded, zone], &SparkType::String))
 }
 
-fn schema_of_json(call: &mut Call<'_>) -> Result<Expr> {
+fn schema_of_json(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=2)?;
     call.shown = Some(format!("schema_of_json({})", call.arguments[0].name));
     let (text, (options, _)) =
@@ -164,7 +166,7 @@ fn schema_of_json(call: &mut Call<'_>) -> Result<Expr> {
         _ => return Err(call.mismatch(0, "\"STRING\"")),
     };
     let value =
-        Parser::new(text, options.syntax).next().unwrap_or(Ok(Json::Null)).map_err(|_| malformed_record(text))?;
+        JsonParser::new(text, options.syntax).next().unwrap_or(Ok(Json::Null)).map_err(|_| malformed_record(text))?;
     let inferred = infer(&value, &options)?;
     let nothing = match &inferred {
         SparkType::Struct(_) => "STRUCT<>",
@@ -189,7 +191,7 @@ fn ddl(data_type: &SparkType) -> String {
     }
 }
 
-fn json_tuple(call: &mut Call<'_>) -> Result<Expr> {
+fn json_tuple(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=usize::MAX)?;
     if call.arguments.iter().any(|argument| argument.data_type != SparkType::String) {
         return Err(type_error(call, "NON_STRING_TYPE", "all arguments must be strings"));
@@ -198,7 +200,7 @@ fn json_tuple(call: &mut Call<'_>) -> Result<Expr> {
     Ok(TUPLE.call_not_null(exprs(call), &table(columns.collect())))
 }
 
-fn check_nested(call: &Call<'_>, data_type: &SparkType) -> Result<()> {
+fn check_nested(call: &FunctionCall<'_>, data_type: &SparkType) -> Result<()> {
     match data_type {
         SparkType::Struct(_) | SparkType::Array { .. } | SparkType::Map { .. } => Ok(()),
         other => {
@@ -217,12 +219,12 @@ fn has_text_keys(data_type: &SparkType) -> bool {
 }
 
 /// Reads the options in an argument, if it is there. Also returns the two literals that bring them to a kernel.
-fn options_at(call: &Call<'_>, index: usize) -> Result<(JsonOptions, [Expr; 2])> {
+fn options_at(call: &FunctionCall<'_>, index: usize) -> Result<(JsonOptions, [Expr; 2])> {
     let options = records::options_at(call, index)?;
     let encoded = records::encode_options(&options);
     Ok((JsonOptions::new(&options, &call.context.settings.time_zone)?, [encoded, call.time_zone()]))
 }
 
-fn kernel_options(arguments: &Arguments<'_>) -> Result<JsonOptions> {
+fn kernel_options(arguments: &KernelArguments<'_>) -> Result<JsonOptions> {
     JsonOptions::new(&records::decode_options(arguments.constant_text(1)?)?, arguments.constant_text(2)?)
 }

@@ -6,7 +6,7 @@ use datafusion::common::Result;
 use shoal_spark_plan::{Literal, SparkType, StructField};
 
 use super::{Json, JsonOptions};
-use crate::datetime::{Pattern, parse_timestamp};
+use crate::datetime::{DatetimePattern, parse_timestamp};
 use crate::refusal;
 
 /// Plans and Arrow's formats recurse through types.
@@ -90,7 +90,7 @@ fn infer_at(value: &Json<'_>, options: &JsonOptions, depth: usize) -> Result<Spa
 
 fn is_timestamp(text: &str, options: &JsonOptions) -> Result<bool> {
     Ok(match &options.timestamp_format {
-        Some(format) => Pattern::for_parsing(format)?.parse(text, options.zone).is_some(),
+        Some(format) => DatetimePattern::for_parsing(format)?.parse(text, options.zone).is_some(),
         None => parse_timestamp(text, options.zone).is_some(),
     })
 }

@@ -1,19 +1,19 @@
 //! The options of Spark's JSON.
 
 use datafusion::common::Result;
-use shoal_spark_plan::Options;
+use shoal_spark_plan::FormatOptions;
 
-use super::parse::Syntax;
-use crate::datetime::Zone;
+use super::parse::JsonSyntax;
+use crate::datetime::SparkTimeZone;
 use crate::{error, refusal};
 
 #[derive(Debug, Clone)]
 pub(crate) struct JsonOptions {
-    pub syntax: Syntax,
-    pub mode: Mode,
+    pub syntax: JsonSyntax,
+    pub mode: ParseMode,
     /// The field that gets the text of a malformed record.
     pub corrupt_record: String,
-    pub zone: Zone,
+    pub zone: SparkTimeZone,
     pub date_format: Option<String>,
     pub timestamp_format: Option<String>,
     pub timestamp_ntz_format: Option<String>,
@@ -27,7 +27,7 @@ pub(crate) struct JsonOptions {
 
 /// What becomes of a malformed record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum ParseMode {
     Permissive,
     DropMalformed,
     FailFast,
@@ -35,12 +35,12 @@ pub(crate) enum Mode {
 
 impl JsonOptions {
     /// Reads options, and refuses unknown ones. `time_zone` is the session's.
-    pub(crate) fn new(options: &Options, time_zone: &str) -> Result<Self> {
+    pub(crate) fn new(options: &FormatOptions, time_zone: &str) -> Result<Self> {
         let mut this = Self {
-            syntax: Syntax { single_quotes: true, special_doubles: true, ..Syntax::default() },
-            mode: Mode::Permissive,
+            syntax: JsonSyntax { single_quotes: true, special_doubles: true, ..JsonSyntax::default() },
+            mode: ParseMode::Permissive,
             corrupt_record: "_corrupt_record".into(),
-            zone: Zone::named(time_zone)?,
+            zone: SparkTimeZone::named(time_zone)?,
             date_format: None,
             timestamp_format: None,
             timestamp_ntz_format: None,
@@ -59,12 +59,12 @@ impl JsonOptions {
         let lower = value.to_lowercase();
         let invalid = || error("INVALID_OPTIONS", format!("The option {name} of JSON cannot be '{value}'."));
         match (name, lower.as_str()) {
-            ("mode", "permissive") => self.mode = Mode::Permissive,
-            ("mode", "dropmalformed") => self.mode = Mode::DropMalformed,
-            ("mode", "failfast") => self.mode = Mode::FailFast,
+            ("mode", "permissive") => self.mode = ParseMode::Permissive,
+            ("mode", "dropmalformed") => self.mode = ParseMode::DropMalformed,
+            ("mode", "failfast") => self.mode = ParseMode::FailFast,
             ("mode", _) => return Err(invalid()),
             ("columnnameofcorruptrecord", _) => self.corrupt_record = value.into(),
-            ("timezone", _) => self.zone = Zone::named(value)?,
+            ("timezone", _) => self.zone = SparkTimeZone::named(value)?,
             ("dateformat", _) => self.date_format = Some(value.into()),
             ("timestampformat", _) => self.timestamp_format = Some(value.into()),
             ("timestampntzformat", _) => self.timestamp_ntz_format = Some(value.into()),

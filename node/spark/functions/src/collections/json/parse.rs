@@ -11,7 +11,7 @@ const DEPTH_MAX: usize = 1000;
 
 /// What a text may have beyond the standard.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Syntax {
+pub(crate) struct JsonSyntax {
     pub comments: bool,
     pub unquoted_names: bool,
     pub single_quotes: bool,
@@ -25,14 +25,14 @@ pub(crate) struct Syntax {
 pub(crate) struct Malformed;
 
 /// Gives the values of a text one after the other. It ends after one that is malformed.
-pub(crate) struct Parser<'a> {
+pub(crate) struct JsonParser<'a> {
     rest: &'a str,
-    syntax: Syntax,
+    syntax: JsonSyntax,
 }
 
 type Parsed<T> = Result<T, Malformed>;
 
-impl<'a> Iterator for Parser<'a> {
+impl<'a> Iterator for JsonParser<'a> {
     type Item = Parsed<Json<'a>>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -41,8 +41,8 @@ impl<'a> Iterator for Parser<'a> {
     }
 }
 
-impl<'a> Parser<'a> {
-    pub(crate) fn new(text: &'a str, syntax: Syntax) -> Self {
+impl<'a> JsonParser<'a> {
+    pub(crate) fn new(text: &'a str, syntax: JsonSyntax) -> Self {
         Self { rest: text, syntax }
     }
 
@@ -111,7 +111,7 @@ impl<'a> Parser<'a> {
     }
 
     fn text(&mut self) -> Parsed<Cow<'a, str>> {
-        let Syntax { single_quotes, control_characters, .. } = self.syntax;
+        let JsonSyntax { single_quotes, control_characters, .. } = self.syntax;
         let quote = self.character().ok().filter(|quote| *quote == '"' || single_quotes).ok_or(Malformed)?;
         let is_plain = |c: char| c != quote && c != '\\' && (c >= ' ' || control_characters);
         let mut text = Cow::Borrowed(self.take_while(is_plain));
@@ -233,8 +233,8 @@ mod tests {
         })
     }
 
-    fn only_value(text: &str, syntax: Syntax) -> Option<Json<'_>> {
-        let mut parser = Parser::new(text, syntax);
+    fn only_value(text: &str, syntax: JsonSyntax) -> Option<Json<'_>> {
+        let mut parser = JsonParser::new(text, syntax);
         parser.next()?.ok().filter(|_| parser.next().is_none())
     }
 
@@ -243,7 +243,7 @@ mod tests {
         let mut valid = 0;
         for text in texts() {
             let is_valid = serde_json::from_str::<&serde_json::value::RawValue>(&text).is_ok();
-            assert_eq!(only_value(&text, Syntax::default()).is_some(), is_valid, "{text}");
+            assert_eq!(only_value(&text, JsonSyntax::default()).is_some(), is_valid, "{text}");
             valid += usize::from(is_valid);
         }
         assert!(valid > 1000, "{valid}");
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn what_it_takes_with_all_liberties_is_printed_as_standard_json() {
-        let all = Syntax {
+        let all = JsonSyntax {
             comments: true,
             unquoted_names: true,
             single_quotes: true,
@@ -262,7 +262,11 @@ mod tests {
         };
         for text in texts() {
             if let Some(printed) = only_value(&text, all).map(|json| json.compact()) {
-                assert_eq!(only_value(&printed, Syntax::default()).map(|json| json.compact()), Some(printed), "{text}");
+                assert_eq!(
+                    only_value(&printed, JsonSyntax::default()).map(|json| json.compact()),
+                    Some(printed),
+                    "{text}"
+                );
             }
         }
     }
@@ -270,7 +274,7 @@ mod tests {
     #[test]
     fn a_text_beyond_the_greatest_depth_is_malformed() {
         let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
-        assert!(only_value(&nested(DEPTH_MAX), Syntax::default()).is_some());
-        assert!(only_value(&nested(100 * DEPTH_MAX), Syntax::default()).is_none());
+        assert!(only_value(&nested(DEPTH_MAX), JsonSyntax::default()).is_some());
+        assert!(only_value(&nested(100 * DEPTH_MAX), JsonSyntax::default()).is_none());
     }
 }

@@ -13,16 +13,16 @@ use data_encoding::BASE64;
 use datafusion::common::{DataFusionError, Result};
 use shoal_spark_plan::{SparkType, StructField};
 
-use super::{Json, JsonOptions, Mode, special_double};
+use super::{Json, JsonOptions, ParseMode, special_double};
 use crate::cast::parse_decimal;
 use crate::collections::layout::{nullable, structs, structs_as};
-use crate::collections::lists::{Lists, null_test};
-use crate::datetime::{MICROS_PER_DAY, MICROS_PER_SECOND, Pattern};
+use crate::collections::lists::{ListColumn, null_test};
+use crate::datetime::{DatetimePattern, MICROS_PER_DAY, MICROS_PER_SECOND};
 use crate::datetime::{has_zone, parse_date, parse_day_time, parse_timestamp, parse_timestamp_ntz, parse_year_month};
 use crate::{error, refusal};
 
 /// A text, and its value unless it could not be parsed.
-pub(crate) type Record<'a> = (&'a str, Option<Json<'a>>);
+pub(crate) type JsonRecord<'a> = (&'a str, Option<Json<'a>>);
 
 /// A value, and the record that it is part of. A missing value is `Json::Null`.
 type Cell<'a> = (&'a Json<'a>, usize);
@@ -30,7 +30,7 @@ type Cell<'a> = (&'a Json<'a>, usize);
 /// Values, and for each whether it did not fit.
 type Column = (ArrayRef, Vec<bool>);
 
-struct Reader<'a> {
+struct JsonReader<'a> {
     options: &'a JsonOptions,
     malformed: Vec<bool>,
 }
@@ -39,9 +39,13 @@ struct Reader<'a> {
 ///
 /// A record that is `None` gives NULL. Otherwise a struct is never NULL, and has the text of a malformed record if it
 /// has the field for that. In the mode `FailFast`, a malformed record is an error.
-pub(crate) fn read_records(records: &[Option<Record<'_>>], to: &SparkType, options: &JsonOptions) -> Result<Column> {
+pub(crate) fn read_records(
+    records: &[Option<JsonRecord<'_>>],
+    to: &SparkType,
+    options: &JsonOptions,
+) -> Result<Column> {
     let (to, no_fields) = (nullable(to), Json::Object(Vec::new()));
-    let mut reader = Reader { options, malformed: vec![false; records.len()] };
+    let mut reader = JsonReader { options, malformed: vec![false; records.len()] };
     let mut cells = Vec::with_capacity(records.len());
     for (row, record) in records.iter().enumerate() {
         let value = match (record, &to) {
@@ -59,7 +63,7 @@ pub(crate) fn read_records(records: &[Option<Record<'_>>], to: &SparkType, optio
     let malformed = reader.malformed;
     let corrupt =
         records.iter().zip(&malformed).map(|(record, is_malformed)| Some(record.as_ref().filter(|_| *is_malformed)?.0));
-    if options.mode == Mode::FailFast
+    if options.mode == ParseMode::FailFast
         && let Some(text) = corrupt.clone().flatten().next()
     {
         return Err(malformed_record(text));
@@ -86,7 +90,7 @@ pub(crate) fn malformed_record(text: &str) -> DataFusionError {
     error("MALFORMED_RECORD_IN_PARSING.WITHOUT_SUGGESTION", what)
 }
 
-impl Reader<'_> {
+impl JsonReader<'_> {
     fn read(&mut self, cells: &[Cell<'_>], to: &SparkType) -> Result<Column> {
         let values = match to {
             SparkType::Struct(fields) => self.structs(cells, fields, &to.to_arrow())?,
@@ -147,7 +151,7 @@ impl Reader<'_> {
 
 /// Returns lists, which are NULL if one of their elements did not fit.
 fn whole_lists((elements, failed): Column, lengths: &[Option<usize>], to: &DataType) -> Result<ArrayRef> {
-    let lists = Lists::from_lengths(elements, lengths)?;
+    let lists = ListColumn::from_lengths(elements, lengths)?;
     let whole = lists.pick(lengths.len(), &lists.values, |_, range, picks| {
         Ok(!failed[range.clone()].contains(&true) && picks.all(range)?)
     });
@@ -156,7 +160,7 @@ fn whole_lists((elements, failed): Column, lengths: &[Option<usize>], to: &DataT
 
 fn scalars(cells: &[Cell<'_>], to: &SparkType, options: &JsonOptions) -> Result<ArrayRef> {
     let (values, zone) = (cells.iter().map(|(value, _)| *value), options.zone);
-    let pattern = |format: &Option<String>| format.as_deref().map(Pattern::for_parsing).transpose();
+    let pattern = |format: &Option<String>| format.as_deref().map(DatetimePattern::for_parsing).transpose();
     let special = |value: &Json<'_>| match value {
         Json::Text(word) if options.syntax.special_doubles => special_double(word),
         Json::Fraction(word) => special_double(word),

@@ -10,14 +10,14 @@ use shoal_spark_plan::SparkType;
 use super::{Json, JsonOptions, special_double};
 use crate::cast::{cast_array, decimal_text};
 use crate::collections::layout::relayout;
-use crate::collections::lists::{Lists, null_test};
-use crate::datetime::{MICROS_PER_DAY, Pattern, Zone};
+use crate::collections::lists::{ListColumn, null_test};
+use crate::datetime::{DatetimePattern, MICROS_PER_DAY, SparkTimeZone};
 use crate::{CastMode, refusal};
 
 /// Returns the value of each row. `data_type` is the array's, and lends the names of fields.
 pub(super) fn to_json<'a>(array: &ArrayRef, data_type: &'a SparkType, options: &JsonOptions) -> Result<Vec<Json<'a>>> {
-    let times = |micros: Vec<i64>, format: &Option<String>, default: &str, zone: Zone| -> Result<Vec<_>> {
-        let pattern = Pattern::for_printing(format.as_deref().unwrap_or(default))?;
+    let times = |micros: Vec<i64>, format: &Option<String>, default: &str, zone: SparkTimeZone| -> Result<Vec<_>> {
+        let pattern = DatetimePattern::for_printing(format.as_deref().unwrap_or(default))?;
         let text = |time| {
             let mut text = String::new();
             pattern.write(&mut text, time, zone);
@@ -39,24 +39,24 @@ pub(super) fn to_json<'a>(array: &ArrayRef, data_type: &'a SparkType, options: &
             objects.into_iter().map(Json::Object).collect()
         }
         SparkType::Array { element, .. } => {
-            let lists = Lists::of(array)?;
+            let lists = ListColumn::of(array)?;
             divide(&lists, to_json(&lists.values, element, options)?.into_iter(), Json::Array)
         }
         SparkType::Map { value, .. } => {
-            let maps = Lists::of(array)?;
+            let maps = ListColumn::of(array)?;
             let keys = key_texts(&maps.field(0)?)?.into_iter().map(Into::into);
             divide(&maps, keys.zip(to_json(&maps.field(1)?, value, options)?), Json::Object)
         }
         SparkType::Date => {
             let days = array.as_primitive::<Date32Type>().iter().map(Option::unwrap_or_default);
             let midnights = days.map(|day| i64::from(day).saturating_mul(MICROS_PER_DAY)).collect();
-            times(midnights, &options.date_format, "yyyy-MM-dd", Zone::UTC)?
+            times(midnights, &options.date_format, "yyyy-MM-dd", SparkTimeZone::UTC)?
         }
         SparkType::Timestamp => {
             times(micros(), &options.timestamp_format, "yyyy-MM-dd'T'HH:mm:ss.SSSXXX", options.zone)?
         }
         SparkType::TimestampNtz => {
-            times(micros(), &options.timestamp_ntz_format, "yyyy-MM-dd'T'HH:mm:ss.SSS", Zone::UTC)?
+            times(micros(), &options.timestamp_ntz_format, "yyyy-MM-dd'T'HH:mm:ss.SSS", SparkTimeZone::UTC)?
         }
         SparkType::Binary => {
             let bytes = relayout(array, &DataType::BinaryView)?;
@@ -80,7 +80,11 @@ pub(super) fn to_json<'a>(array: &ArrayRef, data_type: &'a SparkType, options: &
     Ok(values)
 }
 
-fn divide<'a, T>(lists: &Lists, mut items: impl Iterator<Item = T>, wrap: fn(Vec<T>) -> Json<'a>) -> Vec<Json<'a>> {
+fn divide<'a, T>(
+    lists: &ListColumn,
+    mut items: impl Iterator<Item = T>,
+    wrap: fn(Vec<T>) -> Json<'a>,
+) -> Vec<Json<'a>> {
     lists.ranges().map(|range| wrap(items.by_ref().take(range.unwrap_or_default().len()).collect())).collect()
 }
 

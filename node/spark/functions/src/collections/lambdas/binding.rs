@@ -11,27 +11,27 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
 use super::function::HigherOrderKernel;
-use crate::collections::typing::{Element, type_error, widen};
-use crate::{Call, Value, error};
+use crate::collections::typing::{ElementType, type_error, widen};
+use crate::{FunctionCall, TypedExpr, error};
 
 /// What Spark calls each parameter in the name of a column.
 pub(super) const PARAMETER: &str = "namedlambdavariable()";
 
 /// A resolved lambda.
-pub(super) struct Bound {
+pub(super) struct BoundLambda {
     parameters: Vec<Field>,
     /// How many of the parameters the user has named.
     pub arity: usize,
-    pub body: Value,
+    pub body: TypedExpr,
 }
 
 /// Returns the number of parameters of each lambda.
-pub(super) fn arities(call: &Call<'_>) -> Vec<usize> {
+pub(super) fn arities(call: &FunctionCall<'_>) -> Vec<usize> {
     call.lambdas.as_ref().map(|lambdas| lambdas.arities()).unwrap_or_default()
 }
 
 /// Checks the numbers of values and of lambdas.
-pub(super) fn expect(call: &Call<'_>, values: usize, lambdas_max: usize) -> Result<()> {
+pub(super) fn expect(call: &FunctionCall<'_>, values: usize, lambdas_max: usize) -> Result<()> {
     let lambdas = arities(call).len();
     if lambdas == 0 && call.arguments.len() == values + 1 {
         return Err(error(
@@ -46,16 +46,21 @@ pub(super) fn expect(call: &Call<'_>, values: usize, lambdas_max: usize) -> Resu
     Ok(())
 }
 
-impl Bound {
+impl BoundLambda {
     /// Resolves the lambda at `index`. It may leave out the last `optional` parameters.
-    pub(super) fn new(call: &mut Call<'_>, index: usize, parameters: &[Element], optional: usize) -> Result<Self> {
+    pub(super) fn new(
+        call: &mut FunctionCall<'_>,
+        index: usize,
+        parameters: &[ElementType],
+        optional: usize,
+    ) -> Result<Self> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let (arity, wanted) = (arities(call).get(index).copied().unwrap_or(0), parameters.len());
         let Some(lambdas) = call.lambdas.as_mut().filter(|_| (wanted - optional..=wanted).contains(&arity)) else {
             let what = format!("The lambda has {arity} parameters, but `{}` gives it {wanted}.", call.name);
             return Err(error("INVALID_LAMBDA_FUNCTION_CALL.NUM_ARGS_MISMATCH", what));
         };
-        let field = |given: &Element| given.field(NEXT.fetch_add(1, Ordering::Relaxed).to_string()).to_arrow();
+        let field = |given: &ElementType| given.field(NEXT.fetch_add(1, Ordering::Relaxed).to_string()).to_arrow();
         let parameters: Vec<Field> = parameters.iter().map(field).collect();
         let values = parameters[..arity].iter().map(|field| call.context.value(variable(field), PARAMETER));
         let body = lambdas.resolve(index, &values.collect::<Result<Vec<_>>>()?)?;
@@ -63,7 +68,7 @@ impl Bound {
     }
 
     /// Resolves the only lambda, which must be a condition.
-    pub(super) fn condition(call: &mut Call<'_>, parameters: &[Element], optional: usize) -> Result<Self> {
+    pub(super) fn condition(call: &mut FunctionCall<'_>, parameters: &[ElementType], optional: usize) -> Result<Self> {
         let mut lambda = Self::new(call, 0, parameters, optional)?;
         if !matches!(lambda.body.data_type, SparkType::Boolean | SparkType::Null | SparkType::String) {
             return Err(lambda.mismatch(call, &SparkType::Boolean));
@@ -72,11 +77,11 @@ impl Bound {
         Ok(lambda)
     }
 
-    pub(super) fn result(&self) -> Element {
-        Element::of(&self.body)
+    pub(super) fn result(&self) -> ElementType {
+        ElementType::of(&self.body)
     }
 
-    pub(super) fn mismatch(&self, call: &Call<'_>, wanted: &SparkType) -> DataFusionError {
+    pub(super) fn mismatch(&self, call: &FunctionCall<'_>, wanted: &SparkType) -> DataFusionError {
         let why = format!("its lambda must return \"{}\", not \"{}\"", wanted.sql(), self.body.data_type.sql());
         type_error(call, "UNEXPECTED_INPUT_TYPE", &why)
     }
@@ -104,14 +109,15 @@ impl Bound {
 
 /// Returns a call of a kernel, and names its column.
 pub(super) fn build(
-    call: &mut Call<'_>,
+    call: &mut FunctionCall<'_>,
     kernel: &HigherOrderKernel,
     values: Vec<Expr>,
-    lambdas: Vec<Bound>,
-    returns: Element,
+    lambdas: Vec<BoundLambda>,
+    returns: ElementType,
 ) -> Result<Expr> {
     name_call(call, lambdas.iter().map(|lambda| (lambda.body.name.as_str(), lambda.arity)));
-    let (lambdas, parameters): (Vec<_>, Vec<_>) = lambdas.into_iter().map(Bound::finish).collect::<Result<_>>()?;
+    let (lambdas, parameters): (Vec<_>, Vec<_>) =
+        lambdas.into_iter().map(BoundLambda::finish).collect::<Result<_>>()?;
     let types: Fields = std::iter::once(returns.field(kernel.name).to_arrow()).chain(parameters).collect();
     let types = lit(ScalarValue::try_from(DataType::Struct(types))?);
     let arguments = std::iter::once(types).chain(values).chain(lambdas).collect();
@@ -119,7 +125,7 @@ pub(super) fn build(
 }
 
 /// Names the column of a call, from the body and the arity of each lambda.
-pub(super) fn name_call<'a>(call: &mut Call<'_>, lambdas: impl IntoIterator<Item = (&'a str, usize)>) {
+pub(super) fn name_call<'a>(call: &mut FunctionCall<'_>, lambdas: impl IntoIterator<Item = (&'a str, usize)>) {
     let lambda = |(body, arity)| format!("lambdafunction({body}, {})", vec![PARAMETER; arity].join(", "));
     let values = call.arguments.iter().map(|value| value.name.clone());
     let arguments: Vec<_> = values.chain(lambdas.into_iter().map(lambda)).collect();

@@ -5,20 +5,20 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
-use super::binding::{Bound, PARAMETER, arities, build, expect, name_call};
+use super::binding::{BoundLambda, PARAMETER, arities, build, expect, name_call};
 use super::function::{HigherOrderKernel, Lambda};
 use crate::collections::layout::{nullable, pool};
 use crate::collections::limit::check_size;
-use crate::collections::lists::{Lists, column, select};
-use crate::collections::typing::{Element, elements, exprs};
-use crate::{Arguments, Call};
+use crate::collections::lists::{ListColumn, column, select};
+use crate::collections::typing::{ElementType, elements, exprs};
+use crate::{FunctionCall, KernelArguments};
 
 pub(super) const AGGREGATE: HigherOrderKernel = HigherOrderKernel { name: "spark_aggregate", run: fold };
 
-pub(super) fn aggregate(call: &mut Call<'_>) -> Result<Expr> {
+pub(super) fn aggregate(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect(call, 2, 2)?;
-    let state = Element::new(nullable(&call.arguments[1].data_type), true);
-    let merge = Bound::new(call, 0, &[state.clone(), elements(call, 0)?], 0)?;
+    let state = ElementType::new(nullable(&call.arguments[1].data_type), true);
+    let merge = BoundLambda::new(call, 0, &[state.clone(), elements(call, 0)?], 0)?;
     match &merge.body.data_type {
         merged if same_structure(merged, &state.data_type) => {}
         SparkType::Null => {}
@@ -30,7 +30,7 @@ pub(super) fn aggregate(call: &mut Call<'_>) -> Result<Expr> {
         name_call(call, [(name.as_str(), 2), (PARAMETER, 1)]);
         return Ok(expr);
     }
-    let finish = Bound::new(call, 1, &[state], 0)?;
+    let finish = BoundLambda::new(call, 1, &[state], 0)?;
     let returns = finish.result().or_null(call.arguments[0].is_nullable);
     build(call, &AGGREGATE, exprs(call), vec![merge, finish], returns)
 }
@@ -40,8 +40,8 @@ fn same_structure(one: &SparkType, other: &SparkType) -> bool {
     nullable(one).to_arrow().equals_datatype(&nullable(other).to_arrow())
 }
 
-fn fold(arguments: &Arguments<'_>, lambdas: &[Lambda<'_>]) -> Result<ArrayRef> {
-    let lists = Lists::argument(arguments, 0)?;
+fn fold(arguments: &KernelArguments<'_>, lambdas: &[Lambda<'_>]) -> Result<ArrayRef> {
+    let lists = ListColumn::argument(arguments, 0)?;
     // The longest arrays come first, so those that have ended are always the last.
     let mut arrays: Vec<_> = (0..arguments.rows).filter_map(|row| Some((row, lists.range(row)?))).collect();
     arrays.sort_by_key(|(_, range)| std::cmp::Reverse(range.len()));

@@ -16,7 +16,7 @@ use datafusion::logical_expr::{
     HigherOrderUDFImpl, LambdaArgument, LambdaParametersProgress, ValueOrLambda, Volatility,
 };
 
-use crate::Arguments;
+use crate::KernelArguments;
 use crate::collections::layout::relayout;
 use crate::collections::limit::{growth, take_within_limit, too_many_elements};
 use crate::collections::lists::spread;
@@ -28,7 +28,7 @@ const CAPTURED_ELEMENTS_MAX: usize = 1 << 20;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HigherOrderKernel {
     pub name: &'static str,
-    pub run: fn(&Arguments<'_>, &[Lambda<'_>]) -> Result<ArrayRef>,
+    pub run: fn(&KernelArguments<'_>, &[Lambda<'_>]) -> Result<ArrayRef>,
 }
 
 /// A lambda, for one batch.
@@ -140,7 +140,8 @@ impl HigherOrderUDFImpl for Implementation {
             }
         }
         let returns = call.return_field.data_type();
-        let result = (self.kernel.run)(&Arguments { values: &values, rows: call.number_rows, returns }, &lambdas)?;
+        let result =
+            (self.kernel.run)(&KernelArguments { values: &values, rows: call.number_rows, returns }, &lambdas)?;
         Ok(ColumnarValue::Array(relayout(&result, returns)?))
     }
 }

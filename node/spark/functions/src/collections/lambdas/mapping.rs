@@ -8,15 +8,15 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
-use super::binding::{Bound, build, expect};
+use super::binding::{BoundLambda, build, expect};
 use super::function::{HigherOrderKernel, Lambda};
 use crate::collections::arrays::pad;
 use crate::collections::keys::keys;
 use crate::collections::layout::{pool, structs};
-use crate::collections::lists::{Lists, select};
+use crate::collections::lists::{ListColumn, select};
 use crate::collections::maps::{make_maps, map_type};
-use crate::collections::typing::{Element, compared_type, different_types, elements, entries, exprs, widen};
-use crate::{Arguments, Call};
+use crate::collections::typing::{ElementType, compared_type, different_types, elements, entries, exprs, widen};
+use crate::{FunctionCall, KernelArguments};
 
 pub(super) const KERNELS: &[HigherOrderKernel] =
     &[TRANSFORM, FILTER, EXISTS, FORALL, ZIP_WITH, TRANSFORM_KEYS, TRANSFORM_VALUES, MAP_FILTER, MAP_ZIP_WITH];
@@ -43,7 +43,7 @@ pub(super) const FORALL: HigherOrderKernel =
 const ZIP_WITH: HigherOrderKernel = HigherOrderKernel {
     name: "spark_zip_with",
     run: |arguments, lambdas| {
-        let both = pad(&[Lists::argument(arguments, 0)?, Lists::argument(arguments, 1)?], arguments.rows)?;
+        let both = pad(&[ListColumn::argument(arguments, 0)?, ListColumn::argument(arguments, 1)?], arguments.rows)?;
         let results = lambdas[0].evaluate(&[both[0].values.clone(), both[1].values.clone()], &both[0].owners())?;
         both[0].with_values(results).finish(arguments.returns)
     },
@@ -73,50 +73,50 @@ const MAP_FILTER: HigherOrderKernel = HigherOrderKernel {
 const MAP_ZIP_WITH: HigherOrderKernel =
     HigherOrderKernel { name: "spark_map_zip_with", run: |arguments, lambdas| zip_maps(arguments, &lambdas[0]) };
 
-pub(super) fn transform(call: &mut Call<'_>) -> Result<Expr> {
-    let lambda = Bound::new(call, 0, &element_and_index(call)?, 1)?;
+pub(super) fn transform(call: &mut FunctionCall<'_>) -> Result<Expr> {
+    let lambda = BoundLambda::new(call, 0, &element_and_index(call)?, 1)?;
     let returns = lambda.result().array();
     build_strict(call, &TRANSFORM, lambda, returns)
 }
 
-pub(super) fn filter(call: &mut Call<'_>) -> Result<Expr> {
-    let lambda = Bound::condition(call, &element_and_index(call)?, 1)?;
+pub(super) fn filter(call: &mut FunctionCall<'_>) -> Result<Expr> {
+    let lambda = BoundLambda::condition(call, &element_and_index(call)?, 1)?;
     build_strict(call, &FILTER, lambda, elements(call, 0)?.array())
 }
 
-pub(super) fn quantify(call: &mut Call<'_>, kernel: &HigherOrderKernel) -> Result<Expr> {
-    let lambda = Bound::condition(call, &element_and_index(call)?[..1], 0)?;
-    let returns = Element::new(SparkType::Boolean, lambda.body.is_nullable || call.arguments[0].is_nullable);
+pub(super) fn quantify(call: &mut FunctionCall<'_>, kernel: &HigherOrderKernel) -> Result<Expr> {
+    let lambda = BoundLambda::condition(call, &element_and_index(call)?[..1], 0)?;
+    let returns = ElementType::new(SparkType::Boolean, lambda.body.is_nullable || call.arguments[0].is_nullable);
     build(call, kernel, exprs(call), vec![lambda], returns)
 }
 
-pub(super) fn zip_with(call: &mut Call<'_>) -> Result<Expr> {
+pub(super) fn zip_with(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect(call, 2, 1)?;
-    let lambda = Bound::new(call, 0, &[elements(call, 0)?.or_null(true), elements(call, 1)?.or_null(true)], 0)?;
+    let lambda = BoundLambda::new(call, 0, &[elements(call, 0)?.or_null(true), elements(call, 1)?.or_null(true)], 0)?;
     let returns = lambda.result().array();
     build_strict(call, &ZIP_WITH, lambda, returns)
 }
 
-pub(super) fn transform_keys(call: &mut Call<'_>) -> Result<Expr> {
+pub(super) fn transform_keys(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let entry = key_and_value(call)?;
-    let lambda = Bound::new(call, 0, &entry, 0)?;
+    let lambda = BoundLambda::new(call, 0, &entry, 0)?;
     let returns = map_type(call, &lambda.body.data_type, &entry[1])?;
     build_strict(call, &TRANSFORM_KEYS, lambda, returns)
 }
 
-pub(super) fn transform_values(call: &mut Call<'_>) -> Result<Expr> {
+pub(super) fn transform_values(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let entry = key_and_value(call)?;
-    let lambda = Bound::new(call, 0, &entry, 0)?;
+    let lambda = BoundLambda::new(call, 0, &entry, 0)?;
     let returns = lambda.result().map(&entry[0].data_type);
     build_strict(call, &TRANSFORM_VALUES, lambda, returns)
 }
 
-pub(super) fn map_filter(call: &mut Call<'_>) -> Result<Expr> {
-    let lambda = Bound::condition(call, &key_and_value(call)?, 0)?;
+pub(super) fn map_filter(call: &mut FunctionCall<'_>) -> Result<Expr> {
+    let lambda = BoundLambda::condition(call, &key_and_value(call)?, 0)?;
     build_strict(call, &MAP_FILTER, lambda, call.arguments[0].data_type.clone())
 }
 
-pub(super) fn map_zip_with(call: &mut Call<'_>) -> Result<Expr> {
+pub(super) fn map_zip_with(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect(call, 2, 1)?;
     let ([left_key, left], [right_key, right]) = (entries(call, 0)?, entries(call, 1)?);
     let key = compared_type(&left_key.data_type, &right_key.data_type, call.context)
@@ -124,40 +124,46 @@ pub(super) fn map_zip_with(call: &mut Call<'_>) -> Result<Expr> {
     let maps =
         call.arguments.iter().zip([&left, &right]).map(|(map, value)| widen(map, &value.map(&key), call.context));
     let maps = maps.collect::<Result<_>>()?;
-    let lambda = Bound::new(call, 0, &[Element::new(key.clone(), false), left.or_null(true), right.or_null(true)], 0)?;
-    let returns = Element::new(lambda.result().map(&key), call.arguments.iter().any(|map| map.is_nullable));
+    let lambda =
+        BoundLambda::new(call, 0, &[ElementType::new(key.clone(), false), left.or_null(true), right.or_null(true)], 0)?;
+    let returns = ElementType::new(lambda.result().map(&key), call.arguments.iter().any(|map| map.is_nullable));
     build(call, &MAP_ZIP_WITH, maps, vec![lambda], returns)
 }
 
-fn element_and_index(call: &Call<'_>) -> Result<[Element; 2]> {
+fn element_and_index(call: &FunctionCall<'_>) -> Result<[ElementType; 2]> {
     expect(call, 1, 1)?;
-    Ok([elements(call, 0)?, Element::new(SparkType::Integer, false)])
+    Ok([elements(call, 0)?, ElementType::new(SparkType::Integer, false)])
 }
 
-fn key_and_value(call: &Call<'_>) -> Result<[Element; 2]> {
+fn key_and_value(call: &FunctionCall<'_>) -> Result<[ElementType; 2]> {
     expect(call, 1, 1)?;
     entries(call, 0)
 }
 
 /// Builds a call whose result is NULL only where an argument is.
-fn build_strict(call: &mut Call<'_>, kernel: &HigherOrderKernel, lambda: Bound, returns: SparkType) -> Result<Expr> {
-    let returns = Element::new(returns, call.arguments.iter().any(|argument| argument.is_nullable));
+fn build_strict(
+    call: &mut FunctionCall<'_>,
+    kernel: &HigherOrderKernel,
+    lambda: BoundLambda,
+    returns: SparkType,
+) -> Result<Expr> {
+    let returns = ElementType::new(returns, call.arguments.iter().any(|argument| argument.is_nullable));
     build(call, kernel, exprs(call), vec![lambda], returns)
 }
 
-fn for_elements(arguments: &Arguments<'_>, lambda: &Lambda<'_>) -> Result<(Lists, ArrayRef)> {
-    let lists = Lists::spread(arguments, 0)?;
+fn for_elements(arguments: &KernelArguments<'_>, lambda: &Lambda<'_>) -> Result<(ListColumn, ArrayRef)> {
+    let lists = ListColumn::spread(arguments, 0)?;
     let results = lambda.evaluate(&[lists.values.clone(), lists.positions()], &lists.owners())?;
     Ok((lists, results))
 }
 
-fn for_entries(arguments: &Arguments<'_>, lambda: &Lambda<'_>) -> Result<(Lists, ArrayRef)> {
-    let maps = Lists::spread(arguments, 0)?;
+fn for_entries(arguments: &KernelArguments<'_>, lambda: &Lambda<'_>) -> Result<(ListColumn, ArrayRef)> {
+    let maps = ListColumn::spread(arguments, 0)?;
     let results = lambda.evaluate(&[maps.field(0)?, maps.field(1)?], &maps.owners())?;
     Ok((maps, results))
 }
 
-fn keep(arguments: &Arguments<'_>, (lists, conditions): (Lists, ArrayRef)) -> Result<ArrayRef> {
+fn keep(arguments: &KernelArguments<'_>, (lists, conditions): (ListColumn, ArrayRef)) -> Result<ArrayRef> {
     let holds = |at: &usize| conditions.is_valid(*at) && conditions.as_boolean().value(*at);
     lists
         .pick(arguments.rows, &lists.values, |_, range, picks| picks.all(range.filter(holds)))?
@@ -167,8 +173,8 @@ fn keep(arguments: &Arguments<'_>, (lists, conditions): (Lists, ArrayRef)) -> Re
 /// Returns `wanted` if the lambda gives it for an element, else NULL if it gives that, else the opposite.
 ///
 /// Spark stops at the first such element. So if the lambda fails for some element, each array is gone through in turn.
-fn search(arguments: &Arguments<'_>, lambda: &Lambda<'_>, wanted: bool) -> Result<ArrayRef> {
-    let lists = Lists::spread(arguments, 0)?;
+fn search(arguments: &KernelArguments<'_>, lambda: &Lambda<'_>, wanted: bool) -> Result<ArrayRef> {
+    let lists = ListColumn::spread(arguments, 0)?;
     let mut answers: Vec<_> = lists.ranges().map(|range| range.map(|_| !wanted)).collect();
     let note = |answers: &mut [Option<bool>], rows: &[u32], results: ArrayRef| {
         for (row, result) in rows.iter().zip(results.as_boolean()) {
@@ -196,8 +202,8 @@ fn search(arguments: &Arguments<'_>, lambda: &Lambda<'_>, wanted: bool) -> Resul
     }
 }
 
-fn zip_maps(arguments: &Arguments<'_>, lambda: &Lambda<'_>) -> Result<ArrayRef> {
-    let (left, right) = (Lists::argument(arguments, 0)?, Lists::argument(arguments, 1)?);
+fn zip_maps(arguments: &KernelArguments<'_>, lambda: &Lambda<'_>) -> Result<ArrayRef> {
+    let (left, right) = (ListColumn::argument(arguments, 0)?, ListColumn::argument(arguments, 1)?);
     let (pool, starts) = pool(&[&left.field(0)?, &right.field(0)?])?;
     let keys = keys(&pool)?;
     let mut sources: Vec<[Option<usize>; 2]> = Vec::new();
@@ -214,7 +220,7 @@ fn zip_maps(arguments: &Arguments<'_>, lambda: &Lambda<'_>) -> Result<ArrayRef> 
         }
         Ok(true)
     })?;
-    let values = |maps: &Lists, side: usize| select(&maps.field(1)?, sources.iter().map(|source| source[side]));
+    let values = |maps: &ListColumn, side: usize| select(&maps.field(1)?, sources.iter().map(|source| source[side]));
     let results =
         lambda.evaluate(&[all_keys.values.clone(), values(&left, 0)?, values(&right, 1)?], &all_keys.owners())?;
     let entries = structs(vec![all_keys.values.clone(), results], None, sources.len())?;

@@ -8,12 +8,12 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::SparkType;
 
-use super::binding::{Bound, PARAMETER, arities, build, expect, name_call};
+use super::binding::{BoundLambda, PARAMETER, arities, build, expect, name_call};
 use super::function::{HigherOrderKernel, Lambda};
-use crate::collections::lists::{Lists, select};
+use crate::collections::lists::{ListColumn, select};
 use crate::collections::search::{self, ordered_elements};
-use crate::collections::typing::{Element, elements, exprs, type_error};
-use crate::{Arguments, Call, error};
+use crate::collections::typing::{ElementType, elements, exprs, type_error};
+use crate::{FunctionCall, KernelArguments, error};
 
 pub(super) const SORT: HigherOrderKernel =
     HigherOrderKernel { name: "spark_array_sort", run: |arguments, lambdas| sort(arguments, &lambdas[0]) };
@@ -26,7 +26,7 @@ struct Merge {
     next: usize,
 }
 
-pub(super) fn array_sort(call: &mut Call<'_>) -> Result<Expr> {
+pub(super) fn array_sort(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if arities(call).is_empty() {
         let (returns, x) = (ordered_elements(call)?.array(), PARAMETER);
         let order = format!("(IF(({x} < {x}), -1, (IF(({x} > {x}), 1, 0))))");
@@ -36,16 +36,16 @@ pub(super) fn array_sort(call: &mut Call<'_>) -> Result<Expr> {
     }
     expect(call, 1, 1)?;
     let element = elements(call, 0)?;
-    let comparator = Bound::new(call, 0, &[element.clone(), element.clone()], 0)?;
+    let comparator = BoundLambda::new(call, 0, &[element.clone(), element.clone()], 0)?;
     if comparator.body.data_type != SparkType::Integer {
         return Err(type_error(call, "UNEXPECTED_RETURN_TYPE", "the comparator must return \"INT\""));
     }
-    let returns = Element::new(element.array(), call.arguments[0].is_nullable);
+    let returns = ElementType::new(element.array(), call.arguments[0].is_nullable);
     build(call, &SORT, exprs(call), vec![comparator], returns)
 }
 
-fn sort(arguments: &Arguments<'_>, comparator: &Lambda<'_>) -> Result<ArrayRef> {
-    let lists = Lists::spread(arguments, 0)?;
+fn sort(arguments: &KernelArguments<'_>, comparator: &Lambda<'_>) -> Result<ArrayRef> {
+    let lists = ListColumn::spread(arguments, 0)?;
     let longest = lists.ranges().flatten().map(|range| range.len()).max().unwrap_or(0);
     let mut order: Vec<usize> = (0..lists.values.len()).collect();
     for width in (0..usize::BITS).map(|pass| 1 << pass).take_while(|width| *width < longest) {

@@ -1,8 +1,8 @@
 //! Parses a text by a pattern, as Java's `DateTimeFormatter` does in its strict mode.
 
 use super::print::plain_offset_form;
-use super::{Item, MONTHS, Pattern, eras, name_of};
-use crate::datetime::Zone;
+use super::{DatetimePattern, Item, MONTHS, eras, name_of};
+use crate::datetime::SparkTimeZone;
 use crate::datetime::calendar::{Date, join, time_of};
 use crate::datetime::scanner::Scanner;
 
@@ -32,14 +32,14 @@ struct Fields {
     second: Option<i64>,
     micros: Option<i64>,
     offset: Option<i64>,
-    zone: Option<Zone>,
+    zone: Option<SparkTimeZone>,
 }
 
-impl Pattern {
+impl DatetimePattern {
     /// Returns the instant of a text. A zone in the text overrides `zone`.
-    pub fn parse(&self, text: &str, zone: Zone) -> Option<i64> {
+    pub fn parse(&self, text: &str, zone: SparkTimeZone) -> Option<i64> {
         let fields = self.scan(text)?;
-        let zone = fields.zone.or(fields.offset.map(|offset| Zone::Fixed(offset as i32))).unwrap_or(zone);
+        let zone = fields.zone.or(fields.offset.map(|offset| SparkTimeZone::Fixed(offset as i32))).unwrap_or(zone);
         zone.to_instant(fields.resolve()?)
     }
 
@@ -168,14 +168,14 @@ fn scan_offset(scanner: &mut Scanner<'_>, letter: char, count: usize) -> Option<
 }
 
 /// Takes the longest name of a zone that comes next.
-fn scan_zone(scanner: &mut Scanner<'_>, takes_abbreviations: bool) -> Option<Zone> {
+fn scan_zone(scanner: &mut Scanner<'_>, takes_abbreviations: bool) -> Option<SparkTimeZone> {
     const NAME_BYTES_MAX: usize = 40;
     (1..=NAME_BYTES_MAX).rev().find_map(|length| {
         let (name, rest) = scanner.rest.split_at_checked(length)?;
         let region = ABBREVIATIONS.iter().find(|(names, _)| takes_abbreviations && names.contains(&name));
         // Java's other abbreviations are not the short ids that look the same.
         let is_id = name.len() != 3 || matches!(name, "UTC" | "GMT" | "CET" | "EET" | "WET" | "MET");
-        let zone = Zone::parse(region.map(|(_, region)| *region).or(is_id.then_some(name))?)?;
+        let zone = SparkTimeZone::parse(region.map(|(_, region)| *region).or(is_id.then_some(name))?)?;
         scanner.rest = rest;
         Some(zone)
     })

@@ -1,15 +1,15 @@
 //! Prints an instant by a pattern.
 
-use super::{DAYS, Item, MONTHS, Pattern, eras, name_of};
-use crate::datetime::Zone;
+use super::{DAYS, DatetimePattern, Item, MONTHS, eras, name_of};
+use crate::datetime::SparkTimeZone;
 use crate::datetime::calendar::{Date, clock, weekday};
 use crate::datetime::text::{split_local, write_padded};
 
 const QUARTERS: [&str; 4] = ["1st quarter", "2nd quarter", "3rd quarter", "4th quarter"];
 
-impl Pattern {
+impl DatetimePattern {
     /// Appends what the clocks of a zone show at an instant.
-    pub fn write(&self, out: &mut String, instant: i64, zone: Zone) {
+    pub fn write(&self, out: &mut String, instant: i64, zone: SparkTimeZone) {
         let (days, time) = split_local(instant, zone);
         let (date, [hour, minute, second, micros]) = (Date::of(days), clock(time));
         for item in &self.items {
@@ -58,11 +58,11 @@ fn write_year(out: &mut String, year: i64, count: usize) {
     write_padded(out, year.abs(), count);
 }
 
-fn write_zone(out: &mut String, zone: Zone, instant: i64, is_short: bool) {
+fn write_zone(out: &mut String, zone: SparkTimeZone, instant: i64, is_short: bool) {
     match (zone, zone.abbreviation_at(instant).filter(|_| is_short)) {
         (_, Some(abbreviation)) => out.push_str(&abbreviation),
-        (Zone::Region(region), _) if !is_short => out.push_str(region.name()),
-        (Zone::UTC, _) => out.push_str("UTC"),
+        (SparkTimeZone::Region(region), _) if !is_short => out.push_str(region.name()),
+        (SparkTimeZone::UTC, _) => out.push_str("UTC"),
         _ => write_offset(out, zone.offset_at(instant), 'x', 5),
     }
 }

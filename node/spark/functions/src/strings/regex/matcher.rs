@@ -6,17 +6,17 @@ use std::ops::Range;
 use datafusion::common::{DataFusionError, Result};
 use fancy_regex::{Captures, Regex, RegexBuilder};
 
-use super::syntax::{Ends, LINE_ENDS, translate};
+use super::syntax::{LINE_ENDS, LineEndings, translate};
 use crate::by_row::add_to_batch;
 use crate::{error, refusal};
 
 /// Look-around and back references need backtracking, which can take exponential time. One search may go back so often.
 const BACKTRACKS_MAX: usize = 10_000_000;
 
-pub(super) type Groups<'a> = Captures<'a, str>;
+pub(super) type CaptureGroups<'a> = Captures<'a, str>;
 
 /// A compiled regular expression of Java.
-pub(crate) struct Matcher {
+pub(crate) struct RegexMatcher {
     pattern: String,
     /// The name of each group, if it has one.
     names: Vec<Option<String>>,
@@ -25,9 +25,9 @@ pub(crate) struct Matcher {
     for_line_break: OnceCell<Regex>,
 }
 
-impl Matcher {
+impl RegexMatcher {
     pub(crate) fn new(pattern: &str) -> Result<Self> {
-        let (plain, names) = compile(pattern, Ends::WithoutLineBreak)?;
+        let (plain, names) = compile(pattern, LineEndings::WithoutLineBreak)?;
         Ok(Self { pattern: pattern.into(), names, plain, for_line_break: OnceCell::new() })
     }
 
@@ -45,7 +45,7 @@ impl Matcher {
         })
     }
 
-    pub(super) fn groups<'a>(&self, text: &'a str) -> impl Iterator<Item = Result<Groups<'a>>> {
+    pub(super) fn groups<'a>(&self, text: &'a str) -> impl Iterator<Item = Result<CaptureGroups<'a>>> {
         self.search(text, |regex, text, at| {
             Ok(regex.captures_from_pos(text, at)?.and_then(|groups| Some((groups.get(0)?.range(), groups))))
         })
@@ -74,12 +74,14 @@ impl Matcher {
         match self.for_line_break.get() {
             _ if !text.ends_with(LINE_ENDS) => Ok(&self.plain),
             Some(regex) => Ok(regex),
-            None => compile(&self.pattern, Ends::Any).map(|(regex, _)| self.for_line_break.get_or_init(|| regex)),
+            None => {
+                compile(&self.pattern, LineEndings::Any).map(|(regex, _)| self.for_line_break.get_or_init(|| regex))
+            }
         }
     }
 
     /// Appends a replacement, in which `$1` and `${name}` stand for groups and a backslash escapes.
-    pub(super) fn expand(&self, replacement: &str, groups: &Groups<'_>, out: &mut String) -> Result<()> {
+    pub(super) fn expand(&self, replacement: &str, groups: &CaptureGroups<'_>, out: &mut String) -> Result<()> {
         let invalid = || {
             let remedy = "$ must name a group of the pattern; write \\$ for a dollar and \\\\ for a backslash";
             error("INVALID_REGEXP_REPLACE", format!("The replacement \"{replacement}\" is invalid: {remedy}."))
@@ -111,7 +113,7 @@ impl Matcher {
     }
 }
 
-fn compile(pattern: &str, ends: Ends) -> Result<(Regex, Vec<Option<String>>)> {
+fn compile(pattern: &str, ends: LineEndings) -> Result<(Regex, Vec<Option<String>>)> {
     let (translated, names) = translate(pattern, ends)?;
     match RegexBuilder::new(&translated).backtrack_limit(BACKTRACKS_MAX).build() {
         Ok(regex) => Ok((regex, names)),

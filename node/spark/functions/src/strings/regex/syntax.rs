@@ -26,13 +26,13 @@ const POSIX_CLASSES: [&str; 13] = [
 
 /// The texts for which a translation is right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ends {
+pub(super) enum LineEndings {
     WithoutLineBreak,
     Any,
 }
 
 /// Returns the translation, in which groups have no names, and those names.
-pub(super) fn translate(pattern: &str, ends: Ends) -> Result<(String, Vec<Option<String>>)> {
+pub(super) fn translate(pattern: &str, ends: LineEndings) -> Result<(String, Vec<Option<String>>)> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(refusal("regular expressions of more than 1 MiB", "join with a table of the words"));
     }
@@ -77,7 +77,7 @@ enum Atom {
 struct Translator<'a> {
     pattern: &'a str,
     rest: &'a str,
-    ends: Ends,
+    ends: LineEndings,
     /// The letters of the flags that are on.
     flags: String,
     out: String,
@@ -159,9 +159,9 @@ impl<'a> Translator<'a> {
 
     fn end_of_text(&mut self) {
         self.out += &match self.ends {
-            Ends::WithoutLineBreak => r"\z".into(),
-            Ends::Any if self.has('d') => r"(?=\n?\z)".into(),
-            Ends::Any => format!(r"(?:(?=(?:\r\n|[{LINE_END}])?\z){})", self.not_in_crlf()),
+            LineEndings::WithoutLineBreak => r"\z".into(),
+            LineEndings::Any if self.has('d') => r"(?=\n?\z)".into(),
+            LineEndings::Any => format!(r"(?:(?=(?:\r\n|[{LINE_END}])?\z){})", self.not_in_crlf()),
         };
     }
 
