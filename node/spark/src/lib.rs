@@ -7,6 +7,10 @@
 //! A request carries its whole plan. Only settings, temporary views, uploads and functions are state: they live in a
 //! session, in the memory of the peer that the client talks to. [`router`] is served over HTTP/2 by a listener of
 //! `shoal-listener`.
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod access;
 mod answer;

@@ -7,6 +7,10 @@
 //! ```text
 //! name ─▶ function ─▶ SparkFunction::call(arguments) ─▶ TypedExpr: expression, type, and Spark's name for the column
 //! ```
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod aggregates;
 mod barrier;

@@ -8,6 +8,10 @@
 //!
 //! A [`Query`] is what a job carries: a [`Plan`] whose names are not yet bound to columns, the [`Settings`] that its
 //! meaning depends on, and where its rows are written. See `docs/design/spark.md`.
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod command;
 mod data_type;

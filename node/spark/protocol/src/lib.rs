@@ -3,6 +3,10 @@
 //! A message inside another is declared as bytes, and decoded when its turn comes. So the depth of a plan is
 //! bounded by [`shoal_spark_plan::PLAN_DEPTH_MAX`] and not by the protobuf library, whose limit is some fifty calls
 //! of a DataFrame. A kind of message that Shoal lacks is refused by its name.
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod catalog;
 mod command;

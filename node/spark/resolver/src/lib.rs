@@ -7,6 +7,10 @@
 //! In a logical plan each column has an opaque name. Spark's name, its qualifier and the DataFrames that have it stand
 //! beside the plan, and so does the order of the rows. The last projection sorts, and gives names from which
 //! [`answer_fields`] reads Spark's schema. Where values become columns, [`values_query`] finds them first.
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod aggregate;
 mod answer;

@@ -6,6 +6,10 @@
 //!
 //! The parser descends recursively through Spark's grammar, and adds relations to the plan as it meets them. It never
 //! backtracks, so its time is linear in the text. A clause that no plan can express is refused by name.
+//!
+//! This crate is internal to Shoal: any release may change its items.
+
+#![doc(hidden)]
 
 mod call;
 mod create;
