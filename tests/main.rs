@@ -43,6 +43,8 @@ mod reading;
 mod released;
 mod resume;
 mod simulation;
+#[cfg(feature = "spark")]
+mod spark;
 mod spot;
 mod storage;
 mod streaming;

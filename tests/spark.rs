@@ -1,0 +1,65 @@
+//! A peer answers Spark SQL over Spark Connect as Apache Spark does.
+//!
+//! The answers in `tests/spark/cases` are recorded from Spark. The cases in SQL run here, and all of them run from
+//! PySpark in `tests/spark/test_cases.py`.
+
+mod cases;
+mod client;
+mod python_text;
+
+use serde_json::Value;
+
+use self::client::SparkSession;
+use crate::mesh::Mesh;
+
+/// The files whose cases in SQL need nothing of Python but views and settings.
+const TOPICS: &str = "aggregates arrays casts conditionals dates decimals generators groups joins json lambdas literals \
+                      maps math names operators patterns regex rows select sets sql strings structs subqueries windows";
+
+#[tokio::test]
+async fn a_sample_of_sql_cases_gets_the_answers_of_spark() {
+    let compared = compare_every(8).await;
+    assert!(compared >= 60, "only {compared} cases ran");
+}
+
+#[tokio::test]
+#[ignore = "slow: some 600 queries"]
+async fn all_sql_cases_get_the_answers_of_spark() {
+    let compared = compare_every(1).await;
+    assert!(compared >= 500, "only {compared} cases ran");
+}
+
+/// Runs the first query of each topic and every `stride`th after it, and all other statements. Returns their number.
+async fn compare_every(stride: usize) -> usize {
+    let mesh = Mesh::with(1, &["--spark", "127.0.0.1:0"]);
+    let announced: Value =
+        serde_json::from_slice(&std::fs::read(mesh.peers[0].dir.join("peer.json")).unwrap()).unwrap();
+    let address = announced["faces"]["spark"].as_str().unwrap().trim_start_matches("sc://");
+    let (mut compared, mut differences) = (0, Vec::new());
+    for (number, topic) in TOPICS.split(' ').enumerate() {
+        let mut session = SparkSession::connect(address, number).await;
+        let mut queries = 0;
+        for case in cases::read(topic) {
+            if case.is_query() {
+                queries += 1;
+                if (queries - 1) % stride != 0 {
+                    continue;
+                }
+            }
+            let answer = session.sql(&case.sql).await;
+            let Some(recorded) = &case.answer else {
+                assert!(answer.is_ok(), "{topic}: {}\n{:?}", case.sql, answer.err());
+                continue;
+            };
+            let lines = python_text::lines(&answer, case.sql.contains("ORDER BY"));
+            compared += 1;
+            if lines != *recorded {
+                let (spark, shoal) = (recorded.join("\n"), lines.join("\n"));
+                let message = answer.err().map(|error| error.message).unwrap_or_default();
+                differences.push(format!("{topic}: {}\n-- Spark:\n{spark}\n-- Shoal:\n{shoal}\n{message}", case.sql));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "{} of {compared} differ:\n\n{}", differences.len(), differences.join("\n\n"));
+    compared
+}
