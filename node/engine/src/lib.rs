@@ -63,7 +63,7 @@ pub use front_end::{
     WriteRequest, declared_schema, table_files,
 };
 pub use planner::{lines_above_rows, pipe_through};
-pub use session::{PlainSession, plain_session};
+pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
 pub use shoal_exec::programs::{Pipe, PipeMode};

@@ -4,7 +4,8 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use datafusion::common::DataFusionError;
+use arrow::array::RecordBatch;
+use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::cache::cache_manager::{CacheManagerConfig, FileMetadataCache};
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
@@ -15,6 +16,7 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::optimizer::Optimizer;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use futures::future::BoxFuture;
 use object_store::ObjectStore;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_exec::operators::DemoteBroadcast;
@@ -187,4 +189,13 @@ pub fn plain_session(threads: NonZeroUsize) -> SessionContext {
     let mut state = SessionStateBuilder::new().with_config(config).with_default_features().build();
     shoal_optimizer::register_exact_division(&mut state);
     SessionContext::new_with_state(state).enable_url_table()
+}
+
+/// Runs a statement in a [`plain_session`], and returns its rows.
+///
+/// The future is boxed so that DataFusion's SQL planner is compiled here, and not again in the crate that polls it.
+#[doc(hidden)]
+#[inline(never)]
+pub fn plain_query<'a>(session: &'a PlainSession, sql: &'a str) -> BoxFuture<'a, DfResult<Vec<RecordBatch>>> {
+    Box::pin(async move { session.sql(sql).await?.collect().await })
 }

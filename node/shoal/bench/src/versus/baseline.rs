@@ -8,7 +8,7 @@ use arrow::array::RecordBatch;
 use clap::ValueEnum;
 use serde::Serialize;
 use shoal_cli::failure::Failure;
-use shoal_engine::{PlainSession, fingerprint, plain_session};
+use shoal_engine::{PlainSession, fingerprint, plain_query, plain_session};
 use shoal_host::cores;
 
 use super::python::PythonEngine;
@@ -91,7 +91,6 @@ async fn datafusion(files: &[PathBuf]) -> Result<PlainSession, Failure> {
 
 async fn time_in_datafusion(plain: &PlainSession, sql: &str) -> Result<(f64, Vec<RecordBatch>), Failure> {
     let started = Instant::now();
-    let rows = async { plain.sql(sql).await?.collect().await };
-    let rows = rows.await.map_err(|error| Failure::request(format!("DataFusion: {error}"), ""))?;
+    let rows = plain_query(plain, sql).await.map_err(|error| Failure::request(format!("DataFusion: {error}"), ""))?;
     Ok((started.elapsed().as_secs_f64(), rows))
 }
