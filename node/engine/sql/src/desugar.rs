@@ -17,9 +17,6 @@ mod volatile_calls;
 mod window_macros;
 
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, ObjectName,
-};
 use shoal_types::Result;
 
 pub(crate) use self::exact_numbers::{as_decimal, number_literal};
@@ -36,19 +33,4 @@ pub fn desugar(statement: &mut Statement) -> Result<()> {
     volatile_calls::desugar(statement)?;
     duplicate_aggregates::desugar(statement);
     Ok(())
-}
-
-/// Builds the syntax tree of a function call.
-pub(crate) fn call<const N: usize>(name: &str, args: [Expr; N]) -> Expr {
-    let args = args.into_iter().map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg))).collect();
-    Expr::Function(Function {
-        name: ObjectName::from(vec![Ident::new(name)]),
-        uses_odbc_syntax: false,
-        parameters: FunctionArguments::None,
-        args: FunctionArguments::List(FunctionArgumentList { duplicate_treatment: None, args, clauses: vec![] }),
-        filter: None,
-        null_treatment: None,
-        over: None,
-        within_group: vec![],
-    })
 }

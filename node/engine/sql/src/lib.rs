@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `script` | splits a script into [`statements`]; handles `COPY` and named queries |
 //! | `statement` | parses one statement into a [`ParsedStatement`] |
+//! | `words`, `statement_tables` | find the leading keywords and the tables in the text of a statement |
 //! | `parameters` | binds [`Parameters`], the values that come apart from the text |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
@@ -40,6 +41,7 @@ mod parameters;
 mod script;
 mod shorthand;
 mod statement;
+mod statement_tables;
 mod table_name;
 mod table_refs;
 mod table_statement;
@@ -49,6 +51,7 @@ mod tree;
 mod unsupported;
 mod views;
 mod walk;
+mod words;
 
 pub use binder::{ColumnsByTable, IsAggregate, bind_names};
 pub use desugar::desugar;
@@ -58,7 +61,8 @@ pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
 pub use script::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
-pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with, tables_of};
+pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
+pub use statement_tables::tables_of;
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{

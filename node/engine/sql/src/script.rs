@@ -8,8 +8,9 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
 use shoal_types::Result;
 
-use crate::statement::tables_of;
+use crate::statement_tables::tables_of;
 use crate::table_statement::is_for_script;
+use crate::words::{blank, leading_words};
 
 pub use copy::{Copied, Export};
 pub use named_queries::{Named, NamedQueries};
@@ -147,48 +148,6 @@ impl Cursor<'_> {
         }
         self.at
     }
-}
-
-/// Returns up to `most` leading words in uppercase, each with its end offset. Stops at the first non-word.
-pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
-    let mut words = Vec::new();
-    let mut at = 0;
-    while words.len() < most {
-        at += blanks(&sql[at..]);
-        let rest = &sql[at..];
-        let length = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
-        // A word followed by a dot, slash or parenthesis is a name, not a keyword.
-        if length == 0 || rest[length..].starts_with(['.', '/', '(']) && !words.is_empty() {
-            break;
-        }
-        at += length;
-        words.push((rest[..length].to_uppercase(), at));
-    }
-    words
-}
-
-fn is_word(token: &Token, expected: &str) -> bool {
-    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(expected))
-}
-
-/// Counts the bytes of leading white space and comments.
-fn blanks(text: &str) -> usize {
-    let mut rest = text;
-    loop {
-        let trimmed = rest.trim_start();
-        rest = if let Some(comment) = trimmed.strip_prefix("--") {
-            comment.find('\n').map_or("", |end| &comment[end..])
-        } else if let Some(comment) = trimmed.strip_prefix("/*") {
-            comment.find("*/").map_or("", |end| &comment[end + 2..])
-        } else {
-            return text.len() - trimmed.len();
-        };
-    }
-}
-
-/// Replaces every character except newlines by a space.
-pub(crate) fn blank(text: &str) -> String {
-    text.chars().map(|c| if c == '\n' { '\n' } else { ' ' }).collect()
 }
 
 #[cfg(test)]

@@ -25,8 +25,8 @@ use shoal_arrow::error::parser_stop;
 use crate::dialect::ShoalDialect;
 use crate::limits;
 use crate::parameters::Parameters;
-use crate::script::leading_words;
 use crate::statement::tokenize;
+use crate::words::leading_words;
 
 /// The most expansions in one query.
 const PLACES_MAX: usize = 32;

@@ -9,10 +9,8 @@ use shoal_types::{Error, Result};
 use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
 use crate::parameters::Parameters;
-use crate::script::{blank, leading_words};
-use crate::table_refs::table_refs;
-use crate::table_statement::{TARGET_TABLE, parse_table_statement};
 use crate::time_travel::clauses_as_arguments;
+use crate::words::{blank, leading_words};
 use crate::{limits, shorthand, time_windows, unsupported};
 
 /// The longest query, in bytes.
@@ -96,21 +94,6 @@ pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWi
     limits::check_tokens(&tokens)?;
     time_windows::refuse_flink_form(&tokens)?;
     Ok(clauses_as_arguments(unwrap_counts(shorthand::complete_asof_joins(tokens))))
-}
-
-/// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
-pub fn tables_of(sql: &str) -> Vec<String> {
-    limits::with_stack_for(sql, || table_patterns(sql))
-}
-
-fn table_patterns(sql: &str) -> Vec<String> {
-    let parameters = Parameters::unknown();
-    let query = match parse_table_statement(sql, &parameters) {
-        Ok(Some(statement)) => statement.reading_query(),
-        _ => parse_with(sql, &parameters).ok().map(|parsed| parsed.statement),
-    };
-    let found = query.and_then(|mut query| table_refs(&mut query).ok()).unwrap_or_default();
-    found.into_iter().flat_map(|table| table.patterns).filter(|pattern| pattern != TARGET_TABLE).collect()
 }
 
 /// Returns the query after a keyword, at its original position. A table name becomes `FROM name`.

@@ -22,9 +22,10 @@ use shoal_types::{Error, Result};
 
 use crate::duration::interval_us;
 use crate::table_name::normalized_path;
-use crate::table_statement::{call, is_word, table};
+use crate::table_statement::{call, table};
 use crate::tree;
 use crate::walk::{any_expression, flow, walk};
+use crate::words::is_word;
 
 /// The columns that a window adds. They replace the table's own columns of these names.
 pub(crate) const BOUNDS: [&str; 2] = ["window_start", "window_end"];

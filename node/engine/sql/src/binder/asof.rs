@@ -19,8 +19,8 @@ use shoal_types::{Error, Result};
 
 use super::scope::{self, Relation, Scope};
 use super::{Binder, NamePriority};
-use crate::desugar::call;
 use crate::tree;
+use crate::tree::call;
 use crate::walk::visit_expressions;
 
 /// The helper column that ends a row's validity. Wildcards exclude it.

@@ -16,8 +16,8 @@ use shoal_types::{Error, Result};
 
 use super::scope::{self, MergedColumn, Scope};
 use super::{Binder, NamePriority};
-use crate::desugar::call;
 use crate::tree;
+use crate::tree::call;
 
 const NAME_COLUMNS: &str = "write the condition out with ON, or name the columns of the table: AS t (a, b)";
 

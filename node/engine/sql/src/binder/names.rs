@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::ast::{Expr, Query, VisitMut, VisitorMut};
 use shoal_types::Result;
 
 use super::{Binder, NamePriority, nested_types, scope};
-use crate::desugar::call;
+use crate::tree::call;
 use crate::walk::{count_expressions, flow, walk};
 use crate::{limits, tree};
 

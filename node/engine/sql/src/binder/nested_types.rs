@@ -9,8 +9,8 @@ use arrow::datatypes::{DataType, Field};
 use datafusion::sql::sqlparser::ast::{AccessExpr, Expr, Ident, Subscript};
 
 use super::scope::{self, Relation, Scope, WildcardColumn};
-use crate::desugar::call;
 use crate::tree;
+use crate::tree::call;
 
 /// Parts `t.items[1].sku` into the name `t.items` and subscripts, the only form that DataFusion plans.
 pub(super) fn normalize_access(root: &mut Expr, chain: &mut Vec<AccessExpr>) {

@@ -9,6 +9,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Expr;
 use shoal_arrow::function_names::AT_TIME_ZONE;
 
+use crate::tree;
 use crate::walk::rewrite_expressions;
 
 pub(super) fn desugar(statement: &mut Statement) {
@@ -16,7 +17,7 @@ pub(super) fn desugar(statement: &mut Statement) {
     rewrite_expressions(statement.as_mut(), |expr| {
         if let Expr::AtTimeZone { timestamp, time_zone } = expr {
             let args = [timestamp.as_ref().clone(), time_zone.as_ref().clone()];
-            *expr = super::call(AT_TIME_ZONE, args);
+            *expr = tree::call(AT_TIME_ZONE, args);
         }
     });
 }

@@ -18,6 +18,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Expr;
 
 use super::output_names::format_expr;
+use crate::tree;
 use crate::walk::{rewrite_expressions, visit_expressions};
 
 static AGGREGATES: LazyLock<BTreeSet<String>> =
@@ -64,7 +65,7 @@ fn wrap_casts(expr: &mut Expr) {
     rewrite_expressions(expr, |part| {
         // Some arguments must stay constants.
         if matches!(part, Expr::Cast { expr, .. } if !matches!(**expr, Expr::Value(_))) {
-            *part = super::call("coalesce", [part.clone()]);
+            *part = tree::call("coalesce", [part.clone()]);
         }
     });
 }

@@ -20,8 +20,8 @@ use shoal_types::{Error, Result};
 
 use super::{interval_arithmetic, output_names, time_formats, timestamps, window_macros};
 use crate::dialect::ShoalDialect;
-use crate::limits;
 use crate::walk::{count_expressions, rewrite_expressions, walk};
+use crate::{limits, tree};
 
 /// Each macro's call and expansion. Calls with another number of arguments are left to DataFusion,
 /// which knows some of the names too.
@@ -180,7 +180,7 @@ impl VisitorMut for MacroExpander {
             && matches!(op, BinaryOperator::Arrow | BinaryOperator::LongArrow)
         {
             let name = if *op == BinaryOperator::Arrow { JSON_EXTRACT } else { JSON_EXTRACT_TEXT };
-            *expr = super::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
+            *expr = tree::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
             return ControlFlow::Continue(());
         }
         if let Expr::BinaryOp { op: op @ BinaryOperator::DuckIntegerDivide, .. } = expr {

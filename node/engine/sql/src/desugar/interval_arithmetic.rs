@@ -10,6 +10,8 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace};
 use shoal_arrow::function_names::SCALED_INTERVAL;
 
+use crate::tree;
+
 /// Replaces a computed interval by a function call.
 pub(super) fn desugar(expr: &mut Expr) {
     let Expr::Interval(Interval { value, leading_field, .. }) = expr else { return };
@@ -21,7 +23,7 @@ pub(super) fn desugar(expr: &mut Expr) {
     } else if !matches!(value.as_ref(), Expr::Value(_)) && leading_field.is_some() {
         let one = Box::new(Expr::value(Value::SingleQuotedString("1".to_owned())));
         let count = std::mem::replace(value, one);
-        *expr = super::call(SCALED_INTERVAL, [expr.clone(), *count]);
+        *expr = tree::call(SCALED_INTERVAL, [expr.clone(), *count]);
     }
 }
 

@@ -16,8 +16,8 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
-use super::call;
 use crate::tree;
+use crate::tree::call;
 use crate::walk::any_expression;
 
 /// The column of a series.

@@ -10,6 +10,8 @@
 
 use datafusion::sql::sqlparser::ast::{CastKind, DataType, Expr, TimezoneInfo, Value};
 
+use crate::tree;
+
 const MICROSECONDS: Option<u64> = Some(6);
 
 pub(super) fn desugar(expr: &mut Expr) {
@@ -26,7 +28,7 @@ pub(super) fn desugar(expr: &mut Expr) {
             let is_try = flag(matches!(kind, CastKind::TryCast | CastKind::SafeCast));
             let has_zone = flag(matches!(zone, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone));
             let value = std::mem::replace(value.as_mut(), Expr::value(Value::Null));
-            *expr = super::call("timestamp_cast", [value, is_try, has_zone]);
+            *expr = tree::call("timestamp_cast", [value, is_try, has_zone]);
         }
         // `now()` shows the clock of UTC, without a zone. In another zone it is that moment.
         Expr::AtTimeZone { timestamp, .. } => {
@@ -40,7 +42,7 @@ pub(super) fn desugar(expr: &mut Expr) {
         Expr::Extract { field, expr: value, .. } => {
             let part = Expr::value(Value::SingleQuotedString(field.to_string().trim_matches('\'').to_lowercase()));
             let value = std::mem::replace(value.as_mut(), Expr::value(Value::Null));
-            *expr = super::call("date_part", [part, value]);
+            *expr = tree::call("date_part", [part, value]);
         }
         _ if is_now(expr) => {
             let data_type = DataType::Timestamp(MICROSECONDS, TimezoneInfo::None);

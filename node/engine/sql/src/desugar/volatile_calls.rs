@@ -16,7 +16,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
-use super::call;
+use crate::tree::call;
 use crate::walk::{rewrite_expressions, visit_expressions, walk};
 
 const VOLATILE: [&str; 3] = ["random", "rand", "uuid"];

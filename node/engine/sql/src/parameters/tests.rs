@@ -4,7 +4,8 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{Expr, Value};
 
 use super::*;
-use crate::statement::{ParsedStatement, StatementKind, parse, parse_with, tables_of};
+use crate::statement::{ParsedStatement, StatementKind, parse, parse_with};
+use crate::statement_tables::tables_of;
 use crate::walk::visit_expressions;
 
 fn bound(sql: &str, params: &str) -> Result<ParsedStatement> {

@@ -4,7 +4,8 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use shoal_types::{Error, Result};
 
-use super::{Cursor, ScriptStatement, blank, is_word, leading_words};
+use super::{Cursor, ScriptStatement};
+use crate::words::{blank, is_word, leading_words};
 
 const USAGE: &str = "for example: COPY (SELECT * FROM 'a.csv') TO 'b.parquet'; COPY 'a.csv' TO 'b' (FORMAT parquet)";
 

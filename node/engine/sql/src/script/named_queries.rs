@@ -8,14 +8,16 @@ use datafusion::sql::sqlparser::ast::{CreateTable, CreateView, ObjectType, Query
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use shoal_types::{Error, Result};
 
-use super::{ScriptStatement, leading_words};
+use super::ScriptStatement;
 use crate::dialect::ShoalDialect;
 use crate::limits;
 use crate::parameters::Parameters;
-use crate::statement::{tables_of, tokenize};
+use crate::statement::tokenize;
+use crate::statement_tables::tables_of;
 use crate::table_name::TableName;
 use crate::table_statement::{TableAction, TableStatement, parse_table_statement};
 use crate::time_travel::AS_OF_ARGUMENT;
+use crate::words::leading_words;
 
 const USAGE: &str = "for example: CREATE TABLE paid AS SELECT * FROM 'orders.csv' WHERE status = 'paid'; SELECT count(*) \
                      FROM paid. A table that is stored has a schema in its name: CREATE TABLE shop.paid";

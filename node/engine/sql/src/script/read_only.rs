@@ -3,6 +3,7 @@
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
 use crate::dialect::ShoalDialect;
+use crate::words::is_word;
 
 const READING: [&str; 11] =
     ["SELECT", "FROM", "VALUES", "TABLE", "PIVOT", "UNPIVOT", "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "EXPLAIN"];
@@ -45,7 +46,7 @@ fn after_named_queries(tokens: &[Token]) -> &[Token] {
 }
 
 fn is_one_of(token: &Token, keywords: &[&str]) -> bool {
-    keywords.iter().any(|keyword| super::is_word(token, keyword))
+    keywords.iter().any(|keyword| is_word(token, keyword))
 }
 
 #[cfg(test)]

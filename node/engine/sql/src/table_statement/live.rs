@@ -6,12 +6,13 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Value};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{LiveKind, WatermarkRule};
 
-use super::parser::{Parsed, StatementParser, is_word, refuse};
+use super::parser::{Parsed, StatementParser, refuse};
 use super::{Columns, IfExists};
 use crate::duration::{interval_text, interval_us};
 use crate::limits::checked;
 use crate::table_name::TableName;
 use crate::tree::without_parentheses;
+use crate::words::is_word;
 
 const EMIT: [&str; 4] = ["EMIT", "ON", "WINDOW", "CLOSE"];
 

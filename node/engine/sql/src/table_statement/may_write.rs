@@ -4,8 +4,8 @@ use shoal_types::QuerySource;
 
 use super::parser::VERBS;
 use crate::parameters::Parameters;
-use crate::script::leading_words;
 use crate::script::read_only::only_reads;
+use crate::words::leading_words;
 
 /// A longer text is not cut into tokens.
 const TOKENIZED_BYTES_MAX: usize = 16 << 10;

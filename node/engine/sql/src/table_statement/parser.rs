@@ -19,10 +19,10 @@ use super::{CopyTo, DropKind, Insert, InsertColumns, TableAction, TableStatement
 use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
 use crate::parameters::Parameters;
-use crate::script::leading_words;
 use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
 use crate::table_name::{TableName, is_bare};
+use crate::words::{is_word, leading_words};
 
 pub(super) const VERBS: [&str; 18] = [
     "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
@@ -110,10 +110,6 @@ fn is_about_table(tokens: &[TokenWithSpan]) -> bool {
         (Some(_), Some(second), Some(Token::Word(_) | Token::SingleQuotedString(_))) => is_word(second, "HISTORY"),
         _ => false,
     }
-}
-
-pub(crate) fn is_word(token: &Token, word: &str) -> bool {
-    matches!(token, Token::Word(found) if found.quote_style.is_none() && found.value.eq_ignore_ascii_case(word))
 }
 
 pub(super) struct StatementParser {

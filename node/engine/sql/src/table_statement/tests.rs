@@ -3,7 +3,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use super::*;
 use crate::parameters::Parameters;
-use crate::statement::tables_of;
+use crate::statement_tables::tables_of;
 
 fn parse(sql: &str) -> Result<Option<TableStatement>> {
     parse_table_statement(sql, &Parameters::default())
