@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::Progress;
 use crate::protocol::Protocol;
 
 /// The actions of one version, or of a checkpoint.
@@ -58,6 +57,14 @@ struct Line {
     add: Option<FileAction>,
     remove: Option<FileAction>,
     txn: Option<Progress>,
+}
+
+/// A place in an application's stream. It is committed together with the rows up to there.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Progress {
+    pub app_id: String,
+    pub version: i64,
 }
 
 impl Actions {

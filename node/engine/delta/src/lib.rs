@@ -37,13 +37,13 @@ mod tests;
 mod transaction;
 mod vacuum;
 
+pub use actions::Progress;
 pub use cache::SnapshotCache;
 pub use data_file::{DataFile, NewFile};
 pub use history::{AsOf, HistoryEntry};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_folder, plain_partition_value};
-pub use progress::Progress;
 pub use protocol::ColumnMapping;
 pub use schema::storable_type;
 pub use snapshot::Snapshot;

@@ -1,6 +1,5 @@
 //! Delta's `txn` action: how far an application has written its stream into the table.
 
-use serde::{Deserialize, Serialize};
 use shoal_types::Result;
 
 use crate::replay::open;
@@ -8,14 +7,6 @@ use crate::{DeltaLog, Snapshot};
 
 /// The latest entries that are searched before the whole log is replayed. A sink usually wrote the last.
 const RECENT_ENTRIES: u64 = 4;
-
-/// A place in an application's stream. It is committed together with the rows up to there.
-#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
-#[serde(rename_all = "camelCase")]
-pub struct Progress {
-    pub app_id: String,
-    pub version: i64,
-}
 
 impl DeltaLog {
     /// The last [`Progress::version`] of an application as of a snapshot; `None` if it wrote nothing.

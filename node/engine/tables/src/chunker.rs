@@ -16,6 +16,7 @@
 //! the same object has the same chunks whoever puts it.
 
 mod csv;
+mod limits;
 mod parquet;
 mod parquet_cuts;
 mod quotes;
@@ -31,6 +32,7 @@ mod units;
 use shoal_ports::Cutter;
 use shoal_types::Format;
 
+pub use limits::CutLimits;
 pub(crate) use quotes::Quotes;
 
 use crate::csv::separator;
@@ -40,23 +42,6 @@ use scan::{Rule, Scan};
 pub(crate) use units::avro_block;
 pub(crate) use units::avro_bytes;
 use units::{UnitScan, Units};
-
-/// Limits on the size of chunks, in bytes: `min_bytes <= target_bytes <= max_bytes`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CutLimits {
-    /// The preferred size: one task's worth of scanning.
-    pub target_bytes: usize,
-    /// No chunk is larger, even if the cut falls inside a record.
-    pub max_bytes: usize,
-    /// No chunk is smaller, except an object's only or last one.
-    pub min_bytes: usize,
-}
-
-impl Default for CutLimits {
-    fn default() -> Self {
-        Self { target_bytes: 16 << 20, max_bytes: 64 << 20, min_bytes: 1 << 20 }
-    }
-}
 
 /// Makes a cutter for the object `name`. A CSV's delimiter is sniffed from its first bytes; the name breaks ties.
 pub fn cutter(name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> {

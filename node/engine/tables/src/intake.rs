@@ -11,13 +11,12 @@ mod columnar;
 mod csv;
 mod horizon;
 mod json;
+mod members;
 mod nested;
 #[cfg(test)]
 mod tests;
 mod values;
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::io::Read;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch};
@@ -28,6 +27,8 @@ use bytes::Bytes;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_ports::{Records, Rejected};
 use shoal_types::{Error, Format, Result};
+
+use self::values::{Faults, Text};
 
 pub use self::horizon::Horizon;
 pub use self::values::can_take;
@@ -40,12 +41,6 @@ const REJECTED_MAX: usize = 100_000;
 
 /// A bad record is kept up to this many bytes.
 const RECORD_BYTES_KEPT: usize = 16 << 10;
-
-/// A value on its way: the text of a string, or else its JSON.
-type Text<'a> = Option<Cow<'a, str>>;
-
-/// The first thing that is wrong with each bad row of a batch.
-type Faults = BTreeMap<usize, String>;
 
 /// The source that takes the records.
 #[derive(Debug, Clone)]

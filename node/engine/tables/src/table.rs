@@ -8,12 +8,14 @@ mod align;
 mod align_remote;
 mod archive;
 mod blocks;
+mod column_names;
 mod csv;
 mod delta;
 mod group;
 mod hive_partitions;
 mod json;
 mod nested;
+mod open;
 mod options;
 mod parquet;
 mod provider;
@@ -33,21 +35,16 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::common::{ColumnStatistics, Statistics};
-use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use serde::{Deserialize, Serialize};
-use shoal_arrow::table_kind::TableKind;
-use shoal_types::{Error, Format, Result};
+use shoal_types::Format;
 
 use crate::scan::{Compression, Reader, ScanFile};
-use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::snapshot::FileSnapshot;
 use crate::spelling::SpelledColumn;
-use crate::workbook;
 
 pub use align::align_to_records;
 pub use align_remote::align_remote_to_records;
 pub use archive::{expand_archives, split_archive_path};
-pub(crate) use blocks::column_names;
-pub(crate) use csv::unique_names;
 pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
 pub(crate) use hive_partitions::PathColumns;
 pub use hive_partitions::partition_pairs;
@@ -63,6 +60,9 @@ pub(crate) use types::{table_type, widen};
 pub(crate) use unions::flatten_unions;
 pub(crate) use uuids::uuid_text;
 pub use view::ComputedColumns;
+pub use open::open_table;
+pub(crate) use column_names::{column_names, unique_names};
+pub use group::Split;
 
 /// A table has at most this many files.
 pub const TABLE_FILES_MAX: usize = 100_000;
@@ -177,115 +177,10 @@ pub(crate) enum ScanFormat {
     Records { reader: Reader, files: Vec<ScanFile> },
 }
 
-/// A part of a file that can be scanned alone: a row group, or a range of records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Split {
-    pub file: usize,
-    pub start: u64,
-    pub end: u64,
-}
 
-impl Split {
-    pub fn bytes(&self) -> u64 {
-        self.end - self.start
-    }
-}
 
-/// Determines a table's schema, statistics and splits.
-pub async fn open_table(
-    table: &TableSnapshot,
-    store: &Arc<SnapshotStore>,
-    footers: &Arc<FileMetadataCache>,
-    split_bytes: u64,
-) -> Result<OpenTable> {
-    if let Some(log) = &table.delta {
-        return delta::open(table, log, footers);
-    }
-    let reader = match table.reference.kind {
-        TableKind::Parquet => return parquet::open(table, store, footers).await,
-        TableKind::Avro => Reader::Avro,
-        TableKind::Csv => Reader::Csv,
-        TableKind::Json => Reader::Json,
-        TableKind::Text => table.reference.options.records.map_or(Reader::Lines { with_file: false }, Reader::Records),
-        TableKind::Lines => Reader::Lines { with_file: true },
-        TableKind::Words => Reader::Words,
-        TableKind::Workbook => Reader::Workbook,
-        TableKind::ByName if has_workbooks(table, store).await? => Reader::Workbook,
-        TableKind::ByName => match common_format(table)? {
-            (_, Format::Parquet) => return parquet::open(table, store, footers).await,
-            (_, Format::Csv) => Reader::Csv,
-            (_, Format::Json) => Reader::Json,
-            (_, Format::Text) => Reader::Lines { with_file: false },
-            (_, Format::Avro) => Reader::Avro,
-            (_, Format::Arrow) => Reader::Arrow,
-            (snapshot, Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2) => {
-                return Err(Error::invalid(
-                    format!("{} has no format that can be queried", snapshot.name),
-                    "say how to read it: read_parquet('…'), read_csv('…'), read_json('…') or read_text('…')",
-                ));
-            }
-        },
-    };
-    let open = match reader {
-        Reader::Avro | Reader::Arrow => blocks::open(table, reader, store).await?,
-        Reader::Workbook => workbooks::open(table, store).await?,
-        _ => records::open(table, reader, store, split_bytes).await?,
-    };
-    let in_files: Vec<Vec<String>> = match &open.scan_format {
-        ScanFormat::Records { reader: Reader::Csv, files } => files.iter().map(|file| file.columns.clone()).collect(),
-        ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow | Reader::Workbook, .. } => {
-            vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
-        }
-        ScanFormat::Records { reader: Reader::Records(_), .. } => vec![Vec::new()],
-        // The functions for lines and words have fixed columns.
-        _ => return Ok(open),
-    };
-    Ok(open.with_paths(table, |name| in_files.iter().all(|file| file.iter().any(|its| its == name))))
-}
 
-/// Whether a table is one of workbooks, by the names of its files or else by the first bytes of the first.
-async fn has_workbooks(table: &TableSnapshot, store: &SnapshotStore) -> Result<bool> {
-    let is_workbook = |file: &&FileSnapshot| workbook::is_named(&file.name) && format_of(file) == Format::Bytes;
-    let other = table.snapshots.iter().find(|file| format_of(file) != Format::Bytes);
-    match (table.snapshots.iter().find(is_workbook), other, table.snapshots.first()) {
-        (Some(one), Some(other), _) => Err(Error::invalid(
-            format!(
-                "{} is a workbook, and {} is {}: no table of both",
-                one.name,
-                other.name,
-                format_of(other).as_str()
-            ),
-            "name those of one format, as in 'b/*.xlsx'",
-        )),
-        (None, None, Some(first)) => Ok(workbook::has_magic(&store.read(first, 0..first.bytes.min(4)).await?)),
-        (one, ..) => Ok(one.is_some()),
-    }
-}
 
-/// Returns a table's format and the first file that has it. Files of unknown format, such as `a.log.1` or parts without
-/// an extension, are read like the others.
-fn common_format(table: &TableSnapshot) -> Result<(&FileSnapshot, Format)> {
-    let first = table.snapshots.first().ok_or_else(|| Error::bug("a table of no files"))?;
-    let mut known = table
-        .snapshots
-        .iter()
-        .map(|snapshot| (snapshot, format_of(snapshot)))
-        .filter(|(_, format)| *format != Format::Bytes);
-    let Some((snapshot, format)) = known.next() else { return Ok((first, Format::Bytes)) };
-    match known.find(|(_, other)| *other != format) {
-        None => Ok((snapshot, format)),
-        Some((other, its)) => Err(Error::invalid(
-            format!(
-                "{} is {}, and {} is {}: no table of both",
-                snapshot.name,
-                format.as_str(),
-                other.name,
-                its.as_str()
-            ),
-            "name those of one format, as in 'b/*.csv', or say how to read them all: read_csv('…'), lines('…')",
-        )),
-    }
-}
 
 /// Returns the format of a file for a query that does not give one.
 fn format_of(snapshot: &FileSnapshot) -> Format {

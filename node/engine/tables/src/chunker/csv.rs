@@ -1,6 +1,6 @@
 //! Finds cuts in CSV files.
 
-use super::CutLimits;
+use super::limits::CutLimits;
 use super::scan::{FindCut, Rule, Scan};
 use crate::csv::{HEAD_BYTES, separator};
 

@@ -9,7 +9,7 @@ use parquet::file::metadata::ParquetMetaData;
 use shoal_ports::{Cut, Cutter};
 use shoal_types::{Error, Format, Result};
 
-use super::CutLimits;
+use super::limits::CutLimits;
 use super::parquet_cuts::{Extent, cuts};
 use super::spool::Spool;
 

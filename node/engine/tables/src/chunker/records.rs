@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use shoal_ports::{Cut, Cutter};
 use shoal_types::Result;
 
-use super::CutLimits;
+use super::limits::CutLimits;
 use super::scan::FindCut;
 
 /// Cuts a stream whose record boundaries can be found in one pass.

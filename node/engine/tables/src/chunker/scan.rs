@@ -2,7 +2,7 @@
 
 use memchr::{memchr, memrchr};
 
-use super::CutLimits;
+use super::limits::CutLimits;
 use super::quotes::{is_mark, opens};
 
 /// The rule for where a record may end.

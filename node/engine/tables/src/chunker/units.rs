@@ -6,7 +6,7 @@ mod bgzf;
 mod bzip2;
 mod zstd;
 
-use super::CutLimits;
+use super::limits::CutLimits;
 use super::scan::{CutDecision, FindCut, NearestBoundaries};
 
 pub(super) use self::arrow::Arrow;

@@ -13,9 +13,9 @@ use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
-use super::json::Names;
-use super::values::{self, TOO_LARGE, misfit, tick_ns, ticks};
-use super::{BYTES_MAX, Collector, Faults, RESEND, Text, kept_text};
+use super::members::Names;
+use super::values::{self, Faults, TOO_LARGE, Text, misfit, tick_ns, ticks};
+use super::{BYTES_MAX, Collector, RESEND, kept_text};
 use crate::scan::arrow_batches;
 
 pub(super) fn read_arrow(rows: &mut Collector<'_>, bytes: &Bytes) -> Result<()> {

@@ -3,8 +3,9 @@
 use memchr::{memchr, memchr_iter};
 use shoal_types::Result;
 
-use super::json::Names;
-use super::{Collector, Text};
+use super::Collector;
+use super::members::Names;
+use super::values::Text;
 use crate::csv::{Dialect, Records};
 
 /// Reads a text whose first record names its columns. That line also tells the delimiter.

@@ -6,8 +6,7 @@ use arrow::datatypes::{DataType, Int64Type, Schema};
 use arrow::error::ArrowError;
 use arrow::util::display::array_value_to_string;
 
-use super::Faults;
-use super::values::tick_ns;
+use super::values::{Faults, tick_ns};
 
 /// The latest time that a source takes in the column of its watermark.
 #[derive(Debug, Clone)]

@@ -1,19 +1,10 @@
 //! Reads JSON objects: one on each line, each on several lines, or all in one array.
 
-use std::borrow::Cow;
-use std::cell::OnceCell;
-use std::collections::HashMap;
-use std::fmt;
-
-use arrow::datatypes::Fields;
 use memchr::{memchr_iter, memmem};
-use serde::Deserialize;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
 use shoal_types::Result;
 
-use super::{Collector, Text};
-use crate::csv::shorten_value;
+use super::Collector;
+use super::members::{Members, Names};
 
 /// Reads all objects of a text. Their place is `message`, or else their line.
 pub(super) fn read<'a>(rows: &mut Collector<'a>, text: &'a [u8], message: Option<u64>) -> Result<()> {
@@ -64,97 +55,4 @@ fn no_object(error: &serde_json::Error) -> String {
     // The parser counts its lines from the start of the record.
     let words = error.to_string();
     format!("it is no JSON object: {}", words.rsplit_once(" at line ").map_or(&*words, |(what, _)| what))
-}
-
-/// Returns the content of a string, the JSON of any other value, and `None` for `null`.
-pub(super) fn text_of(value: &RawValue) -> Result<Text<'_>, String> {
-    let json = value.get();
-    match json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-        Some(content) if !content.contains('\\') => Ok(Some(content.into())),
-        Some(_) => match serde_json::from_str::<String>(json) {
-            Ok(content) => Ok(Some(content.into())),
-            Err(_) => Err(format!("the text {} is not Unicode", shorten_value(json))),
-        },
-        None => Ok((json != "null").then_some(json.into())),
-    }
-}
-
-/// The members of an object in their order, with values that are not parsed yet.
-pub(super) struct Members<'a>(pub Vec<(Cow<'a, str>, &'a RawValue)>);
-
-impl<'de> Deserialize<'de> for Members<'de> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(MembersVisitor)
-    }
-}
-
-#[derive(Deserialize)]
-struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
-
-struct MembersVisitor;
-
-impl<'de> Visitor<'de> for MembersVisitor {
-    type Value = Members<'de>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut members = Vec::with_capacity(8);
-        while let Some((Key(name), value)) = map.next_entry::<Key<'de>, &'de RawValue>()? {
-            members.push((name, value));
-        }
-        Ok(Members(members))
-    }
-}
-
-/// Finds the column of a field by its name, whatever its capitals.
-pub(super) struct Names<'f> {
-    columns: &'f Fields,
-    by_lowercase: OnceCell<HashMap<String, usize>>,
-    ignores_unknown: bool,
-}
-
-impl<'f> Names<'f> {
-    pub(super) fn new(columns: &'f Fields, ignores_unknown: bool) -> Self {
-        Self { columns, by_lowercase: OnceCell::new(), ignores_unknown }
-    }
-
-    /// Returns, for each column, the place of its field among `names`.
-    pub(super) fn places<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Vec<Option<usize>>, String> {
-        let (mut places, mut unknown) = (vec![None; self.columns.len()], None);
-        for (at, name) in names.enumerate() {
-            match self.column(name, at) {
-                Some(column) if places[column].is_some() => return Err(format!("it has the field '{name}' twice")),
-                Some(column) => places[column] = Some(at),
-                None => unknown = unknown.or(Some(name)),
-            }
-        }
-        match unknown.filter(|_| !self.ignores_unknown || places.iter().all(Option::is_none)) {
-            None => Ok(places),
-            Some(name) => {
-                let known: Vec<&str> = self.columns.iter().map(|column| column.name().as_str()).collect();
-                let remedy =
-                    if self.ignores_unknown { "" } else { "; a source WITH (unknown_fields = 'ignore') leaves it out" };
-                Err(format!("its field '{}' is none of {}{remedy}", shorten_value(name), known.join(", ")))
-            }
-        }
-    }
-
-    /// Returns the text of each column.
-    pub(super) fn spread<'a>(&self, Members(members): Members<'a>) -> Result<Vec<Text<'a>>, String> {
-        let places = self.places(members.iter().map(|(name, _)| name.as_ref()))?;
-        places.into_iter().map(|place| place.map_or(Ok(None), |at| text_of(members[at].1))).collect()
-    }
-
-    /// Most records have their fields in the order of the columns.
-    fn column(&self, name: &str, likely: usize) -> Option<usize> {
-        if self.columns.get(likely).is_some_and(|column| column.name() == name) {
-            return Some(likely);
-        }
-        let all = || self.columns.iter().enumerate().map(|(at, column)| (column.name().to_lowercase(), at)).collect();
-        let known = self.by_lowercase.get_or_init(all);
-        known.get(name).or_else(|| known.get(&name.to_lowercase())).copied()
-    }
 }

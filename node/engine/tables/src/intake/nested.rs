@@ -8,9 +8,8 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::error::ArrowError;
 use serde_json::value::RawValue;
 
-use super::json::{Members, Names, text_of};
-use super::values::{self, misfit};
-use super::{Faults, Text};
+use super::members::{Members, Names, text_of};
+use super::values::{self, Faults, Text, misfit};
 
 /// Splits each value into rows of its parts, and converts those as columns of their own.
 pub(super) fn parse_column(

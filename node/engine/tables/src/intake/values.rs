@@ -1,5 +1,7 @@
 //! Parses texts as the values of a column, exactly or not at all.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{
@@ -12,7 +14,7 @@ use arrow::error::ArrowError;
 use chrono::Utc;
 use shoal_arrow::type_names::sql_type_name;
 
-use super::{Faults, Text, nested};
+use super::nested;
 use crate::csv::values::{boolean, date};
 use crate::csv::{ValueFormats, shorten_value};
 
@@ -33,6 +35,12 @@ const NO_COUNT: Misfit =
 
 /// Why a text is no value: the end of a sentence, or nothing if the type says it all.
 type Misfit = &'static str;
+
+/// A value on its way: the text of a string, or else its JSON.
+pub(super) type Text<'a> = Option<Cow<'a, str>>;
+
+/// The first thing that is wrong with each bad row of a batch.
+pub(super) type Faults = BTreeMap<usize, String>;
 
 /// Whether records can fill a column of this type.
 pub fn can_take(of: &DataType) -> bool {

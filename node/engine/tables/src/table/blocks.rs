@@ -10,13 +10,12 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::RECORD_BYTES_MAX;
 use shoal_types::Result;
 
-use super::csv::unique_names;
+use super::column_names::column_names;
+use super::group::Split;
 use super::records::bad;
 use super::supertype::unite_schemas;
 use super::types::table_type;
-use super::{
-    ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot, flatten_unions, uuids,
-};
+use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, TableSnapshot, flatten_unions, uuids};
 use crate::chunker::avro_bytes;
 use crate::csv::Dialect;
 use crate::scan::{Compression, Encoding, Reader, ScanFile, arrow_schema, avro_schema, read_prefix};
@@ -108,11 +107,6 @@ fn columns(file: &Schema) -> Result<Schema, ArrowError> {
     };
     let columns: Result<Vec<_>, ArrowError> = file.fields().iter().zip(column_names(file)).map(column).collect();
     Ok(Schema::new(columns?))
-}
-
-/// Returns the names of a file's columns. The second `a` is `a_2`.
-pub(crate) fn column_names(file: &Schema) -> Vec<String> {
-    unique_names(&file.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>())
 }
 
 /// Returns the offset of the first message.

@@ -1,12 +1,11 @@
 //! Infers the schema of CSV files: names from headers, types from samples.
 
-use std::collections::HashSet;
-
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
 use super::TextFallback;
+use super::column_names::unique_names;
 use super::records::{SampledFile, bad};
 use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
@@ -198,27 +197,6 @@ pub(super) fn apply_given_types(schema: Schema, told: &Options) -> Result<(Schem
         columns.push(fields[at].name().clone());
     }
     Ok((Schema::new(fields), columns))
-}
-
-/// Makes column names unique. An empty name is replaced by its position; a duplicate gets a number that collides with
-/// no other name.
-pub(crate) fn unique_names(names: &[String]) -> Vec<String> {
-    let written: HashSet<&str> = names.iter().map(String::as_str).collect();
-    let mut seen: HashSet<String> = HashSet::new();
-    let mut unique = Vec::with_capacity(names.len());
-    for (at, name) in names.iter().enumerate() {
-        let base = if name.is_empty() { format!("column_{}", at + 1) } else { name.clone() };
-        let is_free = |name: &str, seen: &HashSet<String>| !seen.contains(name) && !written.contains(name);
-        let mut unlike = base.clone();
-        let mut copy = 2;
-        while seen.contains(&unlike) || unlike != *name && !is_free(&unlike, &seen) {
-            unlike = format!("{base}_{copy}");
-            copy += 1;
-        }
-        seen.insert(unlike.clone());
-        unique.push(unlike);
-    }
-    unique
 }
 
 #[cfg(test)]

@@ -23,11 +23,11 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_types::{Error, Result};
 
 use self::statistics::LogStatistics;
-use super::group::partitions;
+use super::group::{Split, partitions};
 use super::parquet::{FOOTERS_AT_ONCE, footer, row_groups};
 use super::types::table_type;
 use super::uuids;
-use super::{ComputedColumns, Guesses, MeshTable, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
+use super::{ComputedColumns, Guesses, MeshTable, OpenTable, PathColumns, ScanFormat, TableSnapshot};
 use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile, file_schema, find_field};
 use crate::scan::Slice;
 use crate::snapshot::{FileSnapshot, SnapshotStore};

@@ -1,6 +1,4 @@
-//! Groups splits into scan partitions.
-
-use super::Split;
+//! The splits of a table, and how they are grouped into scan partitions.
 
 /// A table has at most this many partitions. A larger table gets larger partitions.
 const SCAN_PARTITIONS_MAX: u64 = 4096;
@@ -10,6 +8,20 @@ const SCAN_PARTITIONS_WANTED: u64 = 8;
 
 /// Partitions are not made smaller than this just to have more of them.
 const SCAN_BYTES_MIN: u64 = 2 << 20;
+
+/// A part of a file that can be scanned alone: a row group, or a range of records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Split {
+    pub file: usize,
+    pub start: u64,
+    pub end: u64,
+}
+
+impl Split {
+    pub fn bytes(&self) -> u64 {
+        self.end - self.start
+    }
+}
 
 /// Returns the partition size for a table of `total` bytes.
 pub(crate) fn scan_bytes(total: u64, target: u64) -> u64 {

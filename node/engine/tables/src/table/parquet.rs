@@ -19,11 +19,11 @@ use parquet::file::metadata::ParquetMetaData;
 use shoal_types::{Error, Result};
 
 use self::shared_fields::shared_fields;
+use super::group::Split;
 use super::supertype::unite_schemas;
 use super::types::table_schema;
 use super::{
-    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, Split, TableSnapshot, column_names,
-    uuids,
+    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, TableSnapshot, column_names, uuids,
 };
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 

@@ -16,9 +16,9 @@ use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 
-use super::group::{partitions, scan_bytes};
+use super::group::{Split, partitions, scan_bytes};
 use super::parquet::{INT96_READ_AS, SanitizingReaderFactory};
-use super::{OpenTable, ScanFormat, Split, TableSnapshot};
+use super::{OpenTable, ScanFormat, TableSnapshot};
 use crate::json::NewMembers;
 use crate::scan::{RecordScan, RecordScanExec, Slice};
 use crate::snapshot::{STORE_URL, SnapshotStore};

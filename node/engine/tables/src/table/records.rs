@@ -13,9 +13,10 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::align::align_to_records;
 use super::align_remote::align_remote_to_records;
+use super::group::Split;
 use super::types::{merge, table_schema};
 use super::{
-    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, Split, TableSnapshot,
+    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, TableSnapshot,
     TextFallback, csv, format_of, json,
 };
 use crate::chunker::Quotes;

@@ -6,7 +6,8 @@ use datafusion::common::stats::Precision;
 use serde::{Deserialize, Serialize};
 use shoal_types::Block;
 
-use super::{Guesses, OpenTable, PathColumns, ScanFormat, Split};
+use super::group::Split;
+use super::{Guesses, OpenTable, PathColumns, ScanFormat};
 use crate::csv::Dialect;
 use crate::scan::{Compression, Encoding, Reader, ScanFile};
 use crate::snapshot::{FileSnapshot, SnapshotSource};

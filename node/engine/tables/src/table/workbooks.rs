@@ -6,9 +6,10 @@ use datafusion::common::Statistics;
 use datafusion::common::stats::Precision;
 use shoal_types::Result;
 
+use super::group::Split;
 use super::records::unknown_as_text;
 use super::types::merge;
-use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, Split, TableSnapshot};
+use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, TableSnapshot};
 use crate::csv::Dialect;
 use crate::scan::{Compression, Encoding, Reader, ScanFile};
 use crate::snapshot::SnapshotStore;
