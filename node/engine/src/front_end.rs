@@ -11,24 +11,22 @@
 
 mod functions;
 mod iceberg_options;
+mod registry;
 mod sql;
 mod table_request;
 mod write_request;
-
-use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use shoal_types::{Error, QuerySource, Result};
-
-use self::sql::SqlFrontEnd;
+use shoal_types::{QuerySource, Result};
 
 pub use self::functions::FrontEndFunctions;
 pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
+pub(crate) use self::registry::FrontEnds;
 pub(crate) use self::sql::{Derivation, SqlQuery};
 pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
 pub use self::table_request::{Listing, TableRequest, declared_schema, table_files};
@@ -88,30 +86,4 @@ pub trait ParsedQuery: Send + Sync {
 pub trait Evaluator: Sync {
     /// Returns the answer of a query, which is not settled first. It is cached while its tables do not change.
     async fn evaluate(&self, source: QuerySource) -> Result<Vec<RecordBatch>>;
-}
-
-/// The front ends of an engine. SQL is always one of them.
-pub(crate) struct FrontEnds {
-    all: Vec<Arc<dyn FrontEnd>>,
-    pub functions: Arc<FunctionTables>,
-}
-
-impl FrontEnds {
-    pub(crate) fn new(others: Vec<Arc<dyn FrontEnd>>) -> Self {
-        let mut functions = FunctionTables::default();
-        others.iter().for_each(|front_end| functions.add(front_end.functions()));
-        let sql = SqlQuery::FRONT_ENDS.map(|name| Arc::new(SqlFrontEnd(name)) as _);
-        Self { all: sql.into_iter().chain(others).collect(), functions: Arc::new(functions) }
-    }
-
-    pub(crate) fn parse(&self, source: &QuerySource) -> Result<Box<dyn ParsedQuery>> {
-        let Some(front_end) = self.all.iter().find(|front_end| front_end.name() == source.front_end) else {
-            let names: Vec<&str> = self.all.iter().map(|front_end| front_end.name()).collect();
-            return Err(Error::invalid(
-                format!("this peer has no front end '{}'", source.front_end),
-                format!("it has: {}; all peers of a mesh need the same", names.join(", ")),
-            ));
-        };
-        front_end.parse(&source.bytes)
-    }
 }

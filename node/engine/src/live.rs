@@ -10,7 +10,7 @@
 //! A step runs `keep(new rows)` alone, and the peer commits the result. `docs/design/views.md` has the design.
 //!
 //! - `snapshot` fixes what a query reads of a live name, and `growth` what is new in a Delta table.
-//! - `rows` plans that as a table.
+//! - `rows` plans that, and `provider` shows the plan as a table.
 //! - `keep` splits a view's query into the parts that are kept and the rest.
 //! - `define` decides at its creation how a view is kept, and `facts` holds what it has decided.
 //! - `step` and `blocks` compute what the peer stores.
@@ -21,6 +21,7 @@ mod define;
 mod facts;
 mod growth;
 mod keep;
+mod provider;
 mod rows;
 mod snapshot;
 mod step;
@@ -28,7 +29,8 @@ mod step;
 pub(crate) use self::blocks::{RowsWriter, concat, intake, stamp};
 pub(crate) use self::define::define_view;
 pub(crate) use self::facts::{Facts, columns_of, set_columns};
-pub(crate) use self::rows::{LiveRows, expand, plan_rows};
+pub(crate) use self::provider::{LiveRows, expand};
+pub(crate) use self::rows::plan_rows;
 pub(crate) use self::snapshot::{LiveSnapshot, Lookup};
 pub(crate) use self::step::{merge, step};
 

@@ -10,18 +10,21 @@
 //!                                                              └ cannot be cut ─▶ single-task plan
 //! ```
 
+mod answer_cache;
 mod assign_partitions;
 mod balancing;
 mod broadcast_small_sides;
 mod cancellable_rules;
 mod codec;
 mod constant_job;
+mod context;
 mod cut_into_stages;
 pub(crate) mod delta_table;
 mod description;
 mod distributable;
 mod equivalences;
 mod evaluator;
+mod fallback;
 mod fragment;
 mod group_top;
 mod iceberg_table;
@@ -45,22 +48,22 @@ mod session_pool;
 mod single_task;
 mod sink;
 mod skip_remote_partitions;
+mod stage_draft;
+mod state;
 mod stored_options;
 mod text_columns;
 mod top_k_threshold;
+mod works;
 
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
-use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
-use shoal_exec::operators::with_rollups;
 use shoal_ports::Planning;
-use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
-use shoal_tables::table::SchemaCorrections;
+use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, FragmentId, JobPlan, Result};
 
 pub(crate) use balancing::{BalancedInput, Balancing};
@@ -68,82 +71,35 @@ pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
-pub(crate) use logical_plan::{TableOpener, settle_types};
+pub(crate) use logical_plan::TableOpener;
 pub(crate) use oversized_broadcasts::PlanIdentity;
 pub(crate) use pipe::PipePlanner;
 pub use pipe::pipe_through;
 pub(crate) use plan_cache::PlanCache;
 pub(crate) use prepared_query::{PreparedQuery, Target};
-pub(crate) use program::Works;
-pub(crate) use session_pool::Sessions;
+pub(crate) use session_pool::{Sessions, settle_types};
 pub(crate) use sink::Sink;
 pub(crate) use stored_options::check_reading;
 pub use stored_options::lines_above_rows;
+pub(crate) use state::Planner;
+pub(crate) use context::Planned;
+pub(crate) use works::Works;
 
 use self::partition_counts::shuffle_partitions;
 use self::reuse_stages::ReusedStages;
-use self::session_pool::Session;
-use crate::config::EngineConfig;
-use crate::front_end::FrontEnds;
 use crate::session::set_broadcast_by_estimate;
+use self::fallback::Fallback;
+use self::context::{PlanningContext, title_of};
+use self::physical_rules::finish_physical_plan;
 
 /// Workers take no longer fragment.
 const FRAGMENT_BYTES_MAX: usize = 128 << 20;
 
-/// A job's title keeps this many characters of its query.
-const TITLE_CHARS_MAX: usize = 200;
 
-/// Why a plan is not distributed.
-pub(crate) enum Fallback {
-    /// The query must run in one task. The text gives the user the reason.
-    SingleTask(String),
-    Failed(Error),
-}
 
-impl From<Error> for Fallback {
-    fn from(error: Error) -> Self {
-        Self::Failed(error)
-    }
-}
 
-/// Plans queries.
-pub(crate) struct Planner {
-    pub config: EngineConfig,
-    pub footers: Arc<FileMetadataCache>,
-    pub version: String,
-    pub front_ends: FrontEnds,
-    /// The corrections that scans have made to inferred schemas.
-    pub corrections: SchemaCorrections,
-    pub oversized_broadcasts: oversized_broadcasts::OversizedBroadcasts,
-    pub plans: PlanCache,
-    pub answers: evaluator::AnswerCache,
-    pub delta_snapshots: shoal_delta::SnapshotCache,
-    pub iceberg_scans: shoal_iceberg::ScanCache,
-    pub sessions: Sessions,
-    /// The stores outside the mesh, if the engine reaches any.
-    pub remote: Option<Arc<dyn shoal_ports::RemoteStores>>,
-}
 
-/// A job, and a readable text of each stage.
-pub(crate) struct Planned {
-    pub job: JobPlan,
-    pub displays: Vec<String>,
-    /// Whether the same query has the same plan while its tables do not change.
-    is_time_independent: bool,
-}
 
-/// The state that all steps of planning one query share.
-struct PlanningContext<'a> {
-    planner: &'a Planner,
-    state: Session,
-    store: Arc<SnapshotStore>,
-    snapshots: Vec<FileSnapshot>,
-    planning: Arc<dyn Planning>,
-    title: String,
-    task_memory_bytes: u64,
-    /// Set if tasks may refute the plan.
-    refutable: Option<PlanIdentity>,
-}
 
 impl Planner {
     /// Plans a query, or returns its cached plan if its tables have not changed.
@@ -153,7 +109,7 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
     ) -> Result<JobPlan> {
-        let key = PlanCache::key(query, task_memory_bytes)?;
+        let key = query.cache_key(task_memory_bytes)?;
         if let Some(job) = self.plans.get(key) {
             return Ok(job);
         }
@@ -172,7 +128,7 @@ impl Planner {
         planning: &Arc<dyn Planning>,
         sink: Sink,
     ) -> Result<Planned> {
-        let key = matches!(sink, Sink::Write(_)).then(|| PlanCache::key(query, task_memory_bytes)).transpose()?;
+        let key = matches!(sink, Sink::Write(_)).then(|| query.cache_key(task_memory_bytes)).transpose()?;
         self.plan_keyed(query, key, task_memory_bytes, planning, sink).await
     }
 
@@ -280,13 +236,6 @@ impl PlanningContext<'_> {
     }
 }
 
-/// Applies the last rules before a plan is cut.
-fn finish_physical_plan(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
-    physical_rules::coalesce_probe_side(plan)
-        .and_then(physical_rules::spill_large_top_k)
-        .and_then(group_top::with_group_tops)
-        .and_then(with_rollups)
-}
 
 /// Whether a query has windows and asks for no order. Its partitions are then sorted, but need not be merged.
 fn is_sorted_only_for_windows(plan: &LogicalPlan) -> DfResult<bool> {
@@ -294,7 +243,3 @@ fn is_sorted_only_for_windows(plan: &LogicalPlan) -> DfResult<bool> {
     Ok(plan.exists(|node| Ok(matches!(node, LogicalPlan::Window(_))))? && !plan.exists(|node| Ok(is_sort(node)))?)
 }
 
-/// Returns a job's title: the beginning of its query.
-pub(crate) fn title_of(sql: &str) -> String {
-    sql.trim().chars().take(TITLE_CHARS_MAX).collect()
-}

@@ -16,6 +16,7 @@ mod insert;
 mod lossless;
 mod optimize;
 mod repeated;
+mod request;
 mod requested_write;
 mod show_create;
 mod show_tables;
@@ -25,10 +26,9 @@ mod vacuum;
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch};
 use shoal_ports::Planning;
 use shoal_sql::{Parameters, StatementKind, parse_table_statement};
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
 use crate::front_end::{Derivation, SqlQuery};
@@ -90,8 +90,4 @@ async fn plan_statement(
             planner.constant_job(query.parsed.text(), &rows, planning)
         }
     }
-}
-
-fn batch<const COLUMNS: usize>(columns: [(&str, ArrayRef); COLUMNS]) -> Result<RecordBatch> {
-    RecordBatch::try_from_iter(columns).map_err(|error| Error::bug(format!("making a table: {error}")))
 }

@@ -47,6 +47,13 @@ pub(crate) struct Clock {
     pub is_arrival: bool,
 }
 
+/// Chooses windows by their ends, in µs since the epoch. `None` is no bound.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct WindowEnds {
+    pub after: Option<i64>,
+    pub until: Option<i64>,
+}
+
 impl Facts {
     pub(crate) fn of(definition: &LiveDefinition) -> Result<Self> {
         if definition.engine.is_empty() {

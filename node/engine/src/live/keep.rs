@@ -26,7 +26,6 @@ use arrow::datatypes::Fields;
 use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, ident, lit};
-use serde::{Deserialize, Serialize};
 use shoal_optimizer::with_columns;
 
 pub(super) use self::followed::Followed;
@@ -39,18 +38,12 @@ use self::split::Splitter;
 use super::columns::{
     all_columns, column_named, conform, filter, project, rename, stored_fields, union_all, union_by_name,
 };
+use super::facts::WindowEnds;
 
 const PART: &str = "__part";
 
 /// Whether a row belongs to the runs that are merged.
 const IS_MERGED: &str = "__is_merged";
-
-/// Chooses windows by their ends, in µs since the epoch. `None` is no bound.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
-pub(crate) struct WindowEnds {
-    pub after: Option<i64>,
-    pub until: Option<i64>,
-}
 
 /// A query of which the costly parts can be kept.
 pub(super) struct KeptQuery {

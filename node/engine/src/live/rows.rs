@@ -1,23 +1,16 @@
 //! Plans the rows of a live name.
-//!
-//! A query sees the name as a plain table, so that it is bound and analyzed as any other. [`expand`] then puts the
-//! plan of the rows in the place of each scan.
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
-use async_trait::async_trait;
-use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference, internal_err};
-use datafusion::datasource::{TableType, provider_as_source, source_as_provider};
+use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
+use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference};
+use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, cast, lit};
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
 use futures::future::{BoxFuture, FutureExt};
 use shoal_arrow::error::{external, planning_error};
-use shoal_optimizer::{expand_time_windows, with_columns};
-use shoal_sql::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, TableName};
+use shoal_optimizer::with_columns;
+use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
 use shoal_tables::table::StreamFile;
 use shoal_types::{Error, Result, ViewMode};
 
@@ -26,79 +19,10 @@ use super::blocks::TIME;
 use super::columns::{all_columns, column_named, conform, filter, project, union_all};
 use super::facts::{Facts, columns_of, names_and_types, stores_watermarks};
 use super::keep::{Followed, KeptQuery, with_watermark};
+use super::provider::{LiveRows, WATERMARK, expand};
 use super::snapshot::{LiveSnapshot, RECREATE, Work};
 use crate::front_end::ParsedQuery;
 use crate::planner::TableOpener;
-
-/// The last column in the plan of a log: the watermark before a row's append, in µs since the epoch.
-pub(super) const WATERMARK: &str = "__watermark";
-
-/// The table that stands for a live name until [`expand`].
-#[derive(Debug)]
-pub(crate) struct LiveRows {
-    /// It has the columns of `schema`, and that of a log also [`WATERMARK`].
-    plan: LogicalPlan,
-    schema: SchemaRef,
-    hidden: Vec<String>,
-}
-
-impl LiveRows {
-    /// Stands for a plain view in the same way, where a front end cannot inline its text.
-    pub(crate) fn of_view(plan: LogicalPlan) -> DfResult<Self> {
-        let plan = expand(plan)?;
-        Ok(Self { schema: Arc::clone(plan.schema().inner()), plan, hidden: Vec::new() })
-    }
-
-    /// The columns for the binder, which leaves the hidden ones out of `*`.
-    pub(crate) fn marked_schema(&self) -> SchemaRef {
-        let mark = |field: &FieldRef| match self.hidden.contains(field.name()) {
-            true => Field::clone(field).with_metadata([(HIDDEN_KEY, "")]),
-            false => Field::clone(field),
-        };
-        Arc::new(Schema::new(self.schema.fields().iter().map(mark).collect::<Fields>()))
-    }
-
-    /// The rows of a scan of a log, with [`WATERMARK`].
-    pub(super) fn with_watermark(scan: &TableScan) -> DfResult<LogicalPlan> {
-        match source_as_provider(&scan.source)?.downcast_ref::<Self>() {
-            Some(rows) => LogicalPlanBuilder::from(rows.plan.clone()).alias(scan.table_name.clone())?.build(),
-            None => internal_err!("{} has no watermark", scan.table_name),
-        }
-    }
-}
-
-#[async_trait]
-impl TableProvider for LiveRows {
-    fn schema(&self) -> SchemaRef {
-        Arc::clone(&self.schema)
-    }
-
-    fn table_type(&self) -> TableType {
-        TableType::View
-    }
-
-    async fn scan(
-        &self,
-        _: &dyn Session,
-        _: Option<&[usize]>,
-        _: &[Expr],
-        _: Option<usize>,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        internal_err!("a live name was not expanded")
-    }
-}
-
-/// Replaces the scans of live names by their plans, and the marks of time windows by operators.
-pub(crate) fn expand(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    let replace = |node: LogicalPlan| {
-        let LogicalPlan::TableScan(scan) = &node else { return Ok(Transformed::no(node)) };
-        let Ok(table) = source_as_provider(&scan.source) else { return Ok(Transformed::no(node)) };
-        let Some(rows) = table.downcast_ref::<LiveRows>() else { return Ok(Transformed::no(node)) };
-        let shown = conform(rows.plan.clone(), scan.projected_schema.fields())?;
-        LogicalPlanBuilder::from(shown).alias(scan.table_name.clone())?.build().map(Transformed::yes)
-    };
-    expand_time_windows(plan.transform_up_with_subqueries(replace).data()?)
-}
 
 /// Plans the rows that a snapshot stands for. The session has no tables before and after.
 pub(crate) fn plan_rows<'a>(

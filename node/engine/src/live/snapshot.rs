@@ -11,9 +11,8 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{Reference, SchemaCorrection, StreamFile, TableSnapshot};
 use shoal_types::{Block, Error, Live, LiveDefinition, LiveKind, Mark, Result, Segment, ViewMode};
 
-use super::facts::{Facts, stores_watermarks};
+use super::facts::{Facts, WindowEnds, stores_watermarks};
 use super::growth::Growth;
-use super::keep::WindowEnds;
 use crate::catalog::Catalog;
 use crate::front_end::{ParsedQuery, TableRequest};
 use crate::planner::FileSelection;

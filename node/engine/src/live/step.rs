@@ -9,9 +9,8 @@ use shoal_ports::{Merge, Planning, Step, StepInput, StepIo, Stepped};
 use shoal_types::{Block, Error, Live, Mark, Query, QuerySource, Result, Run, ViewMode};
 
 use super::blocks::RowsWriter;
-use super::facts::Facts;
+use super::facts::{Facts, WindowEnds};
 use super::growth::Growth;
-use super::keep::WindowEnds;
 use super::snapshot::{LiveSnapshot, Lookup, NewRows, Work, expired, run_files};
 use crate::catalog::Catalog;
 use crate::front_end::{Derivation, SqlQuery, TableRequest};

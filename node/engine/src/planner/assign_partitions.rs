@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
+use datafusion::physical_expr::Distribution;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::union::UnionExec;
@@ -19,7 +20,7 @@ use shoal_tables::delta_scan::DeltaScanExec;
 use shoal_tables::scan::RecordScanExec;
 use shoal_types::{StageId, StageInput};
 
-use super::cut_into_stages::{partitions, read_whole};
+use super::partition_counts::partitions;
 
 /// A byte range of a file snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -174,4 +175,14 @@ pub(super) fn file_ranges(leaf: &dyn ExecutionPlan) -> Vec<Vec<FileRange>> {
         FileRange { key: file.path().to_string(), start, end }
     };
     config.file_groups.iter().map(|group| group.iter().map(range).collect()).collect()
+}
+
+/// Returns, for each input, whether every partition of the node reads all of it.
+pub(super) fn read_whole(node: &dyn ExecutionPlan) -> Vec<bool> {
+    let count = node.children().len();
+    if count < 2 {
+        return vec![false; count];
+    }
+    let requirements = node.input_distribution_requirements();
+    requirements.per_child_distributions().map(|wanted| matches!(wanted, Distribution::SinglePartition)).collect()
 }

@@ -18,7 +18,8 @@ use shoal_exec::operators::may_broadcast;
 use shoal_exec::programs::{PipeExec, ProgramExec};
 use shoal_types::StageInput;
 
-use super::cut_into_stages::{StageDraft, partitions};
+use super::partition_counts::partitions;
+use super::stage_draft::StageDraft;
 use crate::writer::WriteExec;
 
 /// With fewer tasks, asking for the sizes costs more than small tasks do. Only joins are then balanced.

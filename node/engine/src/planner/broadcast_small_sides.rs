@@ -36,8 +36,10 @@ use shoal_exec::operators::may_broadcast;
 
 use super::assign_partitions::file_ranges;
 use super::balancing::{draws_random_values, has_programs, takes_any_division};
-use super::cut_into_stages::partitions;
-use super::{Fallback, PlanningContext};
+use super::context::PlanningContext;
+use super::fallback::Fallback;
+use super::partition_counts::partitions;
+use super::physical_rules::finish_physical_plan;
 
 /// A side is broadcast if its hash table takes at most this many bytes, and this share of a task's memory.
 const TABLE_BYTES_MAX: u64 = 96 << 20;
@@ -191,7 +193,7 @@ async fn count_rows(context: &PlanningContext<'_>, rows: &Plan, limit: usize) ->
         let (first, all) = (Arc::new(LocalLimitExec::new(Arc::clone(rows), limit)), PhysicalGroupBy::default());
         let counts = vec![Arc::new(count)];
         let counts = AggregateExec::try_new(AggregateMode::Partial, all, counts, vec![None], first, rows.schema())?;
-        super::finish_physical_plan(Arc::new(counts))
+        finish_physical_plan(Arc::new(counts))
     };
     let job = context.cut_into_job(counts().map_err(planning_error)?, true)?.job;
     let (_, batches) = read_frames(context.planning.evaluate(job).await?)?;

@@ -32,8 +32,8 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, TaskId, wire};
 
-use super::Planner;
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
+use super::state::Planner;
 use crate::front_end::FunctionTables;
 use crate::session;
 use crate::writer::{WriteExec, WriteStep};

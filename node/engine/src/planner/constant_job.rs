@@ -9,8 +9,9 @@ use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_types::{Error, JobPlan, Result, StagePlan, wire};
 
 use super::codec::{ShoalCodec, encode_plan};
+use super::context::title_of;
 use super::fragment::{Fragment, FragmentBody, JoinKeys, StageFragment};
-use super::{Planner, title_of};
+use super::state::Planner;
 
 impl Planner {
     /// Returns a job whose answer is the given rows.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::DataFusionError;
-use datafusion::physical_expr::{Distribution, Partitioning};
+use datafusion::physical_expr::Partitioning;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::limit::LocalLimitExec;
@@ -23,52 +23,16 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProp
 use shoal_exec::exchange::{ExchangeReadExec, Gather};
 use shoal_types::{StageId, StageInput};
 
-use super::assign_partitions::{self, AssignedStage};
-use super::balancing::Balancing;
+use super::assign_partitions::{self, AssignedStage, read_whole};
 use super::distributable;
 use super::fragment::JoinKeys;
+use super::partition_counts::partitions;
 use super::range_sort::has_ranges_in_order;
 use super::semi_join_reduction::SemiJoinReduction;
+use super::stage_draft::StageDraft;
 
 /// A task merges at most this many producers, since it holds some rows of each in memory.
 const MERGE_WIDTH: usize = 32;
-
-/// A stage before it is encoded.
-pub(super) struct StageDraft {
-    pub plan: Arc<dyn ExecutionPlan>,
-    /// How rows are partitioned into buckets. With `None`, all go into one.
-    pub partitioning: Option<Partitioning>,
-    pub join_keys: JoinKeys,
-    pub balancing: Option<Balancing>,
-    pub reports_sizes: bool,
-    pub inputs: Vec<StageInput>,
-    /// The files that each partition reads: key and byte range.
-    pub reads: Vec<Vec<assign_partitions::FileRange>>,
-    /// The bucket of the consumer's first partition, and the number of buckets.
-    pub bucket_offset: usize,
-    pub buckets: usize,
-}
-
-impl StageDraft {
-    /// Formats the stage's operators, one on each line.
-    pub(super) fn display(&self) -> String {
-        let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);
-        let plan = match &self.balancing {
-            Some(balancing) => format!("{}\n{plan}", balancing.display(&self.inputs)),
-            None => plan.to_string(),
-        };
-        match self.join_keys {
-            JoinKeys::FilteredBy(input) => {
-                format!("Bloom filter: keys of stage {}\n{plan}", self.inputs[input].stage())
-            }
-            JoinKeys::Unused | JoinKeys::Published => plan,
-        }
-    }
-
-    pub(super) fn partitions(&self) -> usize {
-        self.plan.output_partitioning().partition_count()
-    }
-}
 
 /// Cuts a plan into stages, every producer before its consumer. An error says why the plan cannot be cut.
 ///
@@ -250,20 +214,6 @@ impl StageCutter {
         });
         Ok(StageId(id))
     }
-}
-
-/// Returns, for each input, whether every partition of the node reads all of it.
-pub(super) fn read_whole(node: &dyn ExecutionPlan) -> Vec<bool> {
-    let count = node.children().len();
-    if count < 2 {
-        return vec![false; count];
-    }
-    let requirements = node.input_distribution_requirements();
-    requirements.per_child_distributions().map(|wanted| matches!(wanted, Distribution::SinglePartition)).collect()
-}
-
-pub(super) fn partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
-    plan.output_partitioning().partition_count()
 }
 
 fn with_local_limit(plan: &Arc<dyn ExecutionPlan>, fetch: Option<usize>) -> Arc<dyn ExecutionPlan> {

@@ -7,7 +7,8 @@ use arrow::ipc::writer::StreamWriter;
 use shoal_ports::{DescriptionDetail, Planning, SourceDescription};
 use shoal_types::{Error, Query, QuerySource, Result};
 
-use super::{Planner, Sink};
+use super::Sink;
+use super::state::Planner;
 use crate::catalog::Catalog;
 use crate::statements::stage_texts;
 

@@ -3,26 +3,13 @@
 use arrow::array::RecordBatch;
 use async_trait::async_trait;
 use bytes::Bytes;
-use quick_cache::sync::Cache;
 use shoal_arrow::answer_reader::read_frames;
-use shoal_types::{FragmentId, Query, QuerySource, Result};
+use shoal_types::{Query, QuerySource, Result};
 
-use super::{PlanCache, PreparedQuery, Sink};
+use super::answer_cache::ANSWER_BYTES_MAX;
+use super::{PreparedQuery, Sink};
 use crate::catalog::Catalog;
 use crate::front_end::{Evaluator, ParsedQuery};
-
-/// So many answers are kept, of at most so many bytes each.
-const ANSWERS_MAX: usize = 256;
-const ANSWER_BYTES_MAX: usize = 256 << 10;
-
-/// Maps a query and its table snapshots to the frames of its answer.
-pub(crate) struct AnswerCache(Cache<FragmentId, Vec<Bytes>>);
-
-impl Default for AnswerCache {
-    fn default() -> Self {
-        Self(Cache::new(ANSWERS_MAX))
-    }
-}
 
 impl Catalog<'_> {
     /// Lets a query [settle](ParsedQuery::settle), and takes snapshots of its tables.
@@ -44,7 +31,7 @@ impl Evaluator for Catalog<'_> {
         let (planner, memory) = (self.planner, Query::TASK_MEMORY_BYTES);
         // Taking the snapshots checks the caller's rights, so the cache tells nobody more than the files would.
         let query = self.prepare(&source, planner.front_ends.parse(&source)?, None).await?;
-        let key = PlanCache::key(&query, memory)?;
+        let key = query.cache_key(memory)?;
         if let Some(frames) = planner.answers.0.get(&key) {
             return Ok(read_frames(frames)?.1);
         }

@@ -12,11 +12,13 @@ use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, QuerySource, StagePlan, wire};
 
 use super::codec::{ShoalCodec, decode_plan, encode_plan};
-use super::cut_into_stages::StageDraft;
+use super::context::PlanningContext;
+use super::fallback::Fallback;
 use super::optional_table::ViewSnapshot;
 use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
-use super::{Balancing, Fallback, PlanIdentity, PlanningContext, Sink, distributable};
+use super::stage_draft::StageDraft;
+use super::{Balancing, PlanIdentity, Sink, distributable};
 use crate::front_end::Derivation;
 use crate::live::LiveSnapshot;
 

@@ -14,7 +14,9 @@ use shoal_tables::snapshot::ByteSource;
 use shoal_tables::table::{MeshTable, TableSnapshot, open_table};
 use shoal_types::Result;
 
-use super::{Fallback, Planner, PlanningContext, title_of};
+use super::context::{PlanningContext, title_of};
+use super::fallback::Fallback;
+use super::state::Planner;
 
 /// Larger tables are not searched, so that a typo is reported quickly.
 const BYTES_MAX: u64 = 4 << 30;

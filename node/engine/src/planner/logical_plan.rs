@@ -4,11 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, SchemaRef};
 use chrono::{DateTime, TimeZone, Utc};
-use datafusion::catalog::{
-    CatalogProvider, MemoryCatalogProvider, MemoryCatalogProviderList, MemorySchemaProvider, SchemaProvider,
-    TableProvider,
-};
-use datafusion::common::{Result as DfResult, TableReference};
+use datafusion::catalog::{MemoryCatalogProviderList, TableProvider};
 use datafusion::execution::context::SQLOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
@@ -21,9 +17,10 @@ use shoal_types::{Error, Result};
 
 use super::optional_table::ViewSnapshot;
 use super::prepared_query::several_at_once;
-use super::session_pool::Session;
+use super::session_pool::{Session, register, settle_types};
+use super::state::Planner;
 use super::text_columns::{Findings, TextColumns};
-use super::{Planner, PreparedQuery, infer_missing_columns, shuffle_partitions};
+use super::{PreparedQuery, infer_missing_columns, shuffle_partitions};
 use crate::front_end::{DeclaredSchemas, ParsedQuery, SqlQuery, TableFiles};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
@@ -195,11 +192,6 @@ impl TableOpener<'_> {
     }
 }
 
-/// Runs DataFusion's analyzer. Only it settles the type of a UNION's or a CASE's columns.
-pub(crate) fn settle_types(state: &SessionState, plan: LogicalPlan) -> Result<LogicalPlan> {
-    state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {}).map_err(planning_error)
-}
-
 /// Refuses a plan that would change something, or that has no columns.
 fn check_is_query(plan: &LogicalPlan) -> Result<()> {
     let read_only = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
@@ -209,30 +201,5 @@ fn check_is_query(plan: &LogicalPlan) -> Result<()> {
     if plan.schema().fields().is_empty() {
         return Err(Error::invalid("the query gives no columns", "name some after SELECT"));
     }
-    Ok(())
-}
-
-/// Registers a table, and creates its catalog and schema if they are missing.
-pub(super) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
-    let defaults = &state.config_options().catalog;
-    let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);
-    let catalogs = state.catalog_list();
-    let catalog: Arc<dyn CatalogProvider> = match catalogs.catalog(&resolved.catalog) {
-        Some(catalog) => catalog,
-        None => {
-            let catalog = Arc::new(MemoryCatalogProvider::new());
-            catalogs.register_catalog(resolved.catalog.to_string(), Arc::clone(&catalog) as _);
-            catalog
-        }
-    };
-    let schema: Arc<dyn SchemaProvider> = match catalog.schema(&resolved.schema) {
-        Some(schema) => schema,
-        None => {
-            let schema = Arc::new(MemorySchemaProvider::new());
-            catalog.register_schema(&resolved.schema, Arc::clone(&schema) as _)?;
-            schema
-        }
-    };
-    schema.register_table(resolved.table.to_string(), table)?;
     Ok(())
 }

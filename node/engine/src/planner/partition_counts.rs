@@ -1,8 +1,11 @@
 //! Chooses the number of partitions of a query's shuffles, from the size of its tables.
 
+use std::sync::Arc;
+
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionConfig;
 
 /// A shuffle has at most this many partitions.
@@ -46,6 +49,10 @@ pub(super) fn bound_tasks(config: &mut SessionConfig, plan: &LogicalPlan) -> DfR
     let most = (SHUFFLED_TASKS_MAX / shuffles.max(1)).max(BOUNDED_PARTITIONS_MIN);
     config.options_mut().execution.target_partitions = partitions.min(most);
     Ok(())
+}
+
+pub(super) fn partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    plan.output_partitioning().partition_count()
 }
 
 #[cfg(test)]

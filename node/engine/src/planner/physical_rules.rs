@@ -11,7 +11,9 @@ use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use shoal_exec::operators::{OrderedCoalesceExec, may_broadcast};
+use shoal_exec::operators::{OrderedCoalesceExec, may_broadcast, with_rollups};
+
+use super::group_top;
 
 /// A sort with a limit keeps at most this many rows in memory.
 const TOP_ROWS_MAX: usize = 100_000;
@@ -97,4 +99,9 @@ pub(super) fn for_one_task(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn Exe
         return Ok(plan);
     }
     Ok(Arc::new(OrderedCoalesceExec::new(plan, None)))
+}
+
+/// Applies the last rules before a plan is cut.
+pub(super) fn finish_physical_plan(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    coalesce_probe_side(plan).and_then(spill_large_top_k).and_then(group_top::with_group_tops).and_then(with_rollups)
 }

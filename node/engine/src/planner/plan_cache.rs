@@ -8,9 +8,7 @@ use datafusion::logical_expr::{LogicalPlan, Volatility};
 use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use shoal_tables::table::MeshTable;
-use shoal_types::{ChunkId, FragmentId, JobPlan, Result, StagePlan, wire};
-
-use super::PreparedQuery;
+use shoal_types::{ChunkId, FragmentId, JobPlan, StagePlan};
 
 /// The cache holds at most this many bytes of plans.
 const BYTES_MAX: u64 = 32 << 20;
@@ -41,12 +39,6 @@ impl Default for PlanCache {
 }
 
 impl PlanCache {
-    /// Hashes the inputs of planning: the query, the task memory, and the snapshots of tables and live names.
-    pub(super) fn key(query: &PreparedQuery, task_memory_bytes: u64) -> Result<FragmentId> {
-        let of = (&query.source, &query.derivation, task_memory_bytes, &query.tables, &query.live, &query.views);
-        Ok(FragmentId::of(&wire::encode(&of)?))
-    }
-
     pub(super) fn get(&self, key: FragmentId) -> Option<JobPlan> {
         self.0.as_ref()?.get(&key)
     }

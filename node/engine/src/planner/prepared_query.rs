@@ -14,11 +14,11 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{
     Reference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
 };
-use shoal_types::{Error, Format, QuerySource, Result};
+use shoal_types::{Error, Format, FragmentId, QuerySource, Result, wire};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
-use super::logical_plan::settle_types;
 use super::optional_table::ViewSnapshot;
+use super::session_pool::settle_types;
 use super::stored_options::apply_stored_options;
 use crate::catalog::{Catalog, Entry, Table};
 use crate::front_end::{Derivation, ParsedQuery, SqlQuery, TableRequest};
@@ -43,6 +43,12 @@ pub(crate) struct PreparedQuery {
 }
 
 impl PreparedQuery {
+    /// Hashes the inputs of planning: the query, the task memory, and the snapshots of tables and live names.
+    pub(super) fn cache_key(&self, task_memory_bytes: u64) -> Result<FragmentId> {
+        let of = (&self.source, &self.derivation, task_memory_bytes, &self.tables, &self.live, &self.views);
+        Ok(FragmentId::of(&wire::encode(&of)?))
+    }
+
     /// Returns the file snapshots of all tables.
     pub(crate) fn snapshots(&self) -> impl Iterator<Item = &FileSnapshot> {
         let (tables, live) = (self.tables.iter().flat_map(|table| &table.snapshots), self.live.iter());

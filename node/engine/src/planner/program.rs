@@ -13,45 +13,24 @@ use datafusion::common::Result as DfResult;
 use datafusion::physical_expr::expressions::col;
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalSortExpr};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
-use serde::{Deserialize, Serialize};
 use shoal_arrow::error::planning_error;
-use shoal_exec::programs::{Feed, OutputNames, ProgramExec, Role, Runner, Step, StepOutput, Work, records_schema};
+use shoal_exec::programs::{Feed, OutputNames, Role, Step, StepOutput, Work, records_schema};
 use shoal_ports::Planning;
 use shoal_sql::StatementKind;
 use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
 
 use self::input::MapInput;
 use self::resume::ExistingOutput;
-use super::{Fallback, Planned, Planner, PlanningContext, Sink, title_of};
+use super::Sink;
+use super::context::{Planned, PlanningContext, title_of};
+use super::fallback::Fallback;
+use super::state::Planner;
+use super::works::Works;
 use crate::catalog::Catalog;
 use crate::front_end::Derivation;
 use crate::session::SessionResources;
-
-/// What is done to the rows of a plan, one after the other.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Works(pub(super) Vec<Work>);
-
-impl Works {
-    fn over(&self, plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-        self.over_with(plan, None)
-    }
-
-    pub(super) fn over_with(
-        &self,
-        plan: Arc<dyn ExecutionPlan>,
-        runner: Option<&Arc<Runner>>,
-    ) -> Arc<dyn ExecutionPlan> {
-        self.0.iter().fold(plan, |plan, work| {
-            // All names are given at once.
-            let plan =
-                if matches!(work, Work::Publish(_)) { Arc::new(CoalescePartitionsExec::new(plan)) } else { plan };
-            Arc::new(ProgramExec::new(Arc::new(work.clone()), plan, runner.cloned()))
-        })
-    }
-}
 
 /// A job with its options.
 #[derive(Clone, Copy)]

@@ -39,8 +39,9 @@ use shoal_exec::exchange::VIEW_BYTES;
 use shoal_exec::operators::SORTED_ROW_BYTES;
 use shoal_types::Result;
 
-use super::cut_into_stages::partitions;
-use super::{Fallback, PlanningContext};
+use super::context::PlanningContext;
+use super::fallback::Fallback;
+use super::partition_counts::partitions;
 use crate::task::windows::sorted_window;
 
 /// With fewer sorted partitions than this, one task merges them.

@@ -16,7 +16,7 @@ use shoal_arrow::error::planning_error;
 use shoal_exec::exchange::ExchangeReadExec;
 use shoal_types::{Result, StageId, StageInput, StagePlan};
 
-use super::cut_into_stages::StageDraft;
+use super::stage_draft::StageDraft;
 
 /// An encoded stage.
 pub(super) struct EncodedStage {

@@ -17,7 +17,8 @@ use shoal_arrow::error::planning_error;
 use shoal_optimizer::several_rows_error;
 use shoal_types::{Error, Result};
 
-use super::{Fallback, PlanningContext};
+use super::context::PlanningContext;
+use super::fallback::Fallback;
 
 /// A query with more scalar subqueries than this runs in one task.
 const SUBQUERIES_MAX: usize = 64;

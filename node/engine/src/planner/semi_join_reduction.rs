@@ -26,7 +26,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use shoal_arrow::bloom::BLOOM_KEYS_MAX;
 
 use super::assign_partitions::file_ranges;
-use super::cut_into_stages::partitions;
+use super::partition_counts::partitions;
 
 /// The assumed size of a row in a file.
 const ROW_BYTES: f64 = 40.0;

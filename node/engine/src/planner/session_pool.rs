@@ -4,12 +4,18 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use chrono::{DateTime, Utc};
-use datafusion::catalog::MemoryCatalogProviderList;
-use datafusion::common::Result as DfResult;
+use datafusion::catalog::{
+    CatalogProvider, MemoryCatalogProvider, MemoryCatalogProviderList, MemorySchemaProvider, SchemaProvider,
+    TableProvider,
+};
+use datafusion::common::{Result as DfResult, TableReference};
 use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::execution_props::ExecutionProps;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
+use shoal_arrow::error::planning_error;
+use shoal_types::Result;
 
 use crate::session::{SessionResources, planning_state, read_from, runtime_env, set_broadcast_by_estimate};
 
@@ -82,6 +88,36 @@ impl DerefMut for Session {
     }
 }
 
+/// Runs DataFusion's analyzer. Only it settles the type of a UNION's or a CASE's columns.
+pub(crate) fn settle_types(state: &SessionState, plan: LogicalPlan) -> Result<LogicalPlan> {
+    state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {}).map_err(planning_error)
+}
+
+/// Registers a table, and creates its catalog and schema if they are missing.
+pub(super) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
+    let defaults = &state.config_options().catalog;
+    let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);
+    let catalogs = state.catalog_list();
+    let catalog: Arc<dyn CatalogProvider> = match catalogs.catalog(&resolved.catalog) {
+        Some(catalog) => catalog,
+        None => {
+            let catalog = Arc::new(MemoryCatalogProvider::new());
+            catalogs.register_catalog(resolved.catalog.to_string(), Arc::clone(&catalog) as _);
+            catalog
+        }
+    };
+    let schema: Arc<dyn SchemaProvider> = match catalog.schema(&resolved.schema) {
+        Some(schema) => schema,
+        None => {
+            let schema = Arc::new(MemorySchemaProvider::new());
+            catalog.register_schema(&resolved.schema, Arc::clone(&schema) as _)?;
+            schema
+        }
+    };
+    schema.register_table(resolved.table.to_string(), table)?;
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use arrow::datatypes::Schema;
@@ -90,7 +126,6 @@ mod tests {
 
     use super::*;
     use crate::EngineConfig;
-    use crate::planner::logical_plan::register;
 
     #[test]
     fn a_session_keeps_nothing_of_the_query_before() {

@@ -10,9 +10,11 @@ use shoal_optimizer::check_arithmetic;
 use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_types::{JobPlan, Result, StagePlan, wire};
 
+use super::context::{Planned, title_of};
 use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
 use super::session_pool::Session;
-use super::{Planned, Planner, PreparedQuery, Sink, physical_rules, title_of};
+use super::state::Planner;
+use super::{PreparedQuery, Sink, physical_rules};
 use crate::front_end::{Derivation, SqlQuery};
 use crate::task::TaskMemory;
 

@@ -21,7 +21,8 @@ use shoal_ports::Planning;
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{MeshTable, TableSnapshot};
 
-use super::{Planner, PreparedQuery};
+use super::PreparedQuery;
+use super::state::Planner;
 
 /// The query is planned at most so often. The second plan nearly always confirms the first.
 const ROUNDS_MAX: usize = 3;

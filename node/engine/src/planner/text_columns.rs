@@ -27,7 +27,7 @@ use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{ComputedColumns, Guesses, TextFallback};
 use shoal_types::Error;
 
-use super::logical_plan::register;
+use super::session_pool::register;
 use crate::front_end::ParsedQuery;
 
 /// A query that fails with text is planned again for at most this many of the columns that it names.

@@ -21,8 +21,9 @@ use datafusion::logical_expr::{Expr, ExprSchemable, FetchType, LogicalPlan, Logi
 use shoal_arrow::error::planning_error;
 use shoal_tables::table::MeshTable;
 
+use super::context::PlanningContext;
+use super::fallback::Fallback;
 use super::scalar_subqueries::evaluate_value;
-use super::{Fallback, PlanningContext};
 
 /// With more rows than this, most batches would have one.
 const ROWS_MAX: usize = 1_000;

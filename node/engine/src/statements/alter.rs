@@ -6,7 +6,7 @@ use shoal_sql::Columns;
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use super::create_table::declared_fields;
-use super::table_statement::{Request, find_column};
+use super::request::{Request, find_column};
 use crate::catalog::{Entry, Table, ViewDefinition};
 use crate::front_end::Derivation;
 

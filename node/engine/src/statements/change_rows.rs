@@ -9,7 +9,7 @@ use shoal_delta::{DataFile, Isolation};
 use shoal_sql::{QueryPart, RowChange};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request};
+use super::request::{ColumnMapping, Request};
 use crate::catalog::Table;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 

@@ -8,7 +8,7 @@ use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request};
+use super::request::{ColumnMapping, Request};
 use crate::planner::Sink;
 use crate::writer::{Destination, FileFormat, FileLayout, FileNames, Write};
 

@@ -13,7 +13,7 @@ use shoal_types::{
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::create_view::refuse_aliases;
-use super::table_statement::Request;
+use super::request::Request;
 use crate::catalog::Entry;
 use crate::live::{Facts, define_view, set_columns};
 

@@ -8,7 +8,7 @@ use shoal_delta::{Isolation, TableMetadata, storable_type};
 use shoal_sql::{Columns, CreateTable, IfExists, QueryPart};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request, names, rows_in};
+use super::request::{ColumnMapping, Request, names, rows_in};
 use crate::catalog::Entry;
 use crate::planner::Sink;
 use crate::writer::{RowCounts, change_summary};

@@ -8,7 +8,7 @@ use shoal_types::{Error, JobPlan, QuerySource, Result, is_remote_url};
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
-use super::table_statement::Request;
+use super::request::Request;
 use crate::catalog::{Entry, SCHEMA_FILE, ViewDefinition};
 use crate::planner::PreparedQuery;
 

@@ -12,7 +12,7 @@ use shoal_sql::{Parameters, TableAction, TableStatement, parse_table_statement};
 use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
 use uuid::Uuid;
 
-use super::table_statement::Request;
+use super::request::Request;
 use super::{create_table, insert, lossless};
 use crate::catalog::{Catalog, Entry};
 use crate::live::columns_of;

@@ -8,7 +8,7 @@ use shoal_arrow::type_names::sql_type_name;
 use shoal_ports::Planning;
 use shoal_types::{JobPlan, Result};
 
-use super::batch;
+use super::request::batch;
 use crate::catalog::Catalog;
 use crate::planner::{Planner, PreparedQuery};
 

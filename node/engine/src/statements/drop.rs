@@ -5,7 +5,7 @@ use arrow::datatypes::DataType;
 use shoal_sql::DropKind;
 use shoal_types::{Error, JobPlan, LiveKind, Result};
 
-use super::table_statement::{Request, rows_in};
+use super::request::{Request, rows_in};
 use crate::catalog::{Entry, SCHEMA_FILE};
 use crate::writer::{RowCounts, change_summary};
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use arrow::array::{Int64Array, StringArray, TimestampMillisecondArray};
 use shoal_types::{JobPlan, Result};
 
-use super::batch;
-use super::table_statement::Request;
+use super::request::{Request, batch};
 
 pub(super) async fn plan(request: &Request<'_>, limit: Option<u64>) -> Result<JobPlan> {
     let mut commits = request.catalog.table(request.name).await?.log.history().await?;

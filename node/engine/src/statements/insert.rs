@@ -8,7 +8,7 @@ use shoal_ports::Records;
 use shoal_sql::{Insert, InsertColumns, QueryPart};
 use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
-use super::table_statement::{ColumnMapping, Request, names, rows_in};
+use super::request::{ColumnMapping, Request, names, rows_in};
 use crate::catalog::Entry;
 use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::Sink;

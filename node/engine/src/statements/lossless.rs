@@ -5,7 +5,7 @@ use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::storable_type;
 use shoal_types::{Error, Result};
 
-use super::table_statement::find_column;
+use super::request::find_column;
 
 /// Checks the input's columns against those of the table, or else against those that a new table would get.
 /// A column without a counterpart is left to the statement, which refuses it.

@@ -6,7 +6,7 @@ use shoal_delta::{DataFile, Isolation};
 use shoal_sql::QueryPart;
 use shoal_types::{JobPlan, Result};
 
-use super::table_statement::{ColumnMapping, Request};
+use super::request::{ColumnMapping, Request};
 use crate::planner::{FileSelection, Sink};
 use crate::writer::Write;
 

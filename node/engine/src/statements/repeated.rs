@@ -11,7 +11,7 @@ use shoal_sql::TableAction;
 use shoal_types::{JobPlan, Result};
 use uuid::{Builder, Uuid};
 
-use super::table_statement::Request;
+use super::request::Request;
 use crate::catalog::Entry;
 use crate::writer::{RowCounts, change_summary};
 

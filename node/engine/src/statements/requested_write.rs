@@ -11,7 +11,7 @@ use shoal_types::{Error, JobPlan, QuerySource, Result, shown_url};
 use super::copy::{has_output, refuse_table_folder};
 use super::create_table::{claim_folder, storable_field};
 use super::repeated;
-use super::table_statement::{ColumnMapping, Request, find_column, rows_in};
+use super::request::{ColumnMapping, Request, find_column, rows_in};
 use crate::catalog::{Catalog, Entry};
 use crate::front_end::{OptionalTable, ParsedQuery, WriteFormat, WriteMode, WriteRequest};
 use crate::planner::{PreparedQuery, Sink};

@@ -9,8 +9,7 @@ use shoal_delta::TableMetadata;
 use shoal_sql::{quoted_name, quoted_text};
 use shoal_types::{JobPlan, Result};
 
-use super::batch;
-use super::table_statement::Request;
+use super::request::{Request, batch};
 use crate::catalog::Entry;
 
 pub(super) async fn plan(request: &Request<'_>) -> Result<JobPlan> {

@@ -9,7 +9,7 @@ use shoal_ports::{Planning, TableFile, TableSource};
 use shoal_sql::TableName;
 use shoal_types::{Error, Format, Result};
 
-use super::batch;
+use super::request::batch;
 use crate::catalog::{Catalog, Entry};
 
 /// Lists the tables below a prefix whose names match a `LIKE` pattern.

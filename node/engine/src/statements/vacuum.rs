@@ -7,8 +7,7 @@ use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::batch;
-use super::table_statement::Request;
+use super::request::{Request, batch};
 
 /// The table property that says how long removed files stay.
 pub(super) const RETENTION: &str = "delta.deletedFileRetentionDuration";

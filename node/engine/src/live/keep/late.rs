@@ -14,7 +14,7 @@ use shoal_optimizer::{TimeWindow, WindowShape};
 use super::followed::Followed;
 use super::roles::timed_window;
 use crate::live::columns::{all_columns, column_at, column_named, filter, project, union_all, union_by_name};
-use crate::live::rows::{LiveRows, WATERMARK};
+use crate::live::provider::{LiveRows, WATERMARK};
 
 /// Leaves each row out of the windows for which it is late.
 pub(super) fn on_time(rows: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {

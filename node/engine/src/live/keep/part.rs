@@ -6,12 +6,12 @@ use datafusion::logical_expr::utils::{conjunction, grouping_set_to_exprlist};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, cast, ident, lit};
 use shoal_optimizer::{TimeWindow, join_intervals, without_alias};
 
-use super::WindowEnds;
 use super::followed::{Followed, marks_sessions};
 use super::groups::{Functions, Groups, key_name};
 use super::roles::{Role, roles, roles_of};
 use super::top_rows::TopRows;
 use crate::live::columns::{all_columns, column_at, conform, filter, place_of, project_as, rename, stored_fields};
+use crate::live::facts::WindowEnds;
 
 #[derive(PartialEq)]
 pub(super) struct Part {

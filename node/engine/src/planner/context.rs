@@ -1,0 +1,40 @@
+//! What the steps of planning one query share, and their result.
+
+use std::sync::Arc;
+
+use shoal_ports::Planning;
+use shoal_tables::snapshot::{FileSnapshot, SnapshotStore};
+use shoal_types::JobPlan;
+
+use super::oversized_broadcasts::PlanIdentity;
+use super::session_pool::Session;
+use super::state::Planner;
+
+/// A job's title keeps this many characters of its query.
+const TITLE_CHARS_MAX: usize = 200;
+
+/// A job, and a readable text of each stage.
+pub(crate) struct Planned {
+    pub job: JobPlan,
+    pub displays: Vec<String>,
+    /// Whether the same query has the same plan while its tables do not change.
+    pub(super) is_time_independent: bool,
+}
+
+/// The state that all steps of planning one query share.
+pub(super) struct PlanningContext<'a> {
+    pub planner: &'a Planner,
+    pub state: Session,
+    pub store: Arc<SnapshotStore>,
+    pub snapshots: Vec<FileSnapshot>,
+    pub planning: Arc<dyn Planning>,
+    pub title: String,
+    pub task_memory_bytes: u64,
+    /// Set if tasks may refute the plan.
+    pub refutable: Option<PlanIdentity>,
+}
+
+/// Returns a job's title: the beginning of its query.
+pub(crate) fn title_of(sql: &str) -> String {
+    sql.trim().chars().take(TITLE_CHARS_MAX).collect()
+}

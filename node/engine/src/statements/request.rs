@@ -1,0 +1,132 @@
+//! A statement about a table while it is planned, and the steps that the planners of all such statements take.
+
+use arrow::array::{ArrayRef, RecordBatch};
+use arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use shoal_arrow::error::planning_error;
+use shoal_arrow::schema_codec::encode_schema;
+use shoal_delta::{DataFile, Isolation, Progress, Snapshot, TableMetadata, Transaction};
+use shoal_sql::{QueryPart, TableName};
+use shoal_types::{Error, JobPlan, QuerySource, Result};
+
+use crate::catalog::Catalog;
+use crate::front_end::Derivation;
+use crate::planner::{PreparedQuery, Sink, Target};
+use crate::writer::{Destination, FileFormat, FileLayout, FileNames, RowCounts, Write, change_summary};
+
+/// A statement about one table, while it is planned.
+pub(super) struct Request<'a> {
+    pub catalog: &'a Catalog<'a>,
+    pub source: &'a QuerySource,
+    pub text: &'a str,
+    pub name: &'a TableName,
+    pub task_memory_bytes: u64,
+    /// The id of its transaction.
+    pub id: String,
+    /// What its commit records of a sink.
+    pub progress: Option<Progress>,
+}
+
+/// Which of a query's columns go into which of a table's.
+pub(super) struct ColumnMapping {
+    pub sources: Vec<Option<usize>>,
+    pub action: Option<usize>,
+}
+
+impl ColumnMapping {
+    pub(super) fn in_order(columns: usize) -> Self {
+        Self { sources: (0..columns).map(Some).collect(), action: None }
+    }
+}
+
+impl Request<'_> {
+    /// Whether an earlier coordinator may have planned the statement.
+    pub(super) fn is_repeated(&self) -> bool {
+        self.catalog.planning.is_repeated()
+    }
+
+    /// Begins the transaction, on the version that the statement has read.
+    pub(super) fn begin(&self, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Transaction {
+        let mut transaction = Transaction::new(self.id.clone(), operation, read, isolation);
+        transaction.progress.clone_from(&self.progress);
+        transaction
+    }
+
+    /// Prepares one of the statement's queries.
+    pub(super) async fn prepare(&self, part: QueryPart, target: Option<Target<'_>>) -> Result<PreparedQuery> {
+        Ok(Box::pin(self.catalog.prepare_sql(self.source, Derivation::of(part), target)).await?.0)
+    }
+
+    pub(super) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
+        Box::pin(self.catalog.schema_of(query)).await
+    }
+
+    /// Plans the job that runs a query into a sink.
+    pub(super) async fn job(&self, query: &PreparedQuery, sink: Sink) -> Result<JobPlan> {
+        let Catalog { planner, planning, .. } = self.catalog;
+        Ok(Box::pin(planner.plan_job(query, self.task_memory_bytes, planning, sink)).await?.job)
+    }
+
+    /// Returns the job that answers with these rows.
+    pub(super) fn answer(&self, rows: &RecordBatch) -> Result<JobPlan> {
+        self.catalog.planner.constant_job(self.text, rows, self.catalog.planning)
+    }
+
+    /// Returns the job that answers that no row was written.
+    pub(super) fn summary(&self, version: Option<u64>) -> Result<JobPlan> {
+        self.answer(&change_summary(&self.name.shown, version, RowCounts::default())?)
+    }
+
+    /// Describes how a query's rows become files of the table, and one commit.
+    pub(super) fn table_write(
+        &self,
+        metadata: &TableMetadata,
+        columns: ColumnMapping,
+        transaction: Transaction,
+        deleted: i64,
+    ) -> Result<Write> {
+        let schema = metadata.schema()?;
+        let partition_columns = metadata.partition_columns.iter().map(|name| self.column(&schema, name));
+        let files = FileLayout {
+            folder: self.name.folder.clone(),
+            schema: encode_schema(&schema).map_err(planning_error)?,
+            sources: columns.sources,
+            action: columns.action,
+            partition_columns: partition_columns.collect::<Result<_>>()?,
+            format: FileFormat::of_tables(),
+            names: FileNames::Unique(transaction.id.replace('-', "")),
+            rows_max: None,
+        };
+        let destination = Destination::Table {
+            name: self.name.shown.clone(),
+            transaction: transaction.into(),
+            deleted,
+            keeps_other_partitions: false,
+        };
+        Ok(Write { files, destination, is_gathered: false })
+    }
+
+    /// Finds a column of the table, whatever its capitals.
+    pub(super) fn column(&self, schema: &Schema, name: &str) -> Result<usize> {
+        find_column(schema, name).ok_or_else(|| {
+            Error::invalid(format!("{} has no column {name}", self.name), format!("its columns are: {}", names(schema)))
+        })
+    }
+}
+
+pub(super) fn find_column(schema: &Schema, name: &str) -> Option<usize> {
+    let is_like = |field: &FieldRef| field.name().to_lowercase() == name.to_lowercase();
+    schema.index_of(name).ok().or_else(|| schema.fields().iter().position(is_like))
+}
+
+pub(super) fn names(schema: &Schema) -> String {
+    schema.fields().iter().map(|field| field.name().as_str()).collect::<Vec<_>>().join(", ")
+}
+
+/// Counts the rows of files, as far as the log tells them.
+pub(super) fn rows_in(files: &[DataFile]) -> i64 {
+    files.iter().filter_map(|file| file.live_rows).sum::<u64>().cast_signed()
+}
+
+pub(super) fn batch<const COLUMNS: usize>(columns: [(&str, ArrayRef); COLUMNS]) -> Result<RecordBatch> {
+    RecordBatch::try_from_iter(columns).map_err(|error| Error::bug(format!("making a table: {error}")))
+}
