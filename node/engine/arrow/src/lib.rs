@@ -11,6 +11,7 @@
 //! | [`bloom`] | filters join keys at run time |
 //! | [`fingerprint`] | hashes rows regardless of their order |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
+//! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`schema_codec`] | encodes schemas for plans |
 //! | [`function_names`], [`table_kind`], [`type_names`] | name functions, readers and types |
 
@@ -21,6 +22,7 @@ pub mod error;
 pub mod fingerprint;
 pub mod function_names;
 pub mod object_pieces;
+pub mod plan_methods;
 pub mod schema_codec;
 pub mod table_kind;
 pub mod type_names;

@@ -24,20 +24,20 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::aggregates::{
     AggregateExec, AggregateInputMode, AggregateMode, AggregateOutputMode, GroupClusteringMode,
 };
 use datafusion::physical_plan::coop::make_cooperative;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
+use shoal_arrow::replacing_plan_methods;
 
 use self::partial::aggregate_partially;
 use self::table::GroupTable;
@@ -132,11 +132,6 @@ impl HashAggregateExec {
         };
         Ok(merge.execute(0, context)?.map(renamed).boxed())
     }
-
-    fn over(&self, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let planned = replace_children_if_necessary(Arc::clone(&self.planned), children)?;
-        Ok(Arc::new(Self { planned, ..self.clone() }))
-    }
 }
 
 impl DisplayAs for HashAggregateExec {
@@ -158,24 +153,10 @@ impl ExecutionPlan for HashAggregateExec {
         self.planned.children()
     }
 
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
-    ) -> DfResult<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn replace_children(
-        self: Arc<Self>,
-        children: Vec<Arc<dyn ExecutionPlan>>,
-        _: ReplaceChildrenOptions,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        self.over(children)
-    }
-
-    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
-        self.over(children)
-    }
+    replacing_plan_methods!(|this, children| {
+        let planned = replace_children_if_necessary(Arc::clone(&this.planned), children)?;
+        Ok(Arc::new(Self { planned, ..Self::clone(&this) }))
+    });
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let planned = self.planned()?;

@@ -16,7 +16,7 @@ use std::task::{Context, Poll};
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
 use datafusion::execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -26,8 +26,9 @@ use datafusion::physical_plan::aggregates::{
 };
 use datafusion::physical_plan::stream::{EmptyRecordBatchStream, RecordBatchStreamAdapter};
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::stream::{self, Stream, StreamExt};
+use shoal_arrow::single_input_plan_methods;
 
 /// Puts a [`RollupExec`] above each partial aggregate of grouping sets that it supports.
 pub fn with_rollups(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
@@ -103,13 +104,6 @@ impl RollupExec {
             return None;
         }
         Some(Self { aggregate: Arc::clone(node), sets: sets(aggregate.group_expr().groups())? })
-    }
-
-    fn with_aggregate(mut children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
-        match children.pop().as_ref().and_then(Self::over) {
-            Some(rollup) => Ok(Arc::new(rollup)),
-            None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
-        }
     }
 
     /// Starts an aggregate for each set, and connects it to its source.
@@ -205,28 +199,10 @@ impl ExecutionPlan for RollupExec {
         self.aggregate.properties()
     }
 
-    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
-        vec![&self.aggregate]
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
-    ) -> DfResult<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn replace_children(
-        self: Arc<Self>,
-        children: Vec<Arc<dyn ExecutionPlan>>,
-        _: ReplaceChildrenOptions,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        Self::with_aggregate(children)
-    }
-
-    fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> DfResult<Arc<dyn ExecutionPlan>> {
-        Self::with_aggregate(children)
-    }
+    single_input_plan_methods!(aggregate, |_, aggregate| match Self::over(&aggregate) {
+        Some(rollup) => Ok(Arc::new(rollup)),
+        None => internal_err!("the input of RollupExec is an aggregate of grouping sets"),
+    });
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let Some(aggregate) = self.aggregate.downcast_ref::<AggregateExec>() else {
