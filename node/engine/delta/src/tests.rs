@@ -23,7 +23,7 @@ struct Table {
 
 impl Table {
     fn absent() -> Self {
-        let store = Arc::new(MemoryStore::default());
+        let store = Arc::new(MemoryStore { modified_ms: 1_000, ..MemoryStore::default() });
         Self { log: DeltaLog::new(store.clone(), "b/t/"), store, cache: SnapshotCache::default() }
     }
 

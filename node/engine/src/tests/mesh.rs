@@ -1,9 +1,11 @@
 //! A mesh in one process: engines as peers, without anything between them.
 
 mod live_store;
-mod table_store;
+#[path = "../../delta/src/tests/memory_store.rs"]
+#[allow(dead_code, reason = "only the tests of the log make the store fail")]
+mod memory_store;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -20,6 +22,7 @@ use shoal_types::{
 };
 use tempfile::TempDir;
 
+use self::memory_store::MemoryStore;
 use crate::{CutLimits, Engine, EngineConfig, FrontEnd, cutter, read_frames};
 
 /// Chunks are small here, so that little data has many.
@@ -30,9 +33,8 @@ const PLANS_MAX: usize = 9;
 
 pub(super) struct Mesh {
     pub engines: Vec<Arc<Engine>>,
-    objects: Mutex<BTreeMap<String, Manifest>>,
+    objects: Arc<MemoryStore>,
     live: Mutex<BTreeMap<String, Arc<Live>>>,
-    chunks: Mutex<HashMap<ChunkId, Bytes>>,
     jobs: AtomicU64,
     /// Where random choices of the mesh (who runs what, in which order) come from.
     odds: AtomicU64,
@@ -102,9 +104,8 @@ impl Mesh {
             .collect();
         Arc::new(Self {
             engines,
-            objects: Mutex::default(),
+            objects: Arc::default(),
             live: Mutex::default(),
-            chunks: Mutex::default(),
             jobs: AtomicU64::new(0),
             odds: AtomicU64::new(peers as u64),
             _dirs: dirs,
@@ -118,11 +119,11 @@ impl Mesh {
 
     pub(super) fn put_cut(&self, name: &str, bytes: impl Into<Bytes>, limits: CutLimits) {
         let manifest = self.store(name, bytes.into(), limits);
-        self.objects.lock().unwrap().insert(name.into(), manifest);
+        self.objects.files.lock().unwrap().insert(name.into(), manifest);
     }
 
     pub(super) fn names(&self) -> Vec<String> {
-        self.objects.lock().unwrap().keys().cloned().collect()
+        self.objects.names()
     }
 
     /// Keeps the chunks of an object, and does not name it.
@@ -138,7 +139,7 @@ impl Mesh {
             for cut in cuts {
                 let id = ChunkId::of(&cut);
                 chunks.push(ChunkRef { id, bytes: cut.len() as u32 });
-                self.chunks.lock().unwrap().insert(id, cut);
+                self.objects.chunks.lock().unwrap().insert(id, cut);
             }
         }
         Manifest {
@@ -154,7 +155,7 @@ impl Mesh {
     }
 
     pub(super) fn chunks_of(&self, name: &str) -> usize {
-        self.objects.lock().unwrap()[name].chunks.len()
+        self.objects.files.lock().unwrap()[name].chunks.len()
     }
 
     pub(super) async fn sql(self: &Arc<Self>, sql: &str) -> Result<Answer> {
@@ -261,7 +262,7 @@ impl Mesh {
     }
 
     fn read(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<Bytes> {
-        let chunks = self.chunks.lock().unwrap();
+        let chunks = self.objects.chunks.lock().unwrap();
         let bytes = chunks.get(&chunk).ok_or(Error::ChunkLost { chunk })?;
         Ok(match range {
             None => bytes.clone(),
@@ -279,7 +280,7 @@ pub(super) struct Asker(pub Arc<Mesh>);
 
 impl Planning for Asker {
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        Some(Arc::new(table_store::Objects(Arc::clone(&self.0))))
+        Some(self.0.objects.clone())
     }
 
     fn live_store(&self) -> Option<Arc<dyn LiveStore>> {
@@ -287,7 +288,7 @@ impl Planning for Asker {
     }
 
     fn resolve(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
-        let objects = self.0.objects.lock().unwrap();
+        let objects = self.0.objects.files.lock().unwrap();
         let glob = Glob::new(&table).unwrap().compile_matcher();
         let files: Vec<_> = objects
             .iter()
@@ -332,7 +333,7 @@ struct PeerIo {
 
 impl TaskIo for PeerIo {
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        Some(Arc::new(table_store::Objects(Arc::clone(&self.mesh))))
+        Some(self.mesh.objects.clone())
     }
 
     fn store(&self, _: JobId, _: String, name: String, body: ByteStream) -> BoxFuture<'static, Result<Manifest>> {

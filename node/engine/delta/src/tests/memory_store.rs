@@ -1,6 +1,8 @@
-//! A store in memory that counts calls, and fails or interleaves when told to.
+//! A store of tables in memory that counts calls, and fails or interleaves when told to.
+//!
+//! The engine's tests include this file, and keep the objects of their mesh in it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
@@ -8,13 +10,17 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use shoal_ports::{StoredFile, TableFile, TableSource, TableStore};
-use shoal_types::{Error, JobId, Manifest, Result};
+use shoal_types::{ChunkId, Error, Etag, Format, JobId, Manifest, ObjectName, Result};
 
-pub(super) type Files = BTreeMap<String, Bytes>;
+pub(super) type Files = BTreeMap<String, Manifest>;
 
 #[derive(Default)]
 pub(super) struct MemoryStore {
     pub files: Mutex<Files>,
+    /// The content of the files that are published. Those that the store writes itself are inline.
+    pub chunks: Mutex<HashMap<ChunkId, Bytes>>,
+    /// The time of every file that the store writes itself.
+    pub modified_ms: u64,
     pub calls: AtomicUsize,
     /// The call with this number takes effect, and reports a timeout.
     pub failing_call: AtomicUsize,
@@ -24,7 +30,7 @@ pub(super) struct MemoryStore {
 
 impl MemoryStore {
     pub(super) fn put(&self, name: &str, content: impl Into<Bytes>) {
-        self.files.lock().unwrap().insert(name.into(), content.into());
+        self.files.lock().unwrap().insert(name.into(), self.inline(content.into()));
     }
 
     pub(super) fn names(&self) -> Vec<String> {
@@ -33,6 +39,25 @@ impl MemoryStore {
 
     pub(super) fn fail_after(&self, calls: usize) {
         self.failing_call.store(self.calls.load(SeqCst) + calls + 1, SeqCst);
+    }
+
+    fn inline(&self, content: Bytes) -> Manifest {
+        Manifest {
+            bytes: content.len() as u64,
+            etag: Etag(blake3::hash(&content).to_string()),
+            md5: None,
+            format: Format::Bytes,
+            modified_ms: self.modified_ms,
+            chunks: Vec::new(),
+            inline: Some(content),
+            reading: None,
+        }
+    }
+
+    fn content(&self, manifest: &Manifest) -> Bytes {
+        let chunks = self.chunks.lock().unwrap();
+        let parts: Vec<&[u8]> = manifest.chunks.iter().map(|chunk| &chunks[&chunk.id][..]).collect();
+        manifest.inline.clone().unwrap_or_else(|| parts.concat().into())
     }
 
     fn call<T: Send + 'static>(&self, work: impl FnOnce(&mut Files) -> Result<T>) -> BoxFuture<'static, Result<T>> {
@@ -44,20 +69,23 @@ impl MemoryStore {
     }
 }
 
-fn stored((name, content): (&String, &Bytes)) -> StoredFile {
-    let bytes = content.len() as u64;
-    let file = TableFile { name: name.clone(), source: TableSource::Local { path: name.clone(), bytes } };
-    StoredFile { file, bytes, modified_ms: 1_000, etag: blake3::hash(content).to_string() }
+fn stored((name, manifest): (&String, &Manifest)) -> StoredFile {
+    let source = TableSource::Object(ObjectName::new(name.as_str()).unwrap(), manifest.clone());
+    let file = TableFile { name: name.clone(), source };
+    StoredFile { file, bytes: manifest.bytes, modified_ms: manifest.modified_ms, etag: manifest.etag.0.clone() }
 }
 
 impl TableStore for MemoryStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
-        let is_listed = |name: &str| name.starts_with(&format!("{folder}/")) && Some(name) > after;
+        let prefix = format!("{}/", folder.trim_end_matches('/'));
+        let is_listed = |name: &str| name.starts_with(&prefix) && Some(name) > after;
         self.call(|files| Ok(files.iter().filter(|(name, _)| is_listed(name)).map(stored).collect()))
     }
 
-    fn folders(&self, _: &str) -> BoxFuture<'static, Result<Vec<String>>> {
-        self.call(|_| Err(Error::bug("the log lists no folders")))
+    fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
+        let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+        let folder_of = |name: &String| Some(name.strip_prefix(&prefix)?.split_once('/')?.0.to_owned());
+        self.call(|files| Ok(files.keys().filter_map(folder_of).collect::<BTreeSet<_>>().into_iter().collect()))
     }
 
     fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>> {
@@ -65,7 +93,10 @@ impl TableStore for MemoryStore {
     }
 
     fn read(&self, file: &StoredFile) -> BoxFuture<'static, Result<Bytes>> {
-        self.call(|files| files.get(&file.file.name).cloned().ok_or(Error::not_found("the file is gone", "")))
+        self.call(|files| match files.get(&file.file.name) {
+            Some(manifest) => Ok(self.content(manifest)),
+            None => Err(Error::not_found("the file is gone", "")),
+        })
     }
 
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
@@ -73,7 +104,7 @@ impl TableStore for MemoryStore {
             if let Some(other) = self.before_create.lock().unwrap().take() {
                 *files = other;
             }
-            Ok(!files.contains_key(name) && files.insert(name.into(), content).is_none())
+            Ok(!files.contains_key(name) && files.insert(name.into(), self.inline(content)).is_none())
         })
     }
 
@@ -84,12 +115,13 @@ impl TableStore for MemoryStore {
 
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
         self.call(|files| {
-            files.retain(|name, content| *name != file.file.name || stored((name, content)) != *file);
+            files.retain(|name, manifest| *name != file.file.name || manifest.etag.0 != file.etag);
             Ok(())
         })
     }
 
-    fn publish(&self, _: JobId, _: &str, _: &str, _: Manifest) -> BoxFuture<'static, Result<()>> {
-        self.call(|_| Err(Error::bug("the log publishes nothing")))
+    fn publish(&self, _: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
+        self.files.lock().unwrap().insert(format!("{folder}/{name}"), content);
+        self.call(|_| Ok(()))
     }
 }
