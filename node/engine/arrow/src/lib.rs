@@ -14,15 +14,28 @@
 //! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`schema_codec`] | encodes schemas for plans |
 //! | [`function_names`], [`table_kind`], [`type_names`] | name functions, readers and types |
+//!
+//! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
+#[doc(hidden)]
 pub mod answer_reader;
+#[doc(hidden)]
 pub mod batches;
+#[doc(hidden)]
 pub mod bloom;
+#[doc(hidden)]
 pub mod error;
+#[doc(hidden)]
 pub mod fingerprint;
+#[doc(hidden)]
 pub mod function_names;
+#[doc(hidden)]
 pub mod object_pieces;
+#[doc(hidden)]
 pub mod plan_methods;
+#[doc(hidden)]
 pub mod schema_codec;
+#[doc(hidden)]
 pub mod table_kind;
+#[doc(hidden)]
 pub mod type_names;

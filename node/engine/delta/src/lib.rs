@@ -15,6 +15,8 @@
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `progress` | tells how far a stream has been written |
 //! | `drop_table`, `vacuum` | delete tables and unused files |
+//!
+//! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
 mod actions;
 mod cache;

@@ -12,7 +12,12 @@
 //! - [`exchange`] keeps, spills, sends and reads the outputs of tasks.
 //! - [`operators`] has the stable sort, the Grace hash join, rollups, partitioning and cancellation.
 //! - [`programs`] runs a user's process as an operator.
+//!
+//! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
+#[doc(hidden)]
 pub mod exchange;
+#[doc(hidden)]
 pub mod operators;
+#[doc(hidden)]
 pub mod programs;

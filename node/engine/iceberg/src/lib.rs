@@ -17,6 +17,8 @@
 //! | `literal`, `summary` | turn partition values and column bounds into statistics |
 //! | `deletes` | applies delete files to data files |
 //! | `scan`, `cache` | put a snapshot together, and keep it |
+//!
+//! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
 mod avro;
 mod cache;

@@ -29,6 +29,8 @@
 //! | `binder` | binds each name to a column |
 //! | `tree` | builds syntax trees |
 //! | `walk` | walks syntax trees |
+//!
+//! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
 mod binder;
 mod chains;

@@ -28,7 +28,7 @@ pub(super) async fn earlier_commit(request: &Request<'_>, action: &TableAction) 
     if commits(action) { own_commit(request).await } else { Ok(None) }
 }
 
-/// Like [`earlier_commit`], for what is known to commit.
+/// Finds this job's commit, for statements that always commit.
 pub(super) async fn own_commit(request: &Request<'_>) -> Result<Option<JobPlan>> {
     if !request.is_repeated() {
         return Ok(None);

@@ -45,9 +45,12 @@ use crate::spelling::SpelledColumn;
 pub use align::align_to_records;
 pub use align_remote::align_remote_to_records;
 pub use archive::{expand_archives, split_archive_path};
+pub(crate) use column_names::{column_names, unique_names};
 pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
+pub use group::Split;
 pub(crate) use hive_partitions::PathColumns;
 pub use hive_partitions::partition_pairs;
+pub use open::open_table;
 pub use options::ReadOptions;
 pub(crate) use parquet::SanitizingReaderFactory;
 pub use parquet::with_sanitized_statistics;
@@ -60,9 +63,6 @@ pub(crate) use types::{table_type, widen};
 pub(crate) use unions::flatten_unions;
 pub(crate) use uuids::uuid_text;
 pub use view::ComputedColumns;
-pub use open::open_table;
-pub(crate) use column_names::{column_names, unique_names};
-pub use group::Split;
 
 /// A table has at most this many files.
 pub const TABLE_FILES_MAX: usize = 100_000;
@@ -176,11 +176,6 @@ pub(crate) enum ScanFormat {
     Delta(Box<delta::OpenDelta>),
     Records { reader: Reader, files: Vec<ScanFile> },
 }
-
-
-
-
-
 
 /// Returns the format of a file for a query that does not give one.
 fn format_of(snapshot: &FileSnapshot) -> Format {

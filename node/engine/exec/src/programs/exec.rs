@@ -80,11 +80,9 @@ impl ExecutionPlan for ProgramExec {
         &self.properties
     }
 
-    single_input_plan_methods!(input, |this, input| Ok(Arc::new(Self::new(
-        Arc::clone(&this.work),
-        input,
-        this.runner.clone()
-    ))));
+    single_input_plan_methods!(input, |this, input| {
+        Ok(Arc::new(Self::new(Arc::clone(&this.work), input, this.runner.clone())))
+    });
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let runner =

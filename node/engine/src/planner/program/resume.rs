@@ -19,9 +19,9 @@ const SPLIT_ID_DIGITS: usize = 12;
 /// The objects in the output folder of a job that resumes; none for any other job.
 #[derive(Debug, Default)]
 pub(super) struct ExistingOutput {
-    /// With `/` behind it.
+    /// The output folder, with a trailing `/`.
     folder: String,
-    /// Below the folder.
+    /// The names of existing outputs, relative to the output folder.
     names: BTreeSet<String>,
 }
 
